@@ -54,10 +54,10 @@ public static class MosaikApplicationBuilderExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentException.ThrowIfNullOrEmpty(live);
         ArgumentException.ThrowIfNullOrEmpty(ready);
-        var both = endpoints.MapGroup("");
-        both.MapHealthChecks(live, new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
-        both.MapHealthChecks(ready, new HealthCheckOptions { Predicate = ReadinessProbe.IsApplicationCheck })
+        var probeGroup = endpoints.MapGroup("");
+        probeGroup.MapHealthChecks(live, new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
+        probeGroup.MapHealthChecks(ready, new HealthCheckOptions { Predicate = ReadinessProbe.IsApplicationCheck })
             .Finally(static endpoint => endpoint.RequestDelegate = new ReadinessProbe(endpoint.RequestDelegate!).InvokeAsync); // MapHealthChecks sets the delegate
-        return both;
+        return probeGroup;
     }
 }

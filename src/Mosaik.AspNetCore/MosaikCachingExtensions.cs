@@ -57,12 +57,12 @@ public static class MosaikCachingExtensions
             name,
             (configure?.Invoke(new CacheOptions()) ?? new CacheOptions()) with { Format = DatumFormat.Postcard },
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
-            expectsTags: services.Any(static s => s.ServiceType.Name == "IFusionCacheProvider")));
+            usesFusionCache: services.Any(static s => s.ServiceType.Name == "IFusionCacheProvider")));
         services.RemoveAll<IDistributedCache>();
         services.AddSingleton<IDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());
         services.AddSingleton<IBufferDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());
         services.AddHostedService<EagerActivator<MosaikDistributedCache>>();
-        services.AddHealthChecks().Add(NodeHealth.ForComponent("mosaik-cache", "cache", name));
+        services.AddHealthChecks().Add(NodeHealthCheck.CreateComponentCheck("mosaik-cache", "cache", name));
         return services;
     }
 

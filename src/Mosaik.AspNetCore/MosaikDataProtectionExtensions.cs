@@ -53,17 +53,17 @@ public static class MosaikDataProtectionExtensions
             nameof(PersistKeysToMosaik), static (provider, inner) => new ReloadingKeyManager(inner, provider.GetRequiredService<KeyRepository>()));
         services.AddSingleton(new CollectionInUse(name));
         services.AddSingleton(provider => new KeyRepository(provider, name, configure));
-        services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) => (keys.Replaced, options.XmlRepository) = (options.XmlRepository, keys));
-        if (services.LastOrDefault(static s => s.ServiceType == typeof(IKeyRingProvider) && !s.IsKeyedService) is { ImplementationType: { } ring } builtIn)
+        services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) => (keys.ReplacedRepository, options.XmlRepository) = (options.XmlRepository, keys));
+        if (services.LastOrDefault(static s => s.ServiceType == typeof(IKeyRingProvider) && !s.IsKeyedService) is { ImplementationType: { } providerType } builtInDescriptor)
         {
-            services.Remove(builtIn);
-            services.AddKeyedTransient(typeof(IKeyRingProvider), typeof(CurrentKeyRing), ring);
+            services.Remove(builtInDescriptor);
+            services.AddKeyedTransient(typeof(IKeyRingProvider), typeof(CurrentKeyRing), providerType);
             services.AddSingleton<IKeyRingProvider>(static provider => new CurrentKeyRing(
                 () => provider.GetRequiredKeyedService<IKeyRingProvider>(typeof(CurrentKeyRing)), provider.GetRequiredService<KeyRepository>()));
         }
 
         services.AddHostedService(static provider => provider.GetRequiredService<KeyRepository>());
-        services.AddHealthChecks().Add(NodeHealth.ForComponent("mosaik-keys", "map", name));
+        services.AddHealthChecks().Add(NodeHealthCheck.CreateComponentCheck("mosaik-keys", "map", name));
         return protection;
     }
 
@@ -85,9 +85,9 @@ public static class MosaikDataProtectionExtensions
         protection.Services.AddOptions<KeyManagementOptions>().PostConfigure<IServiceProvider>(static (options, provider) =>
         {
             var keys = provider.GetService<KeyRepository>() ?? throw new InvalidOperationException("ImportExistingKeys requires a call to PersistKeysToMosaik.");
-            var previous = (options.XmlRepository == keys ? keys.Replaced : options.XmlRepository) ?? throw new InvalidOperationException(
+            var previousRepository = (options.XmlRepository == keys ? keys.ReplacedRepository : options.XmlRepository) ?? throw new InvalidOperationException(
                 "ImportExistingKeys found no previous key repository. Keep the call that configures it, such as PersistKeysToFileSystem.");
-            options.XmlRepository = previous as MigratingKeyRepository ?? new MigratingKeyRepository(previous, keys, provider.Logger);
+            options.XmlRepository = previousRepository as MigratingKeyRepository ?? new MigratingKeyRepository(previousRepository, keys, provider.Logger);
         }).ValidateOnStart();
         return protection;
     }

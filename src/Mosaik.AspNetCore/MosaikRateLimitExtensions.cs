@@ -34,7 +34,7 @@ public static class MosaikRateLimitExtensions
         var timeout = answerTimeout ?? TimeSpan.FromMilliseconds(500);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeout, TimeSpan.Zero, nameof(answerTimeout));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromDays(1), nameof(answerTimeout));
-        mosaik.AddGroup(BucketTable.Type.Name, static _ => new BucketTable(), options => BucketTable.OptionsOf(options, configure), BucketTable.Key);
+        mosaik.AddGroup(BucketTable.Type.Name, static _ => new BucketTable(), options => BucketTable.GetGroupOptions(options, configure), BucketTable.Key);
         mosaik.Services.AddSingleton(services =>
         {
             var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.RateLimits");
@@ -53,11 +53,11 @@ public static class MosaikRateLimitExtensions
     private static void AddRetryAfter(RateLimiterOptions options)
     {
         var original = options.OnRejected;
-        options.OnRejected = (rejected, cancellationToken) =>
+        options.OnRejected = (context, cancellationToken) =>
         {
-            if (rejected.Lease is SharedLease { RetryAfter: { } wait })
-                rejected.HttpContext.Response.Headers.RetryAfter = Math.Ceiling(wait.TotalSeconds).ToString("0", CultureInfo.InvariantCulture);
-            return original?.Invoke(rejected, cancellationToken) ?? default;
+            if (context.Lease is SharedLease { RetryAfter: { } retryAfter })
+                context.HttpContext.Response.Headers.RetryAfter = Math.Ceiling(retryAfter.TotalSeconds).ToString("0", CultureInfo.InvariantCulture);
+            return original?.Invoke(context, cancellationToken) ?? default;
         };
     }
 }

@@ -34,22 +34,22 @@ public static class MosaikRateLimitPartition
     /// <exception cref="InvalidOperationException"><c>AddRateLimits()</c> was not called.</exception>
     public static RateLimitPartition<string> GetTokenBucketLimiter(
         HttpContext context, string partitionKey, Func<string, TokenBucketRateLimiterOptions> factory, string name = "") =>
-        Get(context, partitionKey, factory, name, MosaikRateLimits.RuleOf);
+        GetPartition(context, partitionKey, factory, name, MosaikRateLimits.CreateRule);
 
     /// <inheritdoc cref="MosaikRateLimits.CreateFixedWindowLimiter" path="/summary"/>
     /// <inheritdoc cref="GetTokenBucketLimiter"/>
     public static RateLimitPartition<string> GetFixedWindowLimiter(
         HttpContext context, string partitionKey, Func<string, FixedWindowRateLimiterOptions> factory, string name = "") =>
-        Get(context, partitionKey, factory, name, MosaikRateLimits.RuleOf);
+        GetPartition(context, partitionKey, factory, name, MosaikRateLimits.CreateRule);
 
     /// <inheritdoc cref="MosaikRateLimits.CreateSlidingWindowLimiter" path="/summary"/>
     /// <inheritdoc cref="GetTokenBucketLimiter"/>
     public static RateLimitPartition<string> GetSlidingWindowLimiter(
         HttpContext context, string partitionKey, Func<string, SlidingWindowRateLimiterOptions> factory, string name = "") =>
-        Get(context, partitionKey, factory, name, MosaikRateLimits.RuleOf);
+        GetPartition(context, partitionKey, factory, name, MosaikRateLimits.CreateRule);
 
-    private static RateLimitPartition<string> Get<TOptions>(
-        HttpContext context, string partitionKey, Func<string, TOptions> factory, string name, Func<TOptions, (Limit, int)> ruleOf)
+    private static RateLimitPartition<string> GetPartition<TOptions>(
+        HttpContext context, string partitionKey, Func<string, TOptions> factory, string name, Func<TOptions, (Limit, int)> createRule)
     {
         ArgumentNullException.ThrowIfNull(context);
         ArgumentNullException.ThrowIfNull(partitionKey);
@@ -57,6 +57,6 @@ public static class MosaikRateLimitPartition
         var limits = context.RequestServices.GetService<MosaikRateLimits>()
             ?? throw new InvalidOperationException(
                 "Shared rate limits are not registered. Call builder.Services.AddMosaik(\"name\").AddRateLimits().");
-        return RateLimitPartition.Get(partitionKey, key => limits.Create(key, ruleOf(factory(key)), name, factory));
+        return RateLimitPartition.Get(partitionKey, key => limits.Create(key, createRule(factory(key)), name, factory));
     }
 }

@@ -44,7 +44,7 @@ public sealed partial class MosaikRateLimits
     /// <param name="name">Distinguishes limits that have the same options.</param>
     /// <exception cref="ArgumentException">An option has an invalid value.</exception>
     public RateLimiter CreateTokenBucketLimiter(string key, TokenBucketRateLimiterOptions options, string name = "") =>
-        Create(key, RuleOf(options), name);
+        Create(key, CreateRule(options), name);
 
     /// <summary>
     /// Creates a shared fixed window limiter. A window starts with the first request, and all permits are replenished
@@ -52,7 +52,7 @@ public sealed partial class MosaikRateLimits
     /// </summary>
     /// <inheritdoc cref="CreateTokenBucketLimiter"/>
     public RateLimiter CreateFixedWindowLimiter(string key, FixedWindowRateLimiterOptions options, string name = "") =>
-        Create(key, RuleOf(options), name);
+        Create(key, CreateRule(options), name);
 
     /// <summary>
     /// Creates a shared sliding window limiter with at most 64 segments. A permit is replenished one window after the
@@ -60,25 +60,25 @@ public sealed partial class MosaikRateLimits
     /// </summary>
     /// <inheritdoc cref="CreateTokenBucketLimiter"/>
     public RateLimiter CreateSlidingWindowLimiter(string key, SlidingWindowRateLimiterOptions options, string name = "") =>
-        Create(key, RuleOf(options), name);
+        Create(key, CreateRule(options), name);
 
-    internal static (Limit Limit, int Queue) RuleOf(TokenBucketRateLimiterOptions options) => (
-        new Limit(LimitKind.TokenBucket, Positive(options.TokenLimit), Period(options.ReplenishmentPeriod), Positive(options.TokensPerPeriod)),
-        Queue(options.QueueLimit, options.QueueProcessingOrder));
+    internal static (Limit Limit, int Queue) CreateRule(TokenBucketRateLimiterOptions options) => (
+        new Limit(LimitKind.TokenBucket, ValidatePositive(options.TokenLimit), ValidatePeriod(options.ReplenishmentPeriod), ValidatePositive(options.TokensPerPeriod)),
+        ValidateQueueLimit(options.QueueLimit, options.QueueProcessingOrder));
 
-    internal static (Limit Limit, int Queue) RuleOf(FixedWindowRateLimiterOptions options) => (
-        new Limit(LimitKind.Window, Positive(options.PermitLimit), Period(options.Window), 1),
-        Queue(options.QueueLimit, options.QueueProcessingOrder));
+    internal static (Limit Limit, int Queue) CreateRule(FixedWindowRateLimiterOptions options) => (
+        new Limit(LimitKind.Window, ValidatePositive(options.PermitLimit), ValidatePeriod(options.Window), 1),
+        ValidateQueueLimit(options.QueueLimit, options.QueueProcessingOrder));
 
-    internal static (Limit Limit, int Queue) RuleOf(SlidingWindowRateLimiterOptions options) => (
-        new Limit(LimitKind.Window, Positive(options.PermitLimit), Period(options.Window), Math.Min(Positive(options.SegmentsPerWindow), Limit.MaxSegments)),
-        Queue(options.QueueLimit, options.QueueProcessingOrder));
+    internal static (Limit Limit, int Queue) CreateRule(SlidingWindowRateLimiterOptions options) => (
+        new Limit(LimitKind.Window, ValidatePositive(options.PermitLimit), ValidatePeriod(options.Window), Math.Min(ValidatePositive(options.SegmentsPerWindow), Limit.MaxSegments)),
+        ValidateQueueLimit(options.QueueLimit, options.QueueProcessingOrder));
 
-    internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? factory = null)
+    internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? policyFactory = null)
     {
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(name);
-        if (name.Length == 0 && factory is not null && _batcher.Context.Policy.IsStrict)
+        if (name.Length == 0 && policyFactory is not null && _batcher.Context.Policy.IsStrict)
         {
             throw new ArgumentException(
                 "A shared rate limit must have a name, because unnamed policies with equal options share their permits. "
@@ -92,20 +92,20 @@ public sealed partial class MosaikRateLimits
         var hash = UniqueId.Hash(MemoryMarshal.AsBytes(text.AsSpan()));
         var bucket = new BucketKey(BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()), BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()[8..]));
         var limiter = new SharedLimiter(_batcher, bucket, limit, rule.Queue);
-        if (name.Length == 0 && factory is not null)
-            WarnIfDuplicate(limit, factory.Method, bucket, limiter);
+        if (name.Length == 0 && policyFactory is not null)
+            WarnIfDuplicate(limit, policyFactory.Method, bucket, limiter);
         return limiter;
     }
 
-    private static int Positive(int value, [CallerArgumentExpression(nameof(value))] string name = "") =>
+    private static int ValidatePositive(int value, [CallerArgumentExpression(nameof(value))] string name = "") =>
         value > 0 ? value : throw new ArgumentException($"{name} is {value}; it must be at least 1.", name);
 
-    private static long Period(TimeSpan value, [CallerArgumentExpression(nameof(value))] string name = "") =>
+    private static long ValidatePeriod(TimeSpan value, [CallerArgumentExpression(nameof(value))] string name = "") =>
         value.Ticks is >= TimeSpan.TicksPerMillisecond and <= Limit.MaxPeriod
             ? value.Ticks
             : throw new ArgumentException($"{name} is {value}; it must be between 1 millisecond and 10 years.", name);
 
-    private static int Queue(int limit, QueueProcessingOrder order) =>
+    private static int ValidateQueueLimit(int limit, QueueProcessingOrder order) =>
         limit < 0 ? throw new ArgumentException($"options.QueueLimit is {limit}; it must not be negative.", nameof(limit))
         : limit > 0 && order != QueueProcessingOrder.OldestFirst
             ? throw new ArgumentException("options.QueueProcessingOrder must be OldestFirst for a shared rate limit.", nameof(order))
@@ -120,16 +120,16 @@ public sealed partial class MosaikRateLimits
     /// Warns if two policies share permits because neither passed a limit name. ASP.NET Core does not pass the policy name to a partition,
     /// so this class cannot separate the policies automatically.
     /// </summary>
-    private void WarnIfDuplicate(Limit limit, MethodInfo factory, BucketKey bucket, SharedLimiter limiter)
+    private void WarnIfDuplicate(Limit limit, MethodInfo policyFactory, BucketKey bucket, SharedLimiter limiter)
     {
         // Policies added by a loop or a helper method have the same factory. Detect them by finding two live limiters for the same bucket.
-        var hasDuplicate = _recentLimiters.TryGetValue(bucket, out var other) && !other.IsDisposed;
+        var hasDuplicate = _recentLimiters.TryGetValue(bucket, out var otherLimiter) && !otherLimiter.IsDisposed;
         if (_recentLimiters.Count >= MaxTrackedLimits)
             _recentLimiters.Clear();
         _recentLimiters[bucket] = limiter;
-        if (!_factories.TryGetValue(limit, out var first) && _factories.Count < MaxTrackedLimits)
-            first = _factories.GetOrAdd(limit, factory);
-        if (first is not null && (first != factory || hasDuplicate) && _factories.TryUpdate(limit, null, first))
+        if (!_factories.TryGetValue(limit, out var firstFactory) && _factories.Count < MaxTrackedLimits)
+            firstFactory = _factories.GetOrAdd(limit, policyFactory);
+        if (firstFactory is not null && (firstFactory != policyFactory || hasDuplicate) && _factories.TryUpdate(limit, null, firstFactory))
             DuplicateLimits(_logger, limit.Permits);
     }
 }

@@ -42,11 +42,11 @@ public sealed class MosaikSignalROptions
     internal void Validate()
     {
         if (MaxBytesPerClient < 1)
-            throw Invalid(nameof(MaxBytesPerClient), "must be at least 1");
+            throw CreateOptionError(nameof(MaxBytesPerClient), "must be at least 1");
         if (ResponseTimeout <= TimeSpan.Zero || ResponseTimeout > TimeSpan.FromDays(1))
-            throw Invalid(nameof(ResponseTimeout), "must be greater than zero and at most one day");
+            throw CreateOptionError(nameof(ResponseTimeout), "must be greater than zero and at most one day");
     }
 
-    private static MosaikConfigurationException Invalid(string property, string problem) =>
+    private static MosaikConfigurationException CreateOptionError(string property, string problem) =>
         new($"{nameof(MosaikSignalROptions)}.{property}", problem);
 }

@@ -17,7 +17,7 @@ namespace Mosaik.AspNetCore;
 /// </summary>
 internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogger logger)
 {
-    private const string Title = "Service Unavailable", SafeToRepeat = "safeToRepeat";
+    private const string Title = "Service Unavailable", SafeToRepeatProperty = "safeToRepeat";
 
     /// <summary>The retry delay is short, because a leader election is usually almost complete by the time a call fails.</summary>
     private const string RetryAfterSeconds = "1";
@@ -28,15 +28,15 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
         {
             await next(context).ConfigureAwait(false);
         }
-        catch (Exception thrown) when (CauseOf(thrown) is { } error && IsUnavailability(error) && !context.Response.HasStarted)
+        catch (Exception exception) when (FindMosaikCause(exception) is { } error && IsUnavailability(error) && !context.Response.HasStarted)
         {
             LogRefused(logger, error.Message);
-            var isSafe = IsIdempotent(context.Request.Method) || error.IsSafeToRepeat;
+            var isSafeToRepeat = IsIdempotent(context.Request.Method) || error.IsSafeToRepeat;
             context.Response.Clear();
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
-            if (isSafe)
+            if (isSafeToRepeat)
                 context.Response.Headers.RetryAfter = RetryAfterSeconds;
-            await WriteProblemAsync(context, isSafe).ConfigureAwait(false);
+            await WriteProblemAsync(context, isSafeToRepeat).ConfigureAwait(false);
         }
     }
 
@@ -46,19 +46,19 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
             or GroupOfflineException { Reason: OfflineReason.Diverged };
 
     /// <summary>Returns the underlying Mosaik exception, if any. Data Protection wraps the exceptions that its key repository throws.</summary>
-    private static MosaikException? CauseOf(Exception? error) =>
-        error is CryptographicException or AggregateException { InnerExceptions.Count: 1 } ? CauseOf(error.InnerException) : error as MosaikException;
+    private static MosaikException? FindMosaikCause(Exception? error) =>
+        error is CryptographicException or AggregateException { InnerExceptions.Count: 1 } ? FindMosaikCause(error.InnerException) : error as MosaikException;
 
     // RFC 9110, 9.2.2.
     private static bool IsIdempotent(string method) =>
         HttpMethods.IsGet(method) || HttpMethods.IsHead(method) || HttpMethods.IsPut(method) || HttpMethods.IsDelete(method) || HttpMethods.IsOptions(method);
 
-    private static async Task WriteProblemAsync(HttpContext context, bool isSafe)
+    private static async Task WriteProblemAsync(HttpContext context, bool isSafeToRepeat)
     {
-        var detail = isSafe
+        var detail = isSafeToRepeat
             ? "This replica cannot serve the request at the moment. Retry the request."
             : "This replica cannot determine whether the request took effect. Check the outcome before you retry.";
-        var problem = new ProblemDetails { Status = context.Response.StatusCode, Title = Title, Detail = detail, Extensions = { [SafeToRepeat] = isSafe } };
+        var problem = new ProblemDetails { Status = context.Response.StatusCode, Title = Title, Detail = detail, Extensions = { [SafeToRepeatProperty] = isSafeToRepeat } };
         if (context.RequestServices.GetService<IProblemDetailsService>() is { } service
             && await service.TryWriteAsync(new ProblemDetailsContext { HttpContext = context, ProblemDetails = problem }).ConfigureAwait(false))
         {
@@ -74,7 +74,7 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
             json.WriteString("title", Title);
             json.WriteNumber("status", context.Response.StatusCode);
             json.WriteString("detail", detail);
-            json.WriteBoolean(SafeToRepeat, isSafe);
+            json.WriteBoolean(SafeToRepeatProperty, isSafeToRepeat);
             json.WriteEndObject();
         }
 

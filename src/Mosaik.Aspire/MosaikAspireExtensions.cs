@@ -37,7 +37,7 @@ public static partial class MosaikAspireExtensions
         if (builder.ExecutionContext.IsRunMode)
             builder.Services.AddSingleton<IHostedService>(provider => ActivatorUtilities.CreateInstance<SeedNodeService>(provider, resource));
         else
-            builder.Eventing.Subscribe<BeforeStartEvent>((start, _) => WarnOfTargetsAsync(start, resource));
+            builder.Eventing.Subscribe<BeforeStartEvent>((startEvent, _) => LogTargetWarningsAsync(startEvent, resource));
         return builder.AddResource(resource).ExcludeFromManifest().WithInitialState(
             new CustomResourceSnapshot { ResourceType = "Mosaik", State = KnownResourceStates.Starting, Properties = [] });
     }
@@ -78,9 +78,9 @@ public static partial class MosaikAspireExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(network);
         var (member, resource) = (builder.Resource, network.Resource);
-        if (builder.ApplicationBuilder.Resources.OfType<MosaikResource>().FirstOrDefault(other => other.Members.Contains(member)) is { } joined)
+        if (builder.ApplicationBuilder.Resources.OfType<MosaikResource>().FirstOrDefault(other => other.Members.Contains(member)) is { } existingNetwork)
             throw new InvalidOperationException(
-                $"\"{member.Name}\" already references the network \"{joined.Name}\". "
+                $"\"{member.Name}\" already references the network \"{existingNetwork.Name}\". "
                 + "Configure additional networks with WithEnvironment.");
         if (builder.ApplicationBuilder.ExecutionContext.IsRunMode && member.IsContainer())
         {
@@ -92,10 +92,10 @@ public static partial class MosaikAspireExtensions
         return builder.WithReferenceRelationship(resource).WithEnvironment(context => SetEnvironmentAsync(context, resource));
     }
 
-    private static Task WarnOfTargetsAsync(BeforeStartEvent start, MosaikResource network)
+    private static Task LogTargetWarningsAsync(BeforeStartEvent startEvent, MosaikResource network)
     {
-        var logger = start.Services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.Aspire");
-        foreach (var warning in PublishTargets.WarningsOf(network, start.Model.Resources))
+        var logger = startEvent.Services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.Aspire");
+        foreach (var warning in PublishTargets.GetWarnings(network, startEvent.Model.Resources))
             LogTarget(logger, network.Name, warning);
         return Task.CompletedTask;
     }
@@ -113,6 +113,6 @@ public static partial class MosaikAspireExtensions
         variables["Mosaik__Listen"] = isPublished ? $"0.0.0.0:{Port}" : "127.0.0.1:0";
         variables["Mosaik__Peers"] = isPublished
             ? string.Join(',', network.PublishedPeers ?? network.Members.Select(static member => $"dns:{member.Name.ToLowerInvariant()}:{Port}"))
-            : await network.SeedNode.AddressAsync(context.CancellationToken).ConfigureAwait(false);
+            : await network.SeedNode.GetAddressAsync(context.CancellationToken).ConfigureAwait(false);
     }
 }

@@ -10,16 +10,16 @@ namespace Mosaik.Backup.Azure;
 /// <summary>Stores a backup in Azure Blob Storage. The main package loads this class by name for <c>azure://</c> URLs.</summary>
 internal sealed class AzureBackupStore : BackupStore
 {
-    private const string Form = "azure://ACCOUNT/CONTAINER/PATH", ConnectionVariable = "AZURE_STORAGE_CONNECTION_STRING";
+    private const string UrlFormat = "azure://ACCOUNT/CONTAINER/PATH", ConnectionStringVariable = "AZURE_STORAGE_CONNECTION_STRING";
 
     private readonly BlobContainerClient _container;
     private readonly string _prefix;
 
     public AzureBackupStore(Uri url)
     {
-        var parts = new CloudStoreUrl(url, Form, "endpoint");
+        var parts = new CloudStoreUrl(url, UrlFormat, "endpoint");
         if (parts.Prefix.Split('/', 2) is not [var container, var prefix] || url.Host.Contains('.', StringComparison.Ordinal))
-            throw new FormatException($"The URL must have the form {Form}, where ACCOUNT is the name of the storage account.");
+            throw new FormatException($"The URL must have the form {UrlFormat}, where ACCOUNT is the name of the storage account.");
         (_container, _prefix) = (CreateClient(url.Host, parts.Endpoint).GetBlobContainerClient(container), prefix);
     }
 
@@ -74,7 +74,7 @@ internal sealed class AzureBackupStore : BackupStore
         var options = new BlobClientOptions { Retry = { MaxRetries = 0 }, Diagnostics = { IsDistributedTracingEnabled = false } };
 
         // The application may use the variable for another account, which must not receive the backup.
-        return Environment.GetEnvironmentVariable(ConnectionVariable) is [_, ..] text && new BlobServiceClient(text, options) is var client && client.AccountName == account
+        return Environment.GetEnvironmentVariable(ConnectionStringVariable) is [_, ..] connectionString && new BlobServiceClient(connectionString, options) is var client && client.AccountName == account
             ? client
             : new BlobServiceClient(endpoint ?? new Uri($"https://{account}.blob.core.windows.net"), new DefaultAzureCredential(), options);
     }

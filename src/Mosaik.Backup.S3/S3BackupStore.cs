@@ -28,7 +28,7 @@ internal sealed class S3BackupStore : BackupStore
 
     public override async Task<bool> TryCreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken)
     {
-        await RequireBucketAsync(cancellationToken).ConfigureAwait(false);
+        await ThrowIfBucketMissingAsync(cancellationToken).ConfigureAwait(false);
         using var stream = ObjectContent.OpenStream(content);
         var request = new PutObjectRequest { BucketName = _bucket, Key = _url.Prefix + name, InputStream = stream, IfNoneMatch = "*", UseChunkEncoding = false };
         try
@@ -52,14 +52,14 @@ internal sealed class S3BackupStore : BackupStore
         }
         catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
         {
-            await RequireBucketAsync(cancellationToken).ConfigureAwait(false);
+            await ThrowIfBucketMissingAsync(cancellationToken).ConfigureAwait(false);
             return null;
         }
     }
 
     public override async IAsyncEnumerable<StoredObject> ListAsync(string prefix, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await RequireBucketAsync(cancellationToken).ConfigureAwait(false);
+        await ThrowIfBucketMissingAsync(cancellationToken).ConfigureAwait(false);
         var request = new ListObjectsV2Request { BucketName = _bucket, Prefix = _url.Prefix + prefix };
         await foreach (var item in _client.Value.Paginators.ListObjectsV2(request).S3Objects.WithCancellation(cancellationToken).ConfigureAwait(false))
         {
@@ -79,7 +79,7 @@ internal sealed class S3BackupStore : BackupStore
     }
 
     /// <summary>Throws if the bucket is missing. Some compatible services would otherwise create a mistyped bucket on the first write.</summary>
-    private async Task RequireBucketAsync(CancellationToken cancellationToken)
+    private async Task ThrowIfBucketMissingAsync(CancellationToken cancellationToken)
     {
         if (_hasCheckedBucket)
             return;

@@ -9,7 +9,7 @@ namespace Mosaik.Cli;
 /// <summary>One row of the <c>mosaik dht</c> output: a node that is published in the DHT, an invalid record, or an empty slot.</summary>
 internal sealed record DhtListingEntry
 {
-    private const long LatestMicroseconds = 253_402_300_799_000_000; // the end of the year 9999
+    private const long MaxUnixMicroseconds = 253_402_300_799_000_000; // the end of the year 9999
 
     /// <summary>The node, or null if the entry is empty or invalid.</summary>
     public EndpointAddress? Node { get; init; }
@@ -21,7 +21,7 @@ internal sealed record DhtListingEntry
     public DateTimeOffset? WrittenAt { get; init; }
 
     /// <summary>The number of peers that the node reported.</summary>
-    public int? Peers { get; init; }
+    public int? PeerCount { get; init; }
 
     /// <summary>Reads the shared record, which is a single DHT item that lists several nodes of the network.</summary>
     public static async Task<DhtListingEntry[]> ReadSharedAsync(DhtNode dht, NetworkId network, CancellationToken cancellation)
@@ -30,13 +30,13 @@ internal sealed record DhtListingEntry
         if (await ReadAsync(dht, record.Key, cancellation) is not { } item)
             return [];
         return record.Read(item.Value.Span) is { } entries
-            ? [.. entries.Select(e => new DhtListingEntry { Node = new EndpointAddress(e.Peer, e.Addresses), WrittenAt = TimeOf(item), Peers = e.Peers })]
-            : [new DhtListingEntry { Problem = "malformed record", WrittenAt = TimeOf(item) }];
+            ? [.. entries.Select(e => new DhtListingEntry { Node = new EndpointAddress(e.Peer, e.Addresses), WrittenAt = GetWriteTime(item), PeerCount = e.PeerCount })]
+            : [new DhtListingEntry { Problem = "malformed record", WrittenAt = GetWriteTime(item) }];
     }
 
     /// <summary>Reads the Rust-compatible format, which consists of 16 DHT items (slots) with one node each.</summary>
     public static Task<DhtListingEntry[]> ReadSlotsAsync(DhtNode dht, NetworkId network, CancellationToken cancellation) =>
-        Task.WhenAll(SlotRecord.Of(network).Select(async slot =>
+        Task.WhenAll(SlotRecord.CreateAll(network).Select(async slot =>
         {
             if (await ReadAsync(dht, slot.Key, cancellation) is not { } item)
                 return new DhtListingEntry();
@@ -46,7 +46,7 @@ internal sealed record DhtListingEntry
             {
                 Node = node,
                 Problem = node is not null ? null : hasId ? "malformed peer id" : "missing _id",
-                WrittenAt = TimeOf(item),
+                WrittenAt = GetWriteTime(item),
             };
         }));
 
@@ -57,7 +57,7 @@ internal sealed record DhtListingEntry
     /// Returns an item's write time, which nodes store in the sequence number. Returns null if the number is out of range, because anyone
     /// who knows the network name can write arbitrary values.
     /// </summary>
-    private static DateTimeOffset? TimeOf(MutableItem item) => item.Sequence is >= 0 and < LatestMicroseconds
+    private static DateTimeOffset? GetWriteTime(MutableItem item) => item.Sequence is >= 0 and < MaxUnixMicroseconds
         ? DateTimeOffset.UnixEpoch.AddTicks(item.Sequence * TimeSpan.TicksPerMicrosecond)
         : null;
 }

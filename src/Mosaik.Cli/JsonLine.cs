@@ -11,15 +11,15 @@ internal static class JsonLine
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     /// <summary>Formats an object with the given properties, omitting null values.</summary>
-    public static string Of(params ReadOnlySpan<(string Name, object? Value)> members)
+    public static string Format(params ReadOnlySpan<(string Name, object? Value)> properties)
     {
         using var buffer = new MemoryStream();
         using (var writer = new Utf8JsonWriter(buffer, Options))
         {
             writer.WriteStartObject();
-            foreach (var (name, value) in members)
+            foreach (var (name, value) in properties)
             {
-                foreach (var field in FormerNames.Expand(name))
+                foreach (var field in FormerNames.GetPropertyNames(name))
                     Write(writer, field, value);
             }
 

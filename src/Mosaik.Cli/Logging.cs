@@ -6,7 +6,7 @@ namespace Mosaik.Cli;
 /// <summary>Configures logging to stderr. The level comes from <c>MOSAIK_LOG</c> or <c>-v</c>.</summary>
 internal static class Logging
 {
-    public const string Variable = "MOSAIK_LOG";
+    public const string VariableName = "MOSAIK_LOG";
 
     /// <summary>
     /// Creates the logger factory, in which the <paramref name="quietCategories"/> log only warnings and errors. <c>MOSAIK_LOG</c> overrides the
@@ -14,7 +14,7 @@ internal static class Logging
     /// </summary>
     public static ILoggerFactory Create(LogLevel level, params IReadOnlyList<string> quietCategories)
     {
-        var setting = Environment.GetEnvironmentVariable(Variable) ?? "";
+        var setting = Environment.GetEnvironmentVariable(VariableName) ?? "";
         return LoggerFactory.Create(builder =>
         {
             builder.SetMinimumLevel(level);
@@ -23,13 +23,13 @@ internal static class Logging
             foreach (var part in setting.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
             {
                 var (category, text) = part.Split('=') is [var name, var value] ? (name, value) : (null, part);
-                if (ParseLevel(text) is not { } wanted)
+                if (ParseLevel(text) is not { } parsedLevel)
                     throw new ToolException(
-                        $"{Variable}: the level must be trace, debug, info, warn or error, not '{text}'");
+                        $"{VariableName}: the level must be trace, debug, info, warn or error, not '{text}'");
                 if (category is null)
-                    builder.SetMinimumLevel(wanted);
+                    builder.SetMinimumLevel(parsedLevel);
                 else
-                    builder.AddFilter(category, wanted);
+                    builder.AddFilter(category, parsedLevel);
             }
 
             builder.AddSimpleConsole(options =>

@@ -10,7 +10,7 @@ namespace Mosaik.Cli;
 /// <summary>The local node of a CLI command. It shuts down gracefully when the command finishes.</summary>
 internal sealed class Node
 {
-    private const string DataProperty = "NetworkOptions.DataDirectory";
+    private const string DataDirectoryOptionName = "NetworkOptions.DataDirectory";
 
     /// <summary>How long a cancelled command may take to stop.</summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(5);
@@ -18,11 +18,11 @@ internal sealed class Node
     /// <summary>How long to wait for a relay connection before printing the address, and how often to check.</summary>
     private static readonly TimeSpan RelayTimeout = TimeSpan.FromSeconds(5), PollInterval = TimeSpan.FromMilliseconds(20);
 
-    private Node(Network network, ILoggerFactory logging, ParseResult parsed, NodeSettings settings, CancellationToken stop)
+    private Node(Network network, ILoggerFactory logging, ParseResult parseResult, NodeSettings settings, CancellationToken stop)
     {
         Network = network;
         Logging = logging;
-        Parsed = parsed;
+        ParseResult = parseResult;
         Settings = settings;
         AddressPrinted = PrintAddressAsync(stop);
     }
@@ -31,20 +31,20 @@ internal sealed class Node
 
     public ILoggerFactory Logging { get; }
 
-    public ParseResult Parsed { get; }
+    public ParseResult ParseResult { get; }
 
     public NodeSettings Settings { get; }
 
     /// <summary>Completes when the node's address is ready to be shared and, if the command shows the address, has been printed.</summary>
     public Task AddressPrinted { get; }
 
-    public StreamId Stream => Parsed.GetRequiredValue(NodeOptions.Stream);
+    public StreamId Stream => ParseResult.GetRequiredValue(NodeOptions.Stream);
 
-    public bool Json => Parsed.GetValue(NodeOptions.Json);
+    public bool IsJsonOutput => ParseResult.GetValue(NodeOptions.Json);
 
     /// <summary>Starts the node, prints its address on stderr, runs the command, and stops the node.</summary>
     public static async Task<int> RunAsync(
-        ParseResult parsed,
+        ParseResult parseResult,
         NodeSettings settings,
         Func<Node, CancellationToken, Task<int>> command,
         CancellationToken cancellation)
@@ -55,12 +55,12 @@ internal sealed class Node
             var options = new NetworkOptions
             {
                 Name = settings.Name,
-                DefaultName = $"{TopLevelNameOf(parsed.CommandResult.Command)}@{Environment.MachineName}",
+                DefaultName = $"{GetTopLevelName(parseResult.CommandResult.Command)}@{Environment.MachineName}",
                 SecretKey = settings.Secret is { } secret ? SecretKey.FromText(secret) : null,
-                Key = settings.Key,
+                Key = settings.NetworkKey,
                 PreviousKey = settings.PreviousKey,
                 DataDirectory = settings.DataDirectory,
-                BindAddresses = settings.Listen,
+                BindAddresses = settings.BindAddresses,
                 Peers = settings.BootstrapPeers,
                 OnlineTimeout = TimeSpan.Zero, // an unreachable relay must not delay direct connections
                 Discovery = settings.Discovery,
@@ -76,20 +76,20 @@ internal sealed class Node
                 LoggerFactory = logging,
             };
             await using var network = await Network.StartAsync(settings.Network, options, cancellation).ConfigureAwait(false);
-            var node = new Node(network, logging, parsed, settings, network.Local.Termination);
+            var node = new Node(network, logging, parseResult, settings, network.Local.Termination);
             return await RunCommandAsync(network, token => command(node, token), cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
             // Ctrl+C or SIGTERM was received, and the node has shut down gracefully. If the command had a task to finish, report a failure
             // so that scripts can detect the interruption.
-            return settings.Goal is { } goal ? throw new ToolException($"interrupted before {goal}") : ExitCode.Success;
+            return settings.CompletionText is { } completionText ? throw new ToolException($"interrupted before {completionText}") : ExitCode.Success;
         }
-        catch (MosaikConfigurationException error) when (error.Message.Contains(DataProperty, StringComparison.Ordinal))
+        catch (MosaikConfigurationException error) when (error.Message.Contains(DataDirectoryOptionName, StringComparison.Ordinal))
         {
             throw new ToolException(error.Message
-                .Replace(DataProperty, NodeOptions.Data.Name, StringComparison.Ordinal)
-                .Replace("NetworkOptions.SecretKey", NodeOptions.Secret.Text.Name, StringComparison.Ordinal));
+                .Replace(DataDirectoryOptionName, NodeOptions.DataDirectory.Name, StringComparison.Ordinal)
+                .Replace("NetworkOptions.SecretKey", NodeOptions.Secret.ValueOption.Name, StringComparison.Ordinal));
         }
         catch (ChannelClosedException error) when (error.InnerException is MosaikException cause)
         {
@@ -97,8 +97,8 @@ internal sealed class Node
         }
     }
 
-    private static string TopLevelNameOf(Command command) =>
-        command.Parents.OfType<Command>().FirstOrDefault() is { } parent and not RootCommand ? TopLevelNameOf(parent) : command.Name;
+    private static string GetTopLevelName(Command command) =>
+        command.Parents.OfType<Command>().FirstOrDefault() is { } parent and not RootCommand ? GetTopLevelName(parent) : command.Name;
 
     private async Task PrintAddressAsync(CancellationToken stop)
     {
@@ -111,7 +111,7 @@ internal sealed class Node
         }
 
         if (Settings.ShowsAddress)
-            await Parsed.InvocationConfiguration.Error.WriteLineAsync(PeerText.Of(Network.Local.Address)).ConfigureAwait(false);
+            await ParseResult.InvocationConfiguration.Error.WriteLineAsync(PeerText.Format(Network.Local.Address)).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -123,13 +123,13 @@ internal sealed class Node
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         using var deadline = new CancellationTokenSource();
-        using var onStop = cancellation.Register(() => deadline.CancelAfter(StopTimeout));
-        var work = Task.Run(() => command(stop.Token), CancellationToken.None);
-        await Task.WhenAny(work, network.Completion).WaitAsync(deadline.Token).ConfigureAwait(false);
+        using var stopRegistration = cancellation.Register(() => deadline.CancelAfter(StopTimeout));
+        var commandTask = Task.Run(() => command(stop.Token), CancellationToken.None);
+        await Task.WhenAny(commandTask, network.Completion).WaitAsync(deadline.Token).ConfigureAwait(false);
         if (!network.Local.Termination.IsCancellationRequested)
-            return await work.ConfigureAwait(false);
+            return await commandTask.ConfigureAwait(false);
         await stop.CancelAsync().ConfigureAwait(false);
-        await ((Task)work).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // report the node's error instead
+        await ((Task)commandTask).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // report the node's error instead
         try
         {
             await network.Completion.ConfigureAwait(false);

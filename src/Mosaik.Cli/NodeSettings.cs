@@ -19,7 +19,7 @@ internal sealed record NodeSettings
     /// <summary>The node identity key as text. Null generates a key.</summary>
     public string? Secret { get; init; }
 
-    public string? Key { get; init; }
+    public string? NetworkKey { get; init; }
 
     /// <summary>The previous network key during a key rotation.</summary>
     public string? PreviousKey { get; init; }
@@ -27,7 +27,7 @@ internal sealed record NodeSettings
     /// <summary>The directory for the node's identity and collections. Null disables persistence.</summary>
     public string? DataDirectory { get; init; }
 
-    public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
+    public IReadOnlyList<IPEndPoint> BindAddresses { get; init; } = [];
 
     /// <summary>The seed nodes (<c>ID@HOST:PORT</c>). The node contacts them at startup, and again after losing contact.</summary>
     public IReadOnlyList<string> BootstrapPeers { get; init; } = [];
@@ -66,50 +66,50 @@ internal sealed record NodeSettings
     /// The text that follows "interrupted before" in the error message when the command is interrupted, such as "the peers were listed".
     /// Null for a long-running command, which exits successfully when interrupted.
     /// </summary>
-    public string? Goal { get; init; }
+    public string? CompletionText { get; init; }
 
     /// <summary>Reads the options that <see cref="NodeOptions.AddTo"/> has added.</summary>
-    public static NodeSettings Of(ParseResult parsed) => new()
+    public static NodeSettings FromCommandLine(ParseResult parseResult) => new()
     {
-        Network = NetworkId.From(parsed.GetRequiredValue(NodeOptions.Network)),
-        Name = parsed.GetValue(NodeOptions.Name),
-        Secret = NodeOptions.Secret.ValueOf(parsed),
-        Key = NodeOptions.Key.ValueOf(parsed),
-        DataDirectory = parsed.GetValue(NodeOptions.Data),
-        Listen = parsed.GetValue(NodeOptions.Listen) ?? [],
-        BootstrapPeers = parsed.GetValue(NodeOptions.Peers) ?? [],
-        Discovery = DiscoveryOf(parsed) with { Tags = [.. (parsed.GetValue(NodeOptions.Tags) ?? []).Select(Tag.From)] },
-        Mdns = parsed.GetValue(NodeOptions.Mdns),
-        DhtNodes = parsed.GetValue(NodeOptions.Dht) ?? [],
-        DhtScheme = parsed.GetValue(NodeOptions.Scheme),
-        Relay = RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
-        RelayToken = NodeOptions.RelayTokenOf(parsed),
-        RelayOnly = parsed.GetValue(NodeOptions.RelayOnly),
-        PortMapping = !parsed.GetValue(NodeOptions.NoPortMapping),
-        PortGuessing = !parsed.GetValue(NodeOptions.NoPortGuessing),
-        LogLevel = parsed.GetValue(NodeOptions.Verbose) ? LogLevel.Debug : LogLevel.Warning,
+        Network = NetworkId.From(parseResult.GetRequiredValue(NodeOptions.Network)),
+        Name = parseResult.GetValue(NodeOptions.Name),
+        Secret = NodeOptions.Secret.ReadValue(parseResult),
+        NetworkKey = NodeOptions.NetworkKeyOption.ReadValue(parseResult),
+        DataDirectory = parseResult.GetValue(NodeOptions.DataDirectory),
+        BindAddresses = parseResult.GetValue(NodeOptions.Listen) ?? [],
+        BootstrapPeers = parseResult.GetValue(NodeOptions.Peers) ?? [],
+        Discovery = ReadDiscoveryOptions(parseResult) with { Tags = [.. (parseResult.GetValue(NodeOptions.Tags) ?? []).Select(Tag.From)] },
+        Mdns = parseResult.GetValue(NodeOptions.Mdns),
+        DhtNodes = parseResult.GetValue(NodeOptions.Dht) ?? [],
+        DhtScheme = parseResult.GetValue(NodeOptions.Scheme),
+        Relay = RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
+        RelayToken = NodeOptions.GetRelayToken(parseResult),
+        RelayOnly = parseResult.GetValue(NodeOptions.RelayOnly),
+        PortMapping = !parseResult.GetValue(NodeOptions.NoPortMapping),
+        PortGuessing = !parseResult.GetValue(NodeOptions.NoPortGuessing),
+        LogLevel = parseResult.GetValue(NodeOptions.Verbose) ? LogLevel.Debug : LogLevel.Warning,
     };
 
     /// <summary>
     /// Reads the settings for a read-only command, which normally joins as an observer that other nodes do not list. If no discovery method
     /// is configured, other nodes must connect to this node, so it joins as a regular node instead.
     /// </summary>
-    public static NodeSettings ForObserver(ParseResult parsed)
+    public static NodeSettings CreateForObserver(ParseResult parseResult)
     {
-        var settings = Of(parsed);
+        var settings = FromCommandLine(parseResult);
         var canDiscover = settings.BootstrapPeers.Count > 0 || settings.Mdns || settings.DhtNodes.Count > 0;
         return settings with { Discovery = settings.Discovery with { IsObserver = canDiscover } };
     }
 
     public NodeSettings WithRttProbes() => this with { Discovery = Discovery with { RttProbe = RttProbe.Always } };
 
-    public static DiscoveryOptions DiscoveryOf(ParseResult parsed)
+    public static DiscoveryOptions ReadDiscoveryOptions(ParseResult parseResult)
     {
         var options = new DiscoveryOptions();
         return options with
         {
-            PurgeAfter = parsed.GetValue(NodeOptions.PurgeAfter) ?? options.PurgeAfter,
-            AnnounceInterval = parsed.GetValue(NodeOptions.AnnounceInterval) ?? options.AnnounceInterval,
+            PurgeAfter = parseResult.GetValue(NodeOptions.PurgeAfter) ?? options.PurgeAfter,
+            AnnounceInterval = parseResult.GetValue(NodeOptions.AnnounceInterval) ?? options.AnnounceInterval,
         };
     }
 }

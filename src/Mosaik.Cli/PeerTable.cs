@@ -12,16 +12,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli;
 
 /// <summary>Formats peers as a table or as JSON, from their peer entries and status reports.</summary>
-/// <param name="local">Provides the network paths.</param>
+/// <param name="localNode">Provides the network paths.</param>
 /// <param name="overview">Provides the names and reachability.</param>
-internal sealed class PeerTable(LocalNode local, NetworkOverview overview)
+internal sealed class PeerTable(LocalNode localNode, NetworkOverview overview)
 {
     private readonly Dictionary<PeerId, NodeView> _nodes = overview.Nodes.ToDictionary(static node => node.Id);
     private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
 
-    public static string JsonOfRemoved(PeerId id) => JsonLine.Of(("event", "removed"), ("id", id));
+    public static string FormatRemovalJson(PeerId id) => JsonLine.Format(("event", "removed"), ("id", id));
 
-    public string Format(IEnumerable<PeerInfo> peers)
+    public string FormatTable(IEnumerable<PeerInfo> peers)
     {
         var table = new TextTable(("ID", 0), ("NAME", 0), ("TAGS", 0), ("STREAMS", 0), ("GROUPS", 0), ("RTT", 0), ("AGE", 0), ("ADDRESS", 0), ("PATH", 0));
         var (streams, groups) = (overview.Streams.ToDictionary(static s => s.Id, static s => s.Name), overview.Groups.ToDictionary(static g => g.Id, static g => g.Name));
@@ -30,64 +30,64 @@ internal sealed class PeerTable(LocalNode local, NetworkOverview overview)
             var node = _nodes.GetValueOrDefault(peer.Id);
             table.Add(
                 peer.Id.ToString("S"),
-                NameOf(peer.Id) ?? "-",
+                FindName(peer.Id) ?? "-",
                 Abbreviate(node?.Tags.Select(static t => t.Name) ?? peer.Tags.Select(static t => t.ToString("S"))),
                 Abbreviate(peer.Streams.Select(s => streams.GetValueOrDefault(s) ?? s.ToString("S"))),
                 Abbreviate(peer.Groups.Select(g => groups.GetValueOrDefault(g) ?? g.ToString("S"))),
-                RttOf(peer) is { } rtt ? DurationText.Format(rtt) : "-",
-                DurationText.Format(AgeOf(peer)),
+                GetRtt(peer) is { } rtt ? DurationText.Format(rtt) : "-",
+                DurationText.Format(GetAge(peer)),
                 peer.Address.EndPoints.FirstOrDefault()?.ToString() ?? "-",
-                node?.Outage is not null ? Screen.StateOf(node, _now) : OverviewJson.NameOf(PathTo(peer.Id)) ?? "-");
+                node?.Outage is not null ? OverviewRenderer.FormatNodeState(node, _now) : OverviewJson.GetJsonValue(FindPath(peer.Id)) ?? "-");
         }
 
-        return string.Join('\n', table.Lines(int.MaxValue, table.Count));
+        return string.Join('\n', table.RenderLines(int.MaxValue, table.RowCount));
     }
 
     /// <summary>Formats one peer as a JSON object, with full ids.</summary>
-    public string JsonOf(PeerInfo peer, string? eventName = null) => JsonLine.Of(
+    public string FormatJson(PeerInfo peer, string? eventName = null) => JsonLine.Format(
         ("event", eventName),
         ("id", peer.Id),
-        ("label", NameOf(peer.Id)),
+        ("label", FindName(peer.Id)),
         ("tags", peer.Tags.Select(static t => t.ToString())),
         ("streams", peer.Streams.Select(static s => s.ToString())),
         ("groups", peer.Groups.Select(static g => g.ToString())),
         ("addresses", peer.Address.Addresses.Select(static a => a.ToString())),
-        ("started", OverviewJson.TextOf(peer.StartedAt)),
-        ("rttMs", RttOf(peer) is { } rtt ? Math.Round(rtt.TotalMilliseconds, 3) : null),
-        ("ageMs", (long)AgeOf(peer).TotalMilliseconds),
-        ("path", OverviewJson.NameOf(PathTo(peer.Id))),
-        ("pathAddress", PathTo(peer.Id)?.ToString()),
-        ("node.unresponsiveSince", OverviewJson.TextOf(OutageOf(peer.Id)?.Since)),
-        ("node.reason", OutageOf(peer.Id) is { } outage ? Phrases.Reason(outage.Why) : null));
+        ("started", OverviewJson.FormatTime(peer.StartedAt)),
+        ("rttMs", GetRtt(peer) is { } rtt ? Math.Round(rtt.TotalMilliseconds, 3) : null),
+        ("ageMs", (long)GetAge(peer).TotalMilliseconds),
+        ("path", OverviewJson.GetJsonValue(FindPath(peer.Id))),
+        ("pathAddress", FindPath(peer.Id)?.ToString()),
+        ("node.unresponsiveSince", OverviewJson.FormatTime(FindOutage(peer.Id)?.Since)),
+        ("node.reason", FindOutage(peer.Id) is { } outage ? Phrases.DescribeOutage(outage.Why) : null));
 
     /// <summary>Describes the network path to a peer, or the reason why the peer is unreachable. Returns null if neither is known yet.</summary>
     public string? DescribePath(PeerId peer) => _nodes.GetValueOrDefault(peer) switch
     {
         null or { State: NodeState.Unknown } => null,
-        { Outage: { } outage } node => $"{node.Name} does not answer: {Phrases.Reason(outage.Why)}",
+        { Outage: { } outage } node => $"{node.Name} does not answer: {Phrases.DescribeOutage(outage.Why)}",
         { Path: TransportAddress.Relay relay } node => $"{node.Name} is reached through the relay {SettingText.Visible(relay.Url)}",
-        { Path: { } direct } node => $"{node.Name} is reached directly, at {direct}",
+        { Path: { } directPath } node => $"{node.Name} is reached directly, at {directPath}",
         _ => null,
     };
 
     private static string Abbreviate(IEnumerable<string> names)
     {
-        const int shown = 3;
-        var all = names.ToList();
-        var text = string.Join(",", all.Take(shown));
-        return all.Count == 0 ? "-"
-            : all.Count > shown ? text + string.Create(CultureInfo.InvariantCulture, $",+{all.Count - shown}")
+        const int maxNames = 3;
+        var allNames = names.ToList();
+        var text = string.Join(",", allNames.Take(maxNames));
+        return allNames.Count == 0 ? "-"
+            : allNames.Count > maxNames ? text + string.Create(CultureInfo.InvariantCulture, $",+{allNames.Count - maxNames}")
             : text;
     }
 
-    private string? NameOf(PeerId peer) => overview.NameOf(peer) is var name && name != peer.ToString("S") ? name : null;
+    private string? FindName(PeerId peer) => overview.GetNodeName(peer) is var name && name != peer.ToString("S") ? name : null;
 
-    private (DateTimeOffset Since, OutageReason Why)? OutageOf(PeerId peer) => _nodes.GetValueOrDefault(peer)?.Outage;
+    private (DateTimeOffset Since, OutageReason Why)? FindOutage(PeerId peer) => _nodes.GetValueOrDefault(peer)?.Outage;
 
-    private TimeSpan? RttOf(PeerInfo peer) => OutageOf(peer.Id) is null ? peer.Rtt : null;
+    private TimeSpan? GetRtt(PeerInfo peer) => FindOutage(peer.Id) is null ? peer.Rtt : null;
 
-    private TransportAddress? PathTo(PeerId peer) => OutageOf(peer) is null ? local.PathTo(peer) : null;
+    private TransportAddress? FindPath(PeerId peer) => FindOutage(peer) is null ? localNode.PathTo(peer) : null;
 
     /// <summary>Returns the age of a peer entry, clamped to zero in case of clock skew.</summary>
-    private TimeSpan AgeOf(PeerInfo peer) => _now > peer.UpdatedAt ? _now - peer.UpdatedAt : TimeSpan.Zero;
+    private TimeSpan GetAge(PeerInfo peer) => _now > peer.UpdatedAt ? _now - peer.UpdatedAt : TimeSpan.Zero;
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Cli;
 internal static class PeerText
 {
     /// <summary>Includes only one IP address, preferably IPv4 because it needs no brackets.</summary>
-    public static string Of(EndpointAddress address)
+    public static string Format(EndpointAddress address)
     {
         string[] addresses = [.. address.EndPoints.OrderBy(e => e.AddressFamily).Take(1).Select(static e => e.ToString()), .. address.Relays];
         return addresses.Length == 0 ? address.Id.ToString() : UntrustedText.SanitizeLine($"{address.Id}@{string.Join(',', addresses)}");

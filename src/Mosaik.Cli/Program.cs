@@ -20,7 +20,7 @@ internal static class Program
 
     // Windows-style help switches. They are treated as --help only if the command does not consume them as an argument, because "/h" could
     // also be a key or a set element.
-    private static readonly string[] HelpWithSlash = ["/?", "/h"];
+    private static readonly string[] WindowsHelpSwitches = ["/?", "/h"];
 
     private static readonly RootCommand Root = CreateRoot();
 
@@ -28,48 +28,48 @@ internal static class Program
     /// <param name="args">The command line.</param>
     /// <param name="variables">The environment.</param>
     /// <param name="output">Receives help text and command output.</param>
-    /// <param name="errors">Receives error messages.</param>
-    /// <param name="stop">Requests a graceful shutdown.</param>
+    /// <param name="stderr">Receives error messages.</param>
+    /// <param name="cancellation">Requests a graceful shutdown.</param>
     public static async Task<int> RunAsync(
-        string[] args, IReadOnlyDictionary<string, string> variables, TextWriter output, TextWriter errors, CancellationToken stop)
+        string[] args, IReadOnlyDictionary<string, string> variables, TextWriter output, TextWriter stderr, CancellationToken cancellation)
     {
-        var parsed = Root.Parse(args, ParserSettings);
-        if (parsed.UnmatchedTokens.Intersect(HelpWithSlash, StringComparer.Ordinal).Any())
-            parsed = Root.Parse(args = [.. args.Select(static argument => HelpWithSlash.Contains(argument) ? "--help" : argument)], ParserSettings);
-        string[] path = [.. PathOf(parsed.CommandResult.Command)];
+        var parseResult = Root.Parse(args, ParserSettings);
+        if (parseResult.UnmatchedTokens.Intersect(WindowsHelpSwitches, StringComparer.Ordinal).Any())
+            parseResult = Root.Parse(args = [.. args.Select(static argument => WindowsHelpSwitches.Contains(argument) ? "--help" : argument)], ParserSettings);
+        string[] path = [.. GetCommandPath(parseResult.CommandResult.Command)];
         try
         {
-            if (parsed.Action is not HelpAction)
-                parsed = OptionVariables.Apply(parsed, path, args, variables, extended => Root.Parse(extended, ParserSettings));
-            if (parsed.Errors.Count > 0)
-                throw new UsageException(UsageException.ProblemOf(parsed));
-            return await parsed.InvokeAsync(
-                new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null, Output = output, Error = errors },
-                stop);
+            if (parseResult.Action is not HelpAction)
+                parseResult = EnvironmentOptions.Apply(parseResult, path, args, variables, extendedArgs => Root.Parse(extendedArgs, ParserSettings));
+            if (parseResult.Errors.Count > 0)
+                throw new UsageException(UsageException.FormatFirstError(parseResult));
+            return await parseResult.InvokeAsync(
+                new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null, Output = output, Error = stderr },
+                cancellation);
         }
         catch (UsageException wrong)
         {
             var command = string.Join(' ', ["mosaik", .. path]);
-            await errors.WriteLineAsync(UntrustedText.SanitizeLine($"{command}: {wrong.Message.TrimEnd('.')} (see '{command} --help')"));
+            await stderr.WriteLineAsync(UntrustedText.SanitizeLine($"{command}: {wrong.Message.TrimEnd('.')} (see '{command} --help')"));
             return ExitCode.Usage;
         }
-        catch (IOException error) when (StandardOutput.HasNoReader(error))
+        catch (IOException error) when (StandardOutput.IsOutputClosedError(error))
         {
             return ExitCode.Success; // the reader closed the pipe, as `head` does
         }
         catch (Exception error) when (error is ToolException or MosaikException or IOException or UnauthorizedAccessException)
         {
-            await errors.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik: {error.Message}"));
+            await stderr.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik: {error.Message}"));
             return ExitCode.Failure;
         }
     }
 
     private static async Task<int> Main(string[] args)
     {
-        SystemConsole.Current.Prepare();
+        SystemConsole.Current.Initialize();
         StandardOutput.Install();
         StandardError.Install();
-        if (StartupEnvironment.FirstInvalidArgument(args) is { } argument)
+        if (StartupEnvironment.FindInvalidArgument(args) is { } argument)
         {
             await Console.Error.WriteLineAsync(
                 $"mosaik: argument {argument + 1} is not UTF-8; set the terminal to UTF-8, "
@@ -79,11 +79,11 @@ internal static class Program
 
         try
         {
-            return await RunAsync(args, StartupEnvironment.Variables(), Console.Out, Console.Error, StopSignals.Listen());
+            return await RunAsync(args, StartupEnvironment.GetMosaikVariables(), Console.Out, Console.Error, StopSignals.Register());
         }
         finally
         {
-            SystemConsole.Current.Restore();
+            SystemConsole.Current.RestoreSettings();
         }
     }
 
@@ -113,12 +113,12 @@ internal static class Program
         };
         foreach (var command in CollectionCommands.Create())
             root.Subcommands.Add(command);
-        foreach (var alias in HelpWithSlash)
+        foreach (var alias in WindowsHelpSwitches)
             root.Options.OfType<HelpOption>().Single().Aliases.Remove(alias);
         return root;
     }
 
     /// <summary>Returns the command names from the top level down, such as <c>["map", "set"]</c> for <c>mosaik map set</c>.</summary>
-    private static IEnumerable<string> PathOf(Command command) =>
-        command is RootCommand ? [] : PathOf(command.Parents.OfType<Command>().First()).Append(command.Name);
+    private static IEnumerable<string> GetCommandPath(Command command) =>
+        command is RootCommand ? [] : GetCommandPath(command.Parents.OfType<Command>().First()).Append(command.Name);
 }

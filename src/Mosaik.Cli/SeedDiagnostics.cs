@@ -18,16 +18,16 @@ internal static class SeedDiagnostics
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>The message has the probe result for each <c>--peer</c>, or explains how to add a seed node.</summary>
-    public static async Task<ToolException> NoPeersErrorAsync(Node node, TimeSpan wait, CancellationToken cancellation)
+    public static async Task<ToolException> CreateNoPeersErrorAsync(Node node, TimeSpan waitTime, CancellationToken cancellation)
     {
         var settings = node.Settings;
-        var reasons = await Task.WhenAll(settings.BootstrapPeers.Select(peer => PeerSetting.HostOf(peer) is { } host
+        var reasons = await Task.WhenAll(settings.BootstrapPeers.Select(peer => PeerSetting.ParseDnsHost(peer) is { } host
             ? ProbeDnsNameAsync(node.Network, peer, host, cancellation)
             : ProbePeerAsync(node.Network, peer, cancellation)));
         var details = reasons.Length > 0 ? $": {string.Join("; ", reasons)}"
             : settings.Mdns || settings.DhtNodes.Count > 0 ? "; increase --wait, or give a seed node with --peer"
             : "; give a seed node with --peer, or search the local network with --mdns";
-        return new ToolException($"no peer was found within {DurationText.Format(wait)}{details}");
+        return new ToolException($"no peer was found within {DurationText.Format(waitTime)}{details}");
     }
 
     private static async Task<string> ProbeDnsNameAsync(Network network, string peer, DnsEndPoint host, CancellationToken cancellation)
@@ -51,8 +51,8 @@ internal static class SeedDiagnostics
 
     private static async Task<string> ProbePeerAsync(Network network, string peer, CancellationToken cancellation)
     {
-        var id = EndpointAddress.Split(peer).Known.Id;
-        var name = peer.IndexOf('@', StringComparison.Ordinal) is >= 0 and var at ? $"{id:S}{peer[at..]}" : $"{id:S}";
+        var id = EndpointAddress.ParseWithHosts(peer).Known.Id;
+        var name = peer.IndexOf('@', StringComparison.Ordinal) is >= 0 and var separatorIndex ? $"{id:S}{peer[separatorIndex..]}" : $"{id:S}";
         if (id == network.Local.Id)
             return $"{name} has the same identity as this command's own node";
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -73,8 +73,8 @@ internal static class SeedDiagnostics
         }
         catch (LinkException error) when (error.RemoteCode == CloseCode.WrongKey)
         {
-            return $"{name} rejected this node; give the network key in {NodeOptions.Key.Variable} "
-                + $"or with {NodeOptions.Key.File.Name}";
+            return $"{name} rejected this node; give the network key in {NodeOptions.NetworkKeyOption.VariableName} "
+                + $"or with {NodeOptions.NetworkKeyOption.FileOption.Name}";
         }
         catch (MosaikException error)
         {

@@ -17,11 +17,11 @@ internal static class StandardOutput
     {
         try
         {
-            return StartupEnvironment.IsClosed(StdoutDescriptor) ? new Closed() : OpenPipe() ?? SystemConsole.Current.OpenOutput();
+            return StartupEnvironment.IsClosed(StdoutDescriptor) ? new ClosedOutputStream() : TryOpenPipe() ?? SystemConsole.Current.OpenOutput();
         }
         catch (Exception error) when (error is UnauthorizedAccessException or IOException)
         {
-            return new Closed();
+            return new ClosedOutputStream();
         }
     }
 
@@ -35,21 +35,21 @@ internal static class StandardOutput
             Console.SetOut(new StreamWriter(Open(), new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true, NewLine = "\n" });
     }
 
-    public static bool HasNoReader(Exception error) => error is IOException failure && SystemConsole.Current.HasNoReader(failure);
+    public static bool IsOutputClosedError(Exception error) => error is IOException failure && SystemConsole.Current.IsOutputClosedError(failure);
 
     /// <summary>
     /// Opens stdout if it is a pipe, and otherwise returns null. Regular files are excluded because a <see cref="FileStream"/> tracks its
     /// own position, and would overwrite data that other programs append to the same file.
     /// </summary>
-    private static FileStream? OpenPipe()
+    private static FileStream? TryOpenPipe()
     {
-        if (!Console.IsOutputRedirected || SystemConsole.Current.OutputHandle() is not { IsInvalid: false } handle)
+        if (!Console.IsOutputRedirected || SystemConsole.Current.GetOutputHandle() is not { IsInvalid: false } handle)
             return null;
         var stream = new FileStream(handle, FileAccess.Write, bufferSize: 0);
         return stream.CanSeek ? null : stream;
     }
 
-    private sealed class Closed : MemoryStream
+    private sealed class ClosedOutputStream : MemoryStream
     {
         public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 

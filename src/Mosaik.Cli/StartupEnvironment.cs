@@ -11,7 +11,7 @@ internal static class StartupEnvironment
 {
     private const int CloseOnExec = 0x80000;
 
-    public static Dictionary<string, string> Variables() => Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
+    public static Dictionary<string, string> GetMosaikVariables() => Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
         .Select(static v => (Name: (string)v.Key, Value: v.Value as string ?? ""))
         .Where(static v => v.Name.StartsWith("MOSAIK_", StringComparison.Ordinal))
         .ToDictionary(StringComparer.Ordinal);
@@ -23,11 +23,11 @@ internal static class StartupEnvironment
     /// </summary>
     public static bool IsClosed(int descriptor)
     {
-        const string folder = "/proc/self/fdinfo", flags = "flags:";
+        const string folder = "/proc/self/fdinfo", flagsPrefix = "flags:";
         try
         {
             return Directory.Exists(folder) && File.ReadLines($"{folder}/{descriptor}").Any(static line =>
-                line.StartsWith(flags, StringComparison.Ordinal) && (Convert.ToInt64(line[flags.Length..].Trim(), 8) & CloseOnExec) != 0);
+                line.StartsWith(flagsPrefix, StringComparison.Ordinal) && (Convert.ToInt64(line[flagsPrefix.Length..].Trim(), 8) & CloseOnExec) != 0);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -36,10 +36,10 @@ internal static class StartupEnvironment
     }
 
     /// <summary>Returns the index of the first argument that was not valid UTF-8 (now U+FFFD), or null.</summary>
-    public static int? FirstInvalidArgument(string[] args)
+    public static int? FindInvalidArgument(string[] args)
     {
         const string path = "/proc/self/cmdline";
-        var first = Array.FindIndex(args, static argument => argument.Contains('\uFFFD', StringComparison.Ordinal));
-        return first >= 0 && File.Exists(path) && !Utf8.IsValid(File.ReadAllBytes(path)) ? first : null;
+        var index = Array.FindIndex(args, static argument => argument.Contains('\uFFFD', StringComparison.Ordinal));
+        return index >= 0 && File.Exists(path) && !Utf8.IsValid(File.ReadAllBytes(path)) ? index : null;
     }
 }

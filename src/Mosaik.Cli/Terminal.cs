@@ -6,6 +6,6 @@ namespace Mosaik.Cli;
 internal static class Terminal
 {
     /// <summary>Whether stdout is a terminal with cursor control. A dumb terminal, as in an editor, is treated like a file.</summary>
-    public static bool CanDraw =>
-        !Console.IsOutputRedirected && Environment.GetEnvironmentVariable("TERM") != "dumb" && SystemConsole.Current.TryUseEscapes();
+    public static bool SupportsCursorControl =>
+        !Console.IsOutputRedirected && Environment.GetEnvironmentVariable("TERM") != "dumb" && SystemConsole.Current.TryEnableEscapeSequences();
 }

@@ -6,7 +6,7 @@ namespace Mosaik.Cli;
 internal sealed class UsageException(string message) : Exception(message)
 {
     /// <summary>Returns the first parse error as one line.</summary>
-    public static string ProblemOf(ParseResult parsed) => parsed.UnmatchedTokens is [var token, ..]
+    public static string FormatFirstError(ParseResult parseResult) => parseResult.UnmatchedTokens is [var token, ..]
         ? $"'{token}' is not a command or option"
-        : string.Join(' ', parsed.Errors[0].Message.Split(["\r\n", "\n", "\t"], StringSplitOptions.RemoveEmptyEntries)); // some errors span lines
+        : string.Join(' ', parseResult.Errors[0].Message.Split(["\r\n", "\n", "\t"], StringSplitOptions.RemoveEmptyEntries)); // some errors span lines
 }

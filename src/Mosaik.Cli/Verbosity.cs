@@ -25,16 +25,16 @@ internal static class Verbosity
         command.Options.Add(Quiet);
         command.Validators.Add(static result =>
         {
-            if (result.GetValue(Quiet) && CountOf(result.GetResult(Verbose)) > 0)
+            if (result.GetValue(Quiet) && CountFlags(result.GetResult(Verbose)) > 0)
                 result.AddError("-q and -v cannot be used together");
         });
     }
 
-    public static bool IsQuiet(ParseResult parsed) => parsed.GetValue(Quiet);
+    public static bool IsQuiet(ParseResult parseResult) => parseResult.GetValue(Quiet);
 
-    public static bool IsVerbose(ParseResult parsed) => CountOf(parsed.GetResult(Verbose)) > 0;
+    public static bool IsVerbose(ParseResult parseResult) => CountFlags(parseResult.GetResult(Verbose)) > 0;
 
-    public static LogLevel LevelOf(ParseResult parsed) => IsQuiet(parsed) ? LogLevel.None : CountOf(parsed.GetResult(Verbose)) switch
+    public static LogLevel GetLogLevel(ParseResult parseResult) => IsQuiet(parseResult) ? LogLevel.None : CountFlags(parseResult.GetResult(Verbose)) switch
     {
         0 => LogLevel.Information,
         1 => LogLevel.Debug,
@@ -42,5 +42,5 @@ internal static class Verbosity
     };
 
     /// <summary>Returns the number of <c>-v</c> flags; <c>-vv</c> counts as two.</summary>
-    private static int CountOf(OptionResult? verbose) => verbose?.IdentifierTokenCount ?? 0;
+    private static int CountFlags(OptionResult? verbose) => verbose?.IdentifierTokenCount ?? 0;
 }

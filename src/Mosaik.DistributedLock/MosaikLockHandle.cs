@@ -41,7 +41,7 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
         get
         {
             ObjectDisposedException.ThrowIf(Volatile.Read(ref _isDisposed) != 0, this);
-            return _caller.Lost.Token;
+            return _caller.LostSource.Token;
         }
     }
 
@@ -64,11 +64,11 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
         _driver.Close(_claim);
         try
         {
-            await _caller.Removed.WaitAsync().AsTask().WaitAsync(_driver.Group.IsOnline ? _driver.Lease / 2 : TimeSpan.Zero, _driver.Time).ConfigureAwait(false);
+            await _caller.Removal.WaitAsync().AsTask().WaitAsync(_driver.Group.IsOnline ? _driver.LeaseDuration / 2 : TimeSpan.Zero, _driver.Time).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
-            LocksLog.NotReleasedYet(_driver.Logger, _caller.Label);
+            LocksLog.NotReleasedYet(_driver.Logger, _caller.DisplayName);
         }
     }
 }

@@ -24,7 +24,7 @@ namespace Mosaik.DistributedLock;
 public sealed class MosaikLockProvider
     : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider, IAsyncDisposable, IDisposable
 {
-    private static readonly DataType Type = new("lock-group") { PartitionHazard = "grant the same lock", AgreesOnTime = true };
+    private static readonly DataType LockDataType = new("lock-group") { PartitionHazard = "grant the same lock", UsesLeaderTimestamps = true };
 
     private readonly ServiceRegistry _services;
     private readonly Instance _instance;
@@ -43,14 +43,14 @@ public sealed class MosaikLockProvider
         ArgumentNullException.ThrowIfNull(network);
         options ??= new MosaikLockOptions();
         if (options.Lease < TimeSpan.FromSeconds(1) || options.Lease > TimeSpan.FromDays(1))
-            throw Invalid(nameof(options.Lease), "must be between one second and one day");
+            throw CreateOptionError(nameof(options.Lease), "must be between one second and one day");
         if (string.IsNullOrEmpty(options.Name))
-            throw Invalid(nameof(options.Name), "must not be empty");
-        var shared = Type.GroupOptionsOf(options.Name, options.Replication?.Invoke(options.Shared) ?? options.Shared, network.Groups.DefaultSafety);
-        var definition = new ServiceDefinition(Type, (StoreId)UniqueId.From("mosaik.net/locks").Derive(options.Name), [], []);
+            throw CreateOptionError(nameof(options.Name), "must not be empty");
+        var groupOptions = LockDataType.CreateGroupOptions(options.Name, options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions, network.Groups.DefaultSafety);
+        var definition = new ServiceDefinition(LockDataType, (StoreId)UniqueId.From("mosaik.net/locks").Derive(options.Name), [], []);
         _services = network.Services;
-        _instance = _services.Open(definition, shared, Create, open => OptionCheck.Require(
-            open.Driver.Lease == options.Lease, nameof(options.Lease), "must be the same for all lock providers of one name on a node"));
+        _instance = _services.Open(definition, groupOptions, Create, existingInstance => OptionCheck.Require(
+            existingInstance.Driver.LeaseDuration == options.Lease, nameof(options.Lease), "must be the same for all lock providers of one name on a node"));
         _driver = _instance.Driver;
 
         Instance Create(GroupOptions group)
@@ -106,7 +106,7 @@ public sealed class MosaikLockProvider
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    private static MosaikConfigurationException Invalid(string property, string problem) => new($"{nameof(MosaikLockOptions)}.{property}", problem);
+    private static MosaikConfigurationException CreateOptionError(string property, string problem) => new($"{nameof(MosaikLockOptions)}.{property}", problem);
 
     private sealed class Instance(ServiceDefinition definition) : ServiceInstance(definition)
     {

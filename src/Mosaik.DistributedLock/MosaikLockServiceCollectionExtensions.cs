@@ -29,14 +29,14 @@ public static class MosaikLockServiceCollectionExtensions
     public static IServiceCollection AddMosaikLocks(this IServiceCollection services, Action<MosaikLockOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
-        var settings = services.AddOptions<MosaikLockOptions>();
+        var optionsBuilder = services.AddOptions<MosaikLockOptions>();
         if (configure is not null)
-            settings.Configure(configure);
+            optionsBuilder.Configure(configure);
         services.TryAddSingleton(static provider =>
         {
             var options = provider.GetRequiredService<IOptions<MosaikLockOptions>>().Value;
-            var node = new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection);
-            options.Shared = node.Section(options.NodeKey is { } key ? $"Networks:{key}:Locks" : "Locks").Bind(options.Shared);
+            var rootSection = new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection);
+            options.BaseReplicationOptions = rootSection.GetSection(options.NodeKey is { } key ? $"Networks:{key}:Locks" : "Locks").Bind(options.BaseReplicationOptions);
             return new MosaikLockProvider(provider.RequireNode("AddMosaikLocks()", options.NodeKey), options, provider.GetService<ILogger<MosaikLockProvider>>());
         });
         services.AddSingleton(static provider => new GroupInUse(provider.GetRequiredService<IOptions<MosaikLockOptions>>().Value.NodeKey));

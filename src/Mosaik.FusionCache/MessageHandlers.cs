@@ -8,14 +8,14 @@ namespace Mosaik.FusionCache;
 /// </summary>
 internal sealed class MessageHandlers(TimeProvider time)
 {
-    private const int Capacity = 1024;
+    private const int MaxConcurrency = 1024;
 
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Completion> _lastByKey = new(StringComparer.Ordinal);
-    private readonly Signal _finished = new(timeProvider: time);
-    private int _running;
+    private readonly Signal _handlerFinished = new(timeProvider: time);
+    private int _runningCount;
     private bool _isStalled;
 
     /// <summary>
@@ -24,9 +24,9 @@ internal sealed class MessageHandlers(TimeProvider time)
     /// </summary>
     public async ValueTask<bool> TryStartAsync(string key, Func<ValueTask> handler)
     {
-        while (Volatile.Read(ref _running) == Capacity)
+        while (Volatile.Read(ref _runningCount) == MaxConcurrency)
         {
-            if (_isStalled || !await _finished.WaitAsync(StallTimeout).ConfigureAwait(false))
+            if (_isStalled || !await _handlerFinished.WaitAsync(StallTimeout).ConfigureAwait(false))
             {
                 _isStalled = true;
                 return false;
@@ -34,7 +34,7 @@ internal sealed class MessageHandlers(TimeProvider time)
         }
 
         _isStalled = false;
-        Interlocked.Increment(ref _running);
+        Interlocked.Increment(ref _runningCount);
         _ = RunAsync(key, handler);
         return true;
     }
@@ -42,20 +42,20 @@ internal sealed class MessageHandlers(TimeProvider time)
     private async Task RunAsync(string key, Func<ValueTask> handler)
     {
         Completion? previous;
-        var own = new Completion();
+        var completion = new Completion();
         lock (_lock)
-            (previous, _lastByKey[key]) = (_lastByKey.GetValueOrDefault(key), own);
+            (previous, _lastByKey[key]) = (_lastByKey.GetValueOrDefault(key), completion);
         if (previous is not null)
             await previous.WaitAsync().ConfigureAwait(false);
         await handler().ConfigureAwait(false);
         lock (_lock)
         {
-            if (_lastByKey[key] == own)
+            if (_lastByKey[key] == completion)
                 _lastByKey.Remove(key);
         }
 
-        Interlocked.Decrement(ref _running);
-        own.TrySetResult();
-        _finished.Set();
+        Interlocked.Decrement(ref _runningCount);
+        completion.TrySetResult();
+        _handlerFinished.Set();
     }
 }

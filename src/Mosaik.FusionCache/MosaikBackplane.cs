@@ -84,9 +84,9 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         {
             await foreach (var message in subscription.Channel.WithCancellation(CancellationToken.None).ConfigureAwait(false))
             {
-                if (message.IsGap || Parse(subscription, message.Datum) is not { } parsed
-                    || !await handlers.TryStartAsync(parsed.CacheKey ?? "", () => HandleAsync(subscription, message.From, parsed)).ConfigureAwait(false))
-                    subscription.OnMissed(message.From);
+                if (message.IsGap || Parse(subscription, message.Datum) is not { } backplaneMessage
+                    || !await handlers.TryStartAsync(backplaneMessage.CacheKey ?? "", () => HandleAsync(subscription, message.From, backplaneMessage)).ConfigureAwait(false))
+                    subscription.OnMessagesMissed(message.From);
             }
         }
         catch (ChannelClosedException)
@@ -109,18 +109,18 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         }
     }
 
-    private async ValueTask HandleAsync(Subscription subscription, PeerId from, BackplaneMessage message)
+    private async ValueTask HandleAsync(Subscription subscription, PeerId sender, BackplaneMessage message)
     {
         try
         {
-            if (subscription.Options.IncomingMessageHandlerAsync is { } handle)
-                await handle(message).ConfigureAwait(false);
+            if (subscription.Options.IncomingMessageHandlerAsync is { } handler)
+                await handler(message).ConfigureAwait(false);
         }
         catch (Exception e)
         {
             if (!subscription.Stopping.IsCancellationRequested)
                 Unhandled(logger, e, subscription.Options.CacheName);
-            subscription.OnMissed(from);
+            subscription.OnMessagesMissed(sender);
         }
     }
 
@@ -130,23 +130,23 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     /// </summary>
     private async Task ExpireAfterGapsAsync(Subscription subscription)
     {
-        var (delay, pause, stopping) = (InvalidationSpread * (network.Local.Id.AsSpan()[0] / 256.0), new Signal(timeProvider: time), subscription.Stopping.Token);
-        var localOnly = new FusionCacheEntryOptions(TimeSpan.FromDays(10)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
-        while (!stopping.IsCancellationRequested)
+        var (delay, delayTimer, stoppingToken) = (InvalidationSpread * (network.Local.Id.AsSpan()[0] / 256.0), new Signal(timeProvider: time), subscription.Stopping.Token);
+        var localOnlyOptions = new FusionCacheEntryOptions(TimeSpan.FromDays(10)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
+        while (!stoppingToken.IsCancellationRequested)
         {
             try
             {
-                await subscription.Gap.WaitAsync(stopping).ConfigureAwait(false);
-                MissedMessages(logger, subscription.Options.CacheName, subscription.MissedFrom, delay);
-                await pause.WaitAsync(delay, stopping).ConfigureAwait(false);
-                await subscription.Gap.WaitAsync(TimeSpan.Zero, stopping).ConfigureAwait(false); // clear gaps signaled during the delay
+                await subscription.GapDetected.WaitAsync(stoppingToken).ConfigureAwait(false);
+                MissedMessages(logger, subscription.Options.CacheName, subscription.LastGapPeer, delay);
+                await delayTimer.WaitAsync(delay, stoppingToken).ConfigureAwait(false);
+                await subscription.GapDetected.WaitAsync(TimeSpan.Zero, stoppingToken).ConfigureAwait(false); // clear gaps signaled during the delay
                 subscription.Options.ConnectHandler?.Invoke(new BackplaneConnectionInfo(isReconnection: true));
                 if (Cache is { } cache)
-                    await cache.ClearAsync(allowFailSafe: true, localOnly, stopping).ConfigureAwait(false);
+                    await cache.ClearAsync(allowFailSafe: true, localOnlyOptions, stoppingToken).ConfigureAwait(false);
             }
             catch (Exception e)
             {
-                if (!stopping.IsCancellationRequested)
+                if (!stoppingToken.IsCancellationRequested)
                     ExpireFailed(logger, e, subscription.Options.CacheName);
             }
         }
@@ -170,14 +170,14 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     {
         public CancellationTokenSource Stopping { get; } = new();
 
-        public Signal Gap { get; } = new();
+        public Signal GapDetected { get; } = new();
 
-        public PeerId MissedFrom { get; private set; }
+        public PeerId LastGapPeer { get; private set; }
 
-        public void OnMissed(PeerId from)
+        public void OnMessagesMissed(PeerId sender)
         {
-            MissedFrom = from;
-            Gap.Set();
+            LastGapPeer = sender;
+            GapDetected.Set();
         }
     }
 }

@@ -47,6 +47,6 @@ public static class MosaikFusionCacheExtensions
         return cache
             .WithOptions(static options => options.WaitForInitialBackplaneSubscribe = true)
             .WithBackplane(provider => provider.GetRequiredKeyedService<MosaikBackplane>(key))
-            .WithPostSetup((provider, built) => provider.GetRequiredKeyedService<MosaikBackplane>(key).Cache = built);
+            .WithPostSetup((provider, builtCache) => provider.GetRequiredKeyedService<MosaikBackplane>(key).Cache = builtCache);
     }
 }

@@ -18,7 +18,7 @@ public sealed partial class MosaikBuilder
     /// <returns>This builder.</returns>
     public MosaikBuilder AddMap<TKey, TValue>(string name, Func<CollectionOptions, CollectionOptions>? configure = null)
         where TKey : notnull =>
-        AddCollection("map", name, configure, static (c, store, options) => c.Map<TKey, TValue>(store, options));
+        AddCollection("map", name, configure, static (collections, store, options) => collections.Map<TKey, TValue>(store, options));
 
     /// <summary>
     /// Adds a table with ordered keys, expiration and transactions, injected as <see cref="Table{TKey, TValue}"/>. It requires <c>Mosaik:Replicas</c>.
@@ -26,32 +26,32 @@ public sealed partial class MosaikBuilder
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddTable<TKey, TValue>(string name, Func<CollectionOptions, CollectionOptions>? configure = null)
         where TKey : notnull =>
-        AddCollection("table", name, configure, static (c, store, options) => c.Table<TKey, TValue>(store, options));
+        AddCollection("table", name, configure, static (collections, store, options) => collections.Table<TKey, TValue>(store, options));
 
     /// <summary>Adds a replicated set, injected as <see cref="Set{T}"/>.</summary>
     /// <typeparam name="T">The type of the elements.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddSet<T>(string name, Func<CollectionOptions, CollectionOptions>? configure = null)
         where T : notnull =>
-        AddCollection("set", name, configure, static (c, store, options) => c.Set<T>(store, options));
+        AddCollection("set", name, configure, static (collections, store, options) => collections.Set<T>(store, options));
 
     /// <summary>Adds a replicated list, injected as <see cref="Vec{T}"/>.</summary>
     /// <typeparam name="T">The type of the elements.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddVec<T>(string name, Func<CollectionOptions, CollectionOptions>? configure = null) =>
-        AddCollection("vec", name, configure, static (c, store, options) => c.Vec<T>(store, options));
+        AddCollection("vec", name, configure, static (collections, store, options) => collections.Vec<T>(store, options));
 
     /// <summary>Adds a replicated value, injected as <see cref="Register{T}"/>.</summary>
     /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddRegister<T>(string name, Func<CollectionOptions, CollectionOptions>? configure = null) =>
-        AddCollection("register", name, configure, static (c, store, options) => c.Register<T>(store, options));
+        AddCollection("register", name, configure, static (collections, store, options) => collections.Register<T>(store, options));
 
     /// <summary>Adds a replicated write-once value, injected as <see cref="Once{T}"/>.</summary>
     /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddOnce<T>(string name, Func<CollectionOptions, CollectionOptions>? configure = null) =>
-        AddCollection("once", name, configure, static (c, store, options) => c.Once<T>(store, options));
+        AddCollection("once", name, configure, static (collections, store, options) => collections.Once<T>(store, options));
 
     /// <summary>Adds a replicated priority queue, injected as <see cref="PriorityQueue{TPriority, TKey, TValue}"/>.</summary>
     /// <typeparam name="TPriority">The type of the priorities.</typeparam>
@@ -62,7 +62,7 @@ public sealed partial class MosaikBuilder
         string name, Func<CollectionOptions, CollectionOptions>? configure = null)
         where TPriority : notnull
         where TKey : notnull =>
-        AddCollection("queue", name, configure, static (c, store, options) => c.PriorityQueue<TPriority, TKey, TValue>(store, options: options));
+        AddCollection("queue", name, configure, static (collections, store, options) => collections.PriorityQueue<TPriority, TKey, TValue>(store, options: options));
 
     /// <summary>
     /// Adds a distributed cache, injected as <see cref="Cache{TKey, TValue}"/>. The node reports ready only after the
@@ -83,22 +83,22 @@ public sealed partial class MosaikBuilder
         Func<CollectionOptions, CollectionOptions>? configure,
         Func<NetworkCollections, StoreId, CollectionOptions, T> open)
         where T : CollectionReader =>
-        Add(kind, name, starter => open(starter.Network.Collections, StoreId.From(name), OptionsOf(starter, name, configure)));
+        Add(kind, name, starter => open(starter.Network.Collections, StoreId.From(name), ReadCollectionOptions(starter, name, configure)));
 
     /// <summary>Reads a collection's options from the configuration, and then applies <paramref name="configure"/>.</summary>
-    internal static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
+    internal static CollectionOptions ReadCollectionOptions(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
-        var section = starter.Section.Section("Collections").Section(name);
-        var options = new CollectionOptions { Format = FormatOf(starter, section), IgnoreLateWrites = section.Value("IgnoreLateWrites", SwitchText.Parse, false) };
+        var section = starter.Section.GetSection("Collections").GetSection(name);
+        var options = new CollectionOptions { Format = ReadFormat(starter, section), IgnoreLateWrites = section.GetValue("IgnoreLateWrites", SwitchText.Parse, false) };
         options = Bind(starter, section, options, "IgnoreLateWrites");
         options = configure?.Invoke(options) ?? options;
 
         // Live settings always default to Postcard, even with AddMosaikCluster. An application that writes them must use the same format.
-        if (options.Format is null && starter.Options is { Policy.IsStrict: true } && LiveSettings.Of(starter.Services).Any(settings => settings.Name == name))
+        if (options.Format is null && starter.Options is { Policy.IsStrict: true } && LiveSettings.FindAll(starter.Services).Any(settings => settings.Name == name))
             options = options with { Format = DatumFormat.Postcard };
         if (options.Migration?.Source.Name is not { } source)
             return options;
         starter.AddMigrationSource(source);
-        return options with { SourceSettings = OptionsOf(starter, source, static (CollectionOptions own) => own) };
+        return options with { MigrationSourceOptions = ReadCollectionOptions(starter, source, static (CollectionOptions sourceOptions) => sourceOptions) };
     }
 }

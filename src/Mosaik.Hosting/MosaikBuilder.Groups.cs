@@ -37,7 +37,7 @@ public sealed partial class MosaikBuilder
         GroupKey? key = null) => Add(
             "group",
             name,
-            starter => starter.Network.Groups.Join(options: OptionsOf(starter, name, configure), key: KeyOf(starter, name, key), machineFactory: () => machine(starter.Services)),
+            starter => starter.Network.Groups.Join(options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key), machineFactory: () => machine(starter.Services)),
             WithLeadership);
 
     /// <summary>
@@ -56,7 +56,7 @@ public sealed partial class MosaikBuilder
         GroupKey? key = null) => Add(
             "group",
             name,
-            starter => starter.Network.Groups.Join(options: OptionsOf(starter, name, configure), key: KeyOf(starter, name, key), machineFactory: () => machine(starter.Services)),
+            starter => starter.Network.Groups.Join(options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key), machineFactory: () => machine(starter.Services)),
             WithLeadership);
 
     /// <summary>
@@ -71,13 +71,13 @@ public sealed partial class MosaikBuilder
     /// </param>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) =>
-        Add("group", name, starter => starter.Network.Groups.Join(options: OptionsOf(starter, name, configure), key: KeyOf(starter, name, key)), WithLeadership);
+        Add("group", name, starter => starter.Network.Groups.Join(options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key)), WithLeadership);
 
     /// <summary>Returns a copy of the component that exposes the group's leadership to leader-only services.</summary>
     private static NodeComponent WithLeadership<TCommand, TQuery, TResult>(
-        NodeComponent component, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> find) => component with
+        NodeComponent component, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> resolveGroup) => component with
         {
-            Leadership = provider => new GroupLeadership(find(provider).When, find(provider).StepDownAsync),
+            ResolveLeadership = provider => new GroupLeadership(resolveGroup(provider).When, resolveGroup(provider).StepDownAsync),
         };
 
     /// <summary>
@@ -86,17 +86,17 @@ public sealed partial class MosaikBuilder
     /// input to the derivation, so the group's data survives key rotation. Call <c>ReadGroupOptions</c> first, so that a misspelled
     /// <c>Key</c> setting is reported as unknown.
     /// </summary>
-    private static GroupKey KeyOf(NodeStarter starter, string name, GroupKey? key) =>
-        SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key
+    private static GroupKey ResolveGroupKey(NodeStarter starter, string name, GroupKey? key) =>
+        GetGroupSection(starter, name).GetValue("Key", GroupKey.FromSecret, null) ?? key
         ?? (starter.Options?.Key is null ? null : GroupKey.FromName(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name)))
-        ?? throw SectionOf(starter, name).Invalid(
+        ?? throw GetGroupSection(starter, name).CreateException(
             "Key", "is missing. Set the same group key on all members (GroupKey.Generate().ToSecretText() creates one), "
             + $"or set {RootSection}:Key for the whole network");
 
-    private static GroupOptions OptionsOf(NodeStarter starter, string name, Func<GroupOptions, GroupOptions>? configure)
+    private static GroupOptions ReadGroupOptions(NodeStarter starter, string name, Func<GroupOptions, GroupOptions>? configure)
     {
-        var section = SectionOf(starter, name);
-        var options = Bind(starter, section, new GroupOptions { Name = RecentNames.IsValidName(name) ? name : null, IsHosted = true, Format = FormatOf(starter, section) }, "Key");
+        var section = GetGroupSection(starter, name);
+        var options = Bind(starter, section, new GroupOptions { Name = RecentNames.IsValidName(name) ? name : null, IsHosted = true, Format = ReadFormat(starter, section) }, "Key");
         return configure?.Invoke(options) ?? options;
     }
 
@@ -104,17 +104,17 @@ public sealed partial class MosaikBuilder
     /// Reads the <c>Format</c> setting of a collection or group. If the setting matches the node's default format, returns the node's
     /// format instance so that its serializer options are used.
     /// </summary>
-    private static DatumFormat? FormatOf(NodeStarter starter, SettingsSection section) =>
-        section.Value("Format", FormatText.Parse, null) is var format && format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
+    private static DatumFormat? ReadFormat(NodeStarter starter, SettingsSection section) =>
+        section.GetValue("Format", FormatText.Parse, null) is var format && format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
 
     private static T Bind<T>(NodeStarter starter, SettingsSection section, T defaults, string additionalKey)
         where T : ReplicationOptions
     {
         var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, additionalKey, "Format");
         return options.IsStored == true && starter.Options is { DataDirectory: null } && !starter.Services.IsDesignTime
-            ? throw section.Invalid(section.Text("Stored") is null ? "IsStored" : "Stored", $"is true, so {RootSection}:DataDirectory must be set")
+            ? throw section.CreateException(section.GetString("Stored") is null ? "IsStored" : "Stored", $"is true, so {RootSection}:DataDirectory must be set")
             : options;
     }
 
-    private static SettingsSection SectionOf(NodeStarter starter, string name) => starter.Section.Section("Groups").Section(name);
+    private static SettingsSection GetGroupSection(NodeStarter starter, string name) => starter.Section.GetSection("Groups").GetSection(name);
 }

@@ -17,9 +17,9 @@ public sealed partial class MosaikBuilder
     public WorkQueueBuilder<T> AddWorkQueue<T>(string name, Func<WorkQueueOptions, WorkQueueOptions>? configure = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        if (!_registration.WorkQueues.TryGetValue(name, out var known))
-            _registration.WorkQueues.Add(name, known = RegisterWorkQueue<T>(name));
-        var registration = known as WorkQueueRegistration<T> ?? throw new InvalidOperationException(
+        if (!_registration.WorkQueues.TryGetValue(name, out var untypedRegistration))
+            _registration.WorkQueues.Add(name, untypedRegistration = RegisterWorkQueue<T>(name));
+        var registration = untypedRegistration as WorkQueueRegistration<T> ?? throw new InvalidOperationException(
             $"The work queue \"{name}\" was added with two payload types. Use their common base class, and call AddHandler for each type.");
         if (configure is not null)
             registration.Configurations.Add(configure);
@@ -31,8 +31,8 @@ public sealed partial class MosaikBuilder
         var registration = new WorkQueueRegistration<T>();
         Add("work queue", name, starter =>
         {
-            var section = starter.Section.Section("Collections").Section(name);
-            var options = Bind(starter, section, new WorkQueueOptions { Format = FormatOf(starter, section) }, "IgnoreLateWrites");
+            var section = starter.Section.GetSection("Collections").GetSection(name);
+            var options = Bind(starter, section, new WorkQueueOptions { Format = ReadFormat(starter, section) }, "IgnoreLateWrites");
             options = registration.Configurations.Aggregate(options, static (current, configure) => configure(current) ?? current);
             options.Validate();
 

@@ -66,10 +66,10 @@ public sealed partial class MosaikBuilder
     public MosaikBuilder AddLeaderOnly<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(string group)
         where TService : class, IHostedService
     {
-        var component = _registration.Components.FirstOrDefault(p => p.Leadership is not null && p.Name == group)
+        var component = _registration.Components.FirstOrDefault(p => p.ResolveLeadership is not null && p.Name == group)
             ?? throw new ArgumentException(
                 $"No group named \"{group}\" is registered. Call AddGroup first.", nameof(group));
-        Services.TryAddKeyedSingleton(component, (provider, _) => new LeaderJobSupervisor(provider, _registration, component));
+        Services.TryAddKeyedSingleton(component, (provider, _) => new LeaderServiceSupervisor(provider, _registration, component));
         Services.AddSingleton<IHostedService>(provider => new LeaderOnlyService(
             provider, component, typeof(TService).Name, static scope => ActivatorUtilities.CreateInstance<TService>(scope)));
         return this;
@@ -89,7 +89,7 @@ public sealed partial class MosaikBuilder
     public MosaikBuilder AddNetworkHealthCheck()
     {
         Services.AddHealthChecks().Add(
-            new HealthCheckRegistration(_registration.HealthName + "-network", provider => new NetworkHealth(provider, _registration), null, ["network"]));
+            new HealthCheckRegistration(_registration.HealthCheckName + "-network", provider => new NetworkHealthCheck(provider, _registration), null, ["network"]));
         return this;
     }
 
@@ -98,28 +98,28 @@ public sealed partial class MosaikBuilder
     /// only component of its type.
     /// </summary>
     private MosaikBuilder Add<T>(
-        string kind, string name, Func<NodeStarter, T> open, Func<NodeComponent, Func<IServiceProvider, T>, NodeComponent>? describe = null)
+        string kind, string name, Func<NodeStarter, T> open, Func<NodeComponent, Func<IServiceProvider, T>, NodeComponent>? customize = null)
         where T : class, IAsyncDisposable, IDisposable
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         var existingKeys = Services.Where(static s => s.IsKeyedService && s.ServiceType == typeof(T)).Select(static s => s.ServiceKey).ToArray();
         if (_registration.Components.Any(p => p.Name == name && p.Type == typeof(T)))
             throw new InvalidOperationException($"The {kind} \"{name}\" was added twice.");
-        var (starter, key) = (_registration.ServiceKey, _registration.Key is null ? name : $"{_registration.Key}:{name}");
+        var (starterKey, key) = (_registration.ServiceKey, _registration.Key is null ? name : $"{_registration.Key}:{name}");
         Services.AddKeyedSingleton(key, (provider, _) =>
         {
             // Services are disposed in reverse order of creation, so resolving the node first makes it outlive its components.
             _ = _registration.ResolveNetwork(provider);
-            return open(provider.GetRequiredKeyedService<NodeStarter>(starter));
+            return open(provider.GetRequiredKeyedService<NodeStarter>(starterKey));
         });
         if (_registration.Key is not null)
-            Services.TryAddKeyedSingleton(name, (provider, _) => Find(provider));
-        Services.AddSingleton(provider => existingKeys.Length == 0 ? Find(provider) : throw new InvalidOperationException(
-            $"More than one {typeof(T).DisplayName()} is registered. Select one with [FromKeyedServices(\"its name\")]."));
-        var component = new NodeComponent(kind, name, typeof(T), Find);
-        _registration.Add(describe?.Invoke(component, Find) ?? component);
+            Services.TryAddKeyedSingleton(name, (provider, _) => Resolve(provider));
+        Services.AddSingleton(provider => existingKeys.Length == 0 ? Resolve(provider) : throw new InvalidOperationException(
+            $"More than one {typeof(T).GetDisplayName()} is registered. Select one with [FromKeyedServices(\"its name\")]."));
+        var component = new NodeComponent(kind, name, typeof(T), Resolve);
+        _registration.Add(customize?.Invoke(component, Resolve) ?? component);
         return this;
 
-        T Find(IServiceProvider provider) => provider.GetRequiredKeyedService<T>(key);
+        T Resolve(IServiceProvider provider) => provider.GetRequiredKeyedService<T>(key);
     }
 }

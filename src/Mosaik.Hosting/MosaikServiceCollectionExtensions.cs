@@ -66,15 +66,15 @@ public static class MosaikServiceCollectionExtensions
     private static MosaikBuilder Add(IServiceCollection services, NodeRegistration registration)
     {
         ArgumentNullException.ThrowIfNull(services);
-        var earlier = services.FirstOrDefault(s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration) && Equals(s.ServiceKey, registration.ServiceKey));
-        if (earlier?.KeyedImplementationInstance is NodeRegistration existing)
+        var existingDescriptor = services.FirstOrDefault(s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration) && Equals(s.ServiceKey, registration.ServiceKey));
+        if (existingDescriptor?.KeyedImplementationInstance is NodeRegistration existing)
         {
             existing.Merge(registration);
             return new MosaikBuilder(services, existing);
         }
 
-        var first = services.FirstOrDefault(static s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration))?.KeyedImplementationInstance;
-        ((NodeRegistration?)first ?? registration).Nodes.Add(registration);
+        var firstRegistration = services.FirstOrDefault(static s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration))?.KeyedImplementationInstance;
+        ((NodeRegistration?)firstRegistration ?? registration).Nodes.Add(registration);
         services.AddKeyedSingleton(registration.ServiceKey, registration);
         services.AddKeyedSingleton(registration.ServiceKey, static (provider, key) => new NodeStarter(provider, provider.GetRequiredKeyedService<NodeRegistration>(key)));
         if (registration.Key is null)
@@ -87,7 +87,7 @@ public static class MosaikServiceCollectionExtensions
             services.AddHostedService<LiveSettingsService>();
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
             provider => new NodeDeparture(provider, provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey))));
-        services.AddHealthChecks().Add(NodeHealth.Liveness(registration)).Add(NodeHealth.Readiness(registration));
+        services.AddHealthChecks().Add(NodeHealthCheck.CreateLivenessCheck(registration)).Add(NodeHealthCheck.CreateReadinessCheck(registration));
         return new MosaikBuilder(services, registration);
     }
 }

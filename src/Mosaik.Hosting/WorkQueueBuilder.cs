@@ -38,7 +38,7 @@ public sealed class WorkQueueBuilder<T>
         options = configure?.Invoke(options) ?? options;
         options.Validate();
         _services.TryAddScoped<TWorker>();
-        return Add(new(options.ConsumerGroup, typeof(T), typeof(TWorker), static (scope, job, stop) => scope.GetRequiredService<TWorker>().RunAsync(job, stop))
+        return Add(new(options.ConsumerGroup, typeof(T), typeof(TWorker), static (scope, job, cancellationToken) => scope.GetRequiredService<TWorker>().RunAsync(job, cancellationToken))
         {
             Options = options,
         });
@@ -61,11 +61,11 @@ public sealed class WorkQueueBuilder<T>
         where THandler : class, IWorker<TJob>
     {
         ArgumentNullException.ThrowIfNull(consumerGroup);
-        OptionCheck.Name(consumerGroup, nameof(consumerGroup));
+        OptionCheck.RequireValidName(consumerGroup, nameof(consumerGroup));
         if (typeof(TJob).IsInterface && typeof(TJob) != typeof(T))
-            throw new InvalidOperationException($"The job type {typeof(TJob).DisplayName()} must be a class, because a payload can implement several interfaces.");
+            throw new InvalidOperationException($"The job type {typeof(TJob).GetDisplayName()} must be a class, because a payload can implement several interfaces.");
         _services.TryAddScoped<THandler>();
-        return Add(new(consumerGroup, typeof(TJob), typeof(THandler), static (scope, job, stop) => scope.GetRequiredService<THandler>().RunAsync(job.Cast<TJob>(), stop))
+        return Add(new(consumerGroup, typeof(TJob), typeof(THandler), static (scope, job, cancellationToken) => scope.GetRequiredService<THandler>().RunAsync(job.Cast<TJob>(), cancellationToken))
         {
             Configure = configure,
         });
@@ -142,7 +142,7 @@ public sealed class WorkQueueBuilder<T>
     {
         if (_registration.Handlers.Exists(other => other.Group == handler.Group && other.JobType == handler.JobType))
             throw new InvalidOperationException(
-                $"The consumer group \"{handler.Group}\" already has a worker for {handler.JobType.DisplayName()}, so {handler.Service.Name} would receive only some of the jobs. "
+                $"The consumer group \"{handler.Group}\" already has a worker for {handler.JobType.GetDisplayName()}, so {handler.ServiceType.Name} would receive only some of the jobs. "
                 + "Give each worker its own consumerGroup.");
         _registration.Handlers.Add(handler);
         return this;

@@ -22,7 +22,7 @@ internal sealed record DhtOptions
     }
 
     /// <summary>The local IPv4 endpoint to bind the socket to.</summary>
-    public IPEndPoint Bind { get; init; } = new(IPAddress.Any, 0);
+    public IPEndPoint BindEndPoint { get; init; } = new(IPAddress.Any, 0);
 
     public DhtSettings Settings { get; init; } = new();
 

@@ -9,7 +9,7 @@ public sealed class MosaikClusteringOptions
     /// The quorum mode of the table: <see cref="Safety.Majority(int)"/> or <see cref="Safety.Strict"/>. It must be the same on all silos
     /// and clients. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.
     /// </summary>
-    public Safety? Safety { get => Shared.ExplicitSafety; set => Shared = Shared with { ExplicitSafety = value }; }
+    public Safety? Safety { get => BaseReplicationOptions.ExplicitSafety; set => BaseReplicationOptions = BaseReplicationOptions with { ExplicitSafety = value }; }
 
     /// <summary>
     /// How long a read or write waits for a quorum before it throws <see cref="TimeoutException"/>. The default is 10
@@ -20,7 +20,7 @@ public sealed class MosaikClusteringOptions
     /// <summary>
     /// Whether the group that stores the table affects the readiness and liveness of the node. The default is true.
     /// </summary>
-    public bool AffectsReadiness { get => Shared.AffectsReadiness; set => Shared = Shared with { AffectsReadiness = value }; }
+    public bool AffectsReadiness { get => BaseReplicationOptions.AffectsReadiness; set => BaseReplicationOptions = BaseReplicationOptions with { AffectsReadiness = value }; }
 
     /// <summary>
     /// The service key of a node registered with <c>AddKeyedMosaik</c>. Null (the default) uses the node registered
@@ -34,5 +34,5 @@ public sealed class MosaikClusteringOptions
     /// </summary>
     public Func<ReplicationOptions, ReplicationOptions>? Replication { get; set; }
 
-    internal ReplicationOptions Shared { get; set; } = new();
+    internal ReplicationOptions BaseReplicationOptions { get; set; } = new();
 }

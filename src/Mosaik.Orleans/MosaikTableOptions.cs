@@ -8,7 +8,7 @@ public class MosaikTableOptions
     /// <summary>
     /// The quorum mode of the table. It must be the same on all silos. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.
     /// </summary>
-    public Safety? Safety { get => Shared.ExplicitSafety; set => Shared = Shared with { ExplicitSafety = value }; }
+    public Safety? Safety { get => BaseReplicationOptions.ExplicitSafety; set => BaseReplicationOptions = BaseReplicationOptions with { ExplicitSafety = value }; }
 
     /// <summary>How long a read or write waits for a quorum before it throws an <c>OrleansException</c>. The default is 10 s.</summary>
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
@@ -16,13 +16,13 @@ public class MosaikTableOptions
     /// <summary>
     /// Whether the table is persisted. The default is true, which requires <c>Mosaik:DataDirectory</c>. If false, the data is lost when all silos stop.
     /// </summary>
-    public bool IsStored { get => Shared.IsStored == true; set => Shared = Shared with { IsStored = value }; }
+    public bool IsStored { get => BaseReplicationOptions.IsStored == true; set => BaseReplicationOptions = BaseReplicationOptions with { IsStored = value }; }
 
     /// <summary>Whether the silos may bootstrap a new, empty table. The default is true. Set it to false once the table contains data.</summary>
-    public bool AllowBootstrap { get => Shared.AllowBootstrap; set => Shared = Shared with { AllowBootstrap = value }; }
+    public bool AllowBootstrap { get => BaseReplicationOptions.AllowBootstrap; set => BaseReplicationOptions = BaseReplicationOptions with { AllowBootstrap = value }; }
 
     /// <summary>Whether the table affects the readiness and liveness of the node. The default is true.</summary>
-    public bool AffectsReadiness { get => Shared.AffectsReadiness; set => Shared = Shared with { AffectsReadiness = value }; }
+    public bool AffectsReadiness { get => BaseReplicationOptions.AffectsReadiness; set => BaseReplicationOptions = BaseReplicationOptions with { AffectsReadiness = value }; }
 
     /// <summary>
     /// The service key of a node registered with <c>AddKeyedMosaik</c>. Null (the default) uses the node registered with <c>AddMosaik</c>.
@@ -35,5 +35,5 @@ public class MosaikTableOptions
     /// </summary>
     public Func<ReplicationOptions, ReplicationOptions>? Replication { get; set; }
 
-    internal ReplicationOptions Shared { get; set; } = new() { IsStored = true };
+    internal ReplicationOptions BaseReplicationOptions { get; set; } = new() { IsStored = true };
 }

@@ -30,7 +30,7 @@ public abstract class PostcardConverter
     internal virtual MemberDefaults? Defaults => null;
 
     /// <summary>Describes the type's encoding for schema compatibility checks. Custom converters are described as opaque.</summary>
-    internal virtual LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Opaque, LayoutBuilder.NameOf(Type), []);
+    internal virtual LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Opaque, LayoutBuilder.GetTypeName(Type), []);
 
     internal abstract void WriteBoxed(ref PostcardWriter writer, object? value);
 

@@ -19,7 +19,7 @@ namespace Mosaik.Postcard;
 /// <typeparam name="T">The type.</typeparam>
 public abstract class PostcardConverter<T> : PostcardConverter
 {
-    private const int StackBuffer = 512;
+    private const int StackBufferSize = 512;
 
     /// <inheritdoc/>
     public sealed override Type Type => typeof(T);
@@ -73,10 +73,10 @@ public abstract class PostcardConverter<T> : PostcardConverter
         try
         {
             Write(ref writer, in value);
-            var written = writer.Written;
+            var bytes = writer.Written;
             if (writer.UsesPooledBuffer)
-                written.CopyTo(output.GetSpan(written.Length));
-            output.Advance(written.Length);
+                bytes.CopyTo(output.GetSpan(bytes.Length));
+            output.Advance(bytes.Length);
         }
         catch (PostcardEncodeException)
         {
@@ -96,7 +96,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
     [SkipLocalsInit]
     public byte[] Encode(in T value)
     {
-        var writer = new PostcardWriter(stackalloc byte[StackBuffer]);
+        var writer = new PostcardWriter(stackalloc byte[StackBufferSize]);
         try
         {
             Write(ref writer, in value);
@@ -163,8 +163,8 @@ public abstract class PostcardConverter<T> : PostcardConverter
 
     internal sealed override bool TryReadBoxed(ref PostcardReader reader, out object? value)
     {
-        var isRead = TryRead(ref reader, out var read);
-        value = read;
+        var isRead = TryRead(ref reader, out var typedValue);
+        value = typedValue;
         return isRead;
     }
 

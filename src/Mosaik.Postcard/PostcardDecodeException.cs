@@ -11,7 +11,7 @@ public sealed class PostcardDecodeException : FormatException
     /// <param name="error">The reason.</param>
     /// <param name="offset">The offset at which the invalid item starts.</param>
     public PostcardDecodeException(Type type, PostcardError error, int offset)
-        : base($"Cannot decode {type.DisplayName()}: {error} at offset {offset}.")
+        : base($"Cannot decode {type.GetDisplayName()}: {error} at offset {offset}.")
     {
         TargetType = type;
         Error = error;
@@ -21,8 +21,8 @@ public sealed class PostcardDecodeException : FormatException
     internal PostcardDecodeException(Type type, PostcardError error, int offset, Exception? cause)
         : base(
             cause is null
-                ? $"Cannot decode {type.DisplayName()}: {error} at offset {offset}."
-                : $"{type.DisplayName()} rejected the decoded value that ends at offset {offset}: {cause.Message}",
+                ? $"Cannot decode {type.GetDisplayName()}: {error} at offset {offset}."
+                : $"{type.GetDisplayName()} rejected the decoded value that ends at offset {offset}: {cause.Message}",
             cause)
     {
         TargetType = type;

@@ -10,7 +10,7 @@ namespace Mosaik.Postcard;
 public sealed class PostcardEncodeException(string message, Exception? inner = null)
     : InvalidOperationException(message, inner)
 {
-    private const int MaxShown = 8;
+    private const int MaxPathSegments = 8;
 
     private string? _path;
     private int _depth;
@@ -21,9 +21,9 @@ public sealed class PostcardEncodeException(string message, Exception? inner = n
     /// <summary>Adds a member to the front of the path, as the exception propagates outward.</summary>
     internal void PrependToPath(Type owner, string member)
     {
-        if (_depth < MaxShown)
+        if (_depth < MaxPathSegments)
             _path = _depth == 0 ? $"{owner.Name}.{member}" : $"{owner.Name}.{member} → {_path}";
-        else if (_depth == MaxShown)
+        else if (_depth == MaxPathSegments)
             _path = $"… → {_path}";
         _depth++;
     }

@@ -14,15 +14,15 @@ public ref partial struct PostcardReader
     /// <returns>False if the value is truncated or out of range.</returns>
     public bool TryReadUInt16(out ushort value)
     {
-        if (TryReadOneByteVarint(out var small))
+        if (TryReadOneByteVarint(out var singleByte))
         {
-            value = (ushort)small;
+            value = (ushort)singleByte;
             return true;
         }
 
-        var read = TryReadVarint(3, 0x03, out var wide);
-        value = (ushort)wide;
-        return read;
+        var success = TryReadVarint(3, 0x03, out var value64);
+        value = (ushort)value64;
+        return success;
     }
 
     /// <summary>Reads an unsigned 32-bit integer, encoded as a varint of at most 5 bytes.</summary>
@@ -33,9 +33,9 @@ public ref partial struct PostcardReader
     {
         if (TryReadOneByteVarint(out value))
             return true;
-        var read = TryReadVarint(5, 0x0F, out var wide);
-        value = (uint)wide;
-        return read;
+        var success = TryReadVarint(5, 0x0F, out var value64);
+        value = (uint)value64;
+        return success;
     }
 
     /// <summary>Reads an unsigned 64-bit integer, encoded as a varint of at most 10 bytes.</summary>
@@ -44,9 +44,9 @@ public ref partial struct PostcardReader
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryReadUInt64(out ulong value)
     {
-        if (TryReadOneByteVarint(out var small))
+        if (TryReadOneByteVarint(out var singleByte))
         {
-            value = small;
+            value = singleByte;
             return true;
         }
 
@@ -60,22 +60,22 @@ public ref partial struct PostcardReader
     {
         const int MaxBytes = 19;
         value = 0;
-        var available = Math.Min(Remaining, MaxBytes);
-        for (var i = 0; i < available; i++)
+        var availableBytes = Math.Min(Remaining, MaxBytes);
+        for (var i = 0; i < availableBytes; i++)
         {
-            var next = _input[_position + i];
-            if (i == MaxBytes - 1 && next > 0x03)
+            var nextByte = _input[_position + i];
+            if (i == MaxBytes - 1 && nextByte > 0x03)
                 break;
-            value |= (UInt128)(next & 0x7Fu) << (7 * i);
-            if (next >= 0x80)
+            value |= (UInt128)(nextByte & 0x7Fu) << (7 * i);
+            if (nextByte >= 0x80)
                 continue;
-            if (_canonical && next == 0 && i > 0)
+            if (_isCanonical && nextByte == 0 && i > 0)
                 return Fail(PostcardError.NotCanonical);
             _position += i + 1;
             return true;
         }
 
-        return Fail(available < MaxBytes ? PostcardError.EndOfInput : PostcardError.VarintRange);
+        return Fail(availableBytes < MaxBytes ? PostcardError.EndOfInput : PostcardError.VarintRange);
     }
 
     /// <summary>Reads a signed 16-bit integer, encoded as a zigzag varint of at most 3 bytes.</summary>
@@ -83,9 +83,9 @@ public ref partial struct PostcardReader
     /// <returns>False if the value is truncated or out of range.</returns>
     public bool TryReadInt16(out short value)
     {
-        var read = TryReadUInt16(out var raw);
-        value = (short)((raw >> 1) ^ -(raw & 1));
-        return read;
+        var success = TryReadUInt16(out var zigzag);
+        value = (short)((zigzag >> 1) ^ -(zigzag & 1));
+        return success;
     }
 
     /// <summary>Reads a signed 32-bit integer, encoded as a zigzag varint of at most 5 bytes.</summary>
@@ -94,9 +94,9 @@ public ref partial struct PostcardReader
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryReadInt32(out int value)
     {
-        var read = TryReadUInt32(out var raw);
-        value = (int)(raw >> 1) ^ -(int)(raw & 1);
-        return read;
+        var success = TryReadUInt32(out var zigzag);
+        value = (int)(zigzag >> 1) ^ -(int)(zigzag & 1);
+        return success;
     }
 
     /// <summary>Reads a signed 64-bit integer, encoded as a zigzag varint of at most 10 bytes.</summary>
@@ -105,9 +105,9 @@ public ref partial struct PostcardReader
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryReadInt64(out long value)
     {
-        var read = TryReadUInt64(out var raw);
-        value = (long)(raw >> 1) ^ -(long)(raw & 1);
-        return read;
+        var success = TryReadUInt64(out var zigzag);
+        value = (long)(zigzag >> 1) ^ -(long)(zigzag & 1);
+        return success;
     }
 
     /// <summary>Reads a signed 128-bit integer, encoded as a zigzag varint of at most 19 bytes.</summary>
@@ -115,9 +115,9 @@ public ref partial struct PostcardReader
     /// <returns>False if the value is truncated or out of range.</returns>
     public bool TryReadInt128(out Int128 value)
     {
-        var read = TryReadUInt128(out var raw);
-        value = (Int128)(raw >> 1) ^ -(Int128)(raw & 1);
-        return read;
+        var success = TryReadUInt128(out var zigzag);
+        value = (Int128)(zigzag >> 1) ^ -(Int128)(zigzag & 1);
+        return success;
     }
 
     /// <summary>Reads a 4-byte little-endian IEEE 754 number. All bit patterns are preserved.</summary>
@@ -125,9 +125,9 @@ public ref partial struct PostcardReader
     /// <returns>False if not enough bytes remain.</returns>
     public bool TryReadSingle(out float value)
     {
-        var read = TryReadRaw(sizeof(float), out var bytes);
-        value = read ? BinaryPrimitives.ReadSingleLittleEndian(bytes) : 0;
-        return read;
+        var success = TryReadRaw(sizeof(float), out var bytes);
+        value = success ? BinaryPrimitives.ReadSingleLittleEndian(bytes) : 0;
+        return success;
     }
 
     /// <summary>Reads an 8-byte little-endian IEEE 754 number. All bit patterns are preserved.</summary>
@@ -135,9 +135,9 @@ public ref partial struct PostcardReader
     /// <returns>False if not enough bytes remain.</returns>
     public bool TryReadDouble(out double value)
     {
-        var read = TryReadRaw(sizeof(double), out var bytes);
-        value = read ? BinaryPrimitives.ReadDoubleLittleEndian(bytes) : 0;
-        return read;
+        var success = TryReadRaw(sizeof(double), out var bytes);
+        value = success ? BinaryPrimitives.ReadDoubleLittleEndian(bytes) : 0;
+        return success;
     }
 
     /// <summary>Reads the variant index of an enum and checks it against the number of variants.</summary>
@@ -175,20 +175,20 @@ public ref partial struct PostcardReader
     // 7-bit groups. Longer varints, and those near the end of the input, are decoded byte by byte.
     private bool TryReadVarint(int maxBytes, byte lastByteMax, out ulong value)
     {
-        var rest = _input[_position..];
-        if (BinaryPrimitives.TryReadUInt64LittleEndian(rest, out var word))
+        var remaining = _input[_position..];
+        if (BinaryPrimitives.TryReadUInt64LittleEndian(remaining, out var word))
         {
-            var stops = ~word & ContinuationBits;
-            if (stops != 0)
+            var stopBits = ~word & ContinuationBits;
+            if (stopBits != 0)
             {
-                var stopBit = BitOperations.TrailingZeroCount(stops);
+                var stopBit = BitOperations.TrailingZeroCount(stopBits);
                 var length = (stopBit + 1) >> 3;
-                var last = (byte)(word >> (stopBit - 7));
-                if (length < maxBytes || (length == maxBytes && last <= lastByteMax))
+                var lastByte = (byte)(word >> (stopBit - 7));
+                if (length < maxBytes || (length == maxBytes && lastByte <= lastByteMax))
                 {
                     value = PackGroups(word & (ulong.MaxValue >> (63 - stopBit)));
                     _position += length;
-                    return !(_canonical && last == 0 && length > 1)
+                    return !(_isCanonical && lastByte == 0 && length > 1)
                         || Fail(PostcardError.NotCanonical, _position - length);
                 }
 
@@ -197,28 +197,28 @@ public ref partial struct PostcardReader
             }
         }
 
-        return TryReadVarintByBytes(rest, maxBytes, lastByteMax, out value);
+        return TryReadVarintByBytes(remaining, maxBytes, lastByteMax, out value);
     }
 
-    private bool TryReadVarintByBytes(scoped ReadOnlySpan<byte> rest, int maxBytes, byte lastByteMax, out ulong value)
+    private bool TryReadVarintByBytes(scoped ReadOnlySpan<byte> remaining, int maxBytes, byte lastByteMax, out ulong value)
     {
         value = 0;
-        var available = Math.Min(rest.Length, maxBytes);
-        for (var i = 0; i < available; i++)
+        var availableBytes = Math.Min(remaining.Length, maxBytes);
+        for (var i = 0; i < availableBytes; i++)
         {
-            var next = rest[i];
-            if (i == maxBytes - 1 && next > lastByteMax)
+            var nextByte = remaining[i];
+            if (i == maxBytes - 1 && nextByte > lastByteMax)
                 break;
-            value |= (ulong)(next & 0x7Fu) << (7 * i);
-            if (next >= 0x80)
+            value |= (ulong)(nextByte & 0x7Fu) << (7 * i);
+            if (nextByte >= 0x80)
                 continue;
-            if (_canonical && next == 0 && i > 0)
+            if (_isCanonical && nextByte == 0 && i > 0)
                 return Fail(PostcardError.NotCanonical);
             _position += i + 1;
             return true;
         }
 
-        return Fail(available < maxBytes ? PostcardError.EndOfInput : PostcardError.VarintRange);
+        return Fail(availableBytes < maxBytes ? PostcardError.EndOfInput : PostcardError.VarintRange);
     }
 
     // Removes bit 7 of every byte: eight groups of seven bits become one number.

@@ -61,8 +61,8 @@ public ref partial struct PostcardReader
     /// <returns>False if the input is not a valid timestamp.</returns>
     public bool TryReadTimestamp(out DateTimeOffset value)
     {
-        var read = Converters.Rfc3339.TryRead(ref this, out var ticks);
+        var success = Converters.Rfc3339.TryRead(ref this, out var ticks);
         value = new DateTimeOffset(ticks, TimeSpan.Zero);
-        return read;
+        return success;
     }
 }

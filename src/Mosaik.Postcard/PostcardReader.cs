@@ -23,7 +23,7 @@ public ref partial struct PostcardReader
     public const int MaxPreallocation = 1 << 20;
 
     private readonly ReadOnlySpan<byte> _input;
-    private readonly bool _canonical;
+    private readonly bool _isCanonical;
     private int _position;
     private int _depth;
     private PostcardError _error;
@@ -35,11 +35,11 @@ public ref partial struct PostcardReader
     public PostcardReader(ReadOnlySpan<byte> input, PostcardForm form = PostcardForm.Lenient)
     {
         _input = input;
-        _canonical = form == PostcardForm.Canonical;
+        _isCanonical = form == PostcardForm.Canonical;
     }
 
     /// <summary>Whether only canonical bytes are accepted.</summary>
-    public readonly bool IsCanonical => _canonical;
+    public readonly bool IsCanonical => _isCanonical;
 
     /// <summary>The number of bytes read so far.</summary>
     public readonly int Position => _position;
@@ -122,9 +122,9 @@ public ref partial struct PostcardReader
     /// <returns>False at the end of the input.</returns>
     public bool TryReadSByte(out sbyte value)
     {
-        var read = TryReadByte(out var raw);
+        var success = TryReadByte(out var raw);
         value = (sbyte)raw;
-        return read;
+        return success;
     }
 
     /// <summary>Reads a bool, which is 0 or 1.</summary>
@@ -201,19 +201,19 @@ public ref partial struct PostcardReader
     {
         var start = _position;
         count = 0;
-        if (!TryReadUInt64(out var claimed))
+        if (!TryReadUInt64(out var declaredCount))
             return false;
         if (minimumElementSize == 0)
         {
-            if (claimed > MaxEmptyElements)
+            if (declaredCount > MaxEmptyElements)
                 return Fail(PostcardError.TooLarge, start);
         }
-        else if (claimed > (uint)Remaining / (uint)minimumElementSize)
+        else if (declaredCount > (uint)Remaining / (uint)minimumElementSize)
         {
             return Fail(PostcardError.EndOfInput, start);
         }
 
-        count = (int)claimed;
+        count = (int)declaredCount;
         return true;
     }
 
@@ -252,7 +252,7 @@ public ref partial struct PostcardReader
     /// <returns>False if canonical form is required and the order is not strictly ascending.</returns>
     public bool TryCheckAscending(int previousStart, int previousEnd, int start, int end)
     {
-        if (!_canonical || previousStart < 0)
+        if (!_isCanonical || previousStart < 0)
             return true;
         return Slice(previousStart, previousEnd).SequenceCompareTo(Slice(start, end)) < 0
             || Fail(PostcardError.NotCanonical, start);

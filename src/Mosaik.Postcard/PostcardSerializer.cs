@@ -27,7 +27,7 @@ namespace Mosaik.Postcard;
 /// </remarks>
 public sealed class PostcardSerializer
 {
-    private readonly FrozenDictionary<Type, PostcardConverter> _custom;
+    private readonly FrozenDictionary<Type, PostcardConverter> _customConverters;
     private readonly MultiProviderTypeCache _cache;
 
     /// <summary>Creates a serializer with custom converters in addition to the built-in ones.</summary>
@@ -37,11 +37,11 @@ public sealed class PostcardSerializer
     /// </param>
     public PostcardSerializer(params IEnumerable<PostcardConverter> converters)
     {
-        _custom = converters.ToFrozenDictionary(static c => c.Type);
+        _customConverters = converters.ToFrozenDictionary(static c => c.Type);
         _cache = new MultiProviderTypeCache
         {
             DelayedValueFactory = new DelayedConverterFactory(),
-            ValueBuilderFactory = context => new ConverterBuilder(_custom, context),
+            ValueBuilderFactory = context => new ConverterBuilder(_customConverters, context),
         };
     }
 
@@ -56,7 +56,7 @@ public sealed class PostcardSerializer
     /// </exception>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public PostcardConverter<T> GetConverter<T>() =>
-        LastUsed<T>.Entry is { } entry && entry.Serializer == this ? entry.Converter : FindConverter<T>();
+        LastConverterCache<T>.Entry is { } entry && entry.Serializer == this ? entry.Converter : FindConverter<T>();
 
     /// <summary>Returns the converter for a type, built from the given shape.</summary>
     /// <typeparam name="T">The type.</typeparam>
@@ -95,7 +95,7 @@ public sealed class PostcardSerializer
     /// <typeparam name="T">The type.</typeparam>
     /// <returns>The shape, which describes the type's members.</returns>
     /// <exception cref="NotSupportedException">The type has no shape.</exception>
-    public static ITypeShape<T> ShapeOf<T>() => TypeShapeResolver.ResolveDynamic<T>() ?? Reflect<T>();
+    public static ITypeShape<T> ShapeOf<T>() => TypeShapeResolver.ResolveDynamic<T>() ?? CreateReflectionShape<T>();
 
     /// <summary>
     /// Returns the serialized members of an object type, in encoding order. Computed properties are excluded.
@@ -105,47 +105,47 @@ public sealed class PostcardSerializer
     public static IReadOnlyList<IPropertyShape> MembersOf(IObjectTypeShape shape)
     {
         ArgumentNullException.ThrowIfNull(shape);
-        return WireMember.Of(shape).ConvertAll(static m => m.Property);
+        return WireMember.GetMembers(shape).ConvertAll(static m => m.Property);
     }
 
     /// <summary>Whether the default serializer encodes a type without a shape.</summary>
-    internal static bool NeedsNoShape<T>() => typeof(T).IsEnum || BuiltInConverters.Find(typeof(T)) is not null || BoxedTupleConverter<T>.IsNeeded;
+    internal static bool CanEncodeWithoutShape<T>() => typeof(T).IsEnum || BuiltInConverters.Find(typeof(T)) is not null || BoxedTupleConverter<T>.IsNeeded;
 
     private PostcardConverter<T> FindConverter<T>()
     {
-        var converter = (_custom.GetValueOrDefault(typeof(T)) ?? BuiltInConverters.Find(typeof(T))) as PostcardConverter<T>
-            ?? EnumOf<T>() ?? (BoxedTupleConverter<T>.IsNeeded && _custom.Count == 0 ? new BoxedTupleConverter<T>() : GetConverter(ShapeOf<T>()));
-        LastUsed<T>.Entry = new CacheEntry<T>(this, converter);
+        var converter = (_customConverters.GetValueOrDefault(typeof(T)) ?? BuiltInConverters.Find(typeof(T))) as PostcardConverter<T>
+            ?? TryCreateEnumConverter<T>() ?? (BoxedTupleConverter<T>.IsNeeded && _customConverters.Count == 0 ? new BoxedTupleConverter<T>() : GetConverter(ShapeOf<T>()));
+        LastConverterCache<T>.Entry = new CacheEntry<T>(this, converter);
         return converter;
     }
 
     /// <summary>Creates an enum's converter without a shape, so that a top-level enum also works under Native AOT.</summary>
-    private static PostcardConverter<T>? EnumOf<T>()
+    private static PostcardConverter<T>? TryCreateEnumConverter<T>()
     {
         if (!typeof(T).IsEnum)
             return null;
-        if (typeof(T).GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } named)
-            return Activator.CreateInstance(named.ConverterType) as PostcardConverter<T>;
+        if (typeof(T).GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } attribute)
+            return Activator.CreateInstance(attribute.ConverterType) as PostcardConverter<T>;
         return new EnumConverter<T>();
     }
 
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification =
         "Reflection is a fallback for untrimmed programs. Trimmed programs use generated shapes, which take precedence.")]
-    private static ITypeShape<T> Reflect<T>()
+    private static ITypeShape<T> CreateReflectionShape<T>()
     {
         if (!RuntimeFeature.IsDynamicCodeSupported)
         {
             throw new NotSupportedException(
-                $"{typeof(T).DisplayName()} has no generated shape and dynamic code is not available. Put [GenerateShape] on the type, or "
+                $"{typeof(T).GetDisplayName()} has no generated shape and dynamic code is not available. Put [GenerateShape] on the type, or "
                 + "pass a shape to GetConverter.");
         }
 
         return ReflectionTypeShapeProvider.Default.GetTypeShape<T>()
-            ?? throw new NotSupportedException($"{typeof(T).DisplayName()} has no type shape.");
+            ?? throw new NotSupportedException($"{typeof(T).GetDisplayName()} has no type shape.");
     }
 
     // Caches the last converter per type. There is usually only one serializer, so a lookup is one load and one comparison.
-    private static class LastUsed<T>
+    private static class LastConverterCache<T>
     {
         public static CacheEntry<T>? Entry;
     }

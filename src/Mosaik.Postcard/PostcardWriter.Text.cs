@@ -16,11 +16,11 @@ public ref partial struct PostcardWriter
         {
             Reserve(1 + (3 * value.Length));
             var destination = _buffer[_position..];
-            if (Utf8.FromUtf16(value, destination[1..], out _, out var written, replaceInvalidSequences: false)
+            if (Utf8.FromUtf16(value, destination[1..], out _, out var bytesWritten, replaceInvalidSequences: false)
                 != OperationStatus.Done)
                 ThrowUnpairedSurrogate();
-            destination[0] = (byte)written;
-            _position += 1 + written;
+            destination[0] = (byte)bytesWritten;
+            _position += 1 + bytesWritten;
             return;
         }
 

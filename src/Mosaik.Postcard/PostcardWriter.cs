@@ -21,7 +21,7 @@ public ref partial struct PostcardWriter
     private Span<byte> _buffer;
     private int _position;
     private int _depth;
-    private byte[]? _rented;
+    private byte[]? _rentedBuffer;
 
     /// <summary>Creates a writer at the start of a buffer.</summary>
     /// <param name="initial">The initial buffer, which may be empty.</param>
@@ -39,19 +39,19 @@ public ref partial struct PostcardWriter
     /// <summary>The destination. If it is an <see cref="ILimitedOutput"/>, its limit is checked whenever the buffer grows.</summary>
     internal object? Output { get; init; }
 
-    internal readonly bool UsesPooledBuffer => _rented is not null;
+    internal readonly bool UsesPooledBuffer => _rentedBuffer is not null;
 
     internal readonly Span<byte> WrittenMutable => _buffer[.._position];
 
     /// <summary>Returns the pooled buffer to the pool, if one was rented.</summary>
     public void Dispose()
     {
-        if (_rented is { } rented)
+        if (_rentedBuffer is { } rentedBuffer)
         {
-            _rented = null;
+            _rentedBuffer = null;
             _buffer = default;
             _position = 0;
-            ArrayPool<byte>.Shared.Return(rented);
+            ArrayPool<byte>.Shared.Return(rentedBuffer);
         }
     }
 
@@ -59,7 +59,7 @@ public ref partial struct PostcardWriter
     /// Returns a copy of the output and disposes the writer. Callers need no finally block: after an exception, the pooled buffer is simply
     /// garbage-collected.
     /// </summary>
-    internal byte[] Finish()
+    internal byte[] ToArrayAndDispose()
     {
         var bytes = Written.ToArray();
         Dispose();
@@ -223,7 +223,7 @@ public ref partial struct PostcardWriter
     }
 
     /// <summary>The unwritten part of the buffer. Call <see cref="Advance"/> after writing to it.</summary>
-    internal readonly Span<byte> Free => _buffer[_position..];
+    internal readonly Span<byte> FreeSpan => _buffer[_position..];
 
     internal void Advance(int length) => _position += length;
 
@@ -234,19 +234,19 @@ public ref partial struct PostcardWriter
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void WriteVarint(ulong value)
     {
-        if (_buffer.Length - _position < MaxVarint)
-            Grow(MaxVarint);
+        if (_buffer.Length - _position < MaxVarintBytes)
+            Grow(MaxVarintBytes);
         _position += PutVarint(ref Unsafe.Add(ref MemoryMarshal.GetReference(_buffer), _position), value);
     }
 
-    internal const int MaxVarint = 10;
+    internal const int MaxVarintBytes = 10;
 
-    /// <summary>Writes a varint and returns its length. The destination must have at least <see cref="MaxVarint"/> bytes.</summary>
+    /// <summary>Writes a varint and returns its length. The destination must have at least <see cref="MaxVarintBytes"/> bytes.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static int PutVarint(ref byte destination, ulong value)
     {
         var length = ((BitOperations.Log2(value | 1) * 9) + 73) >> 6;
-        var word = Spread(value & ((1UL << 56) - 1));
+        var word = SpreadSevenBitGroups(value & ((1UL << 56) - 1));
         if (length <= 8)
         {
             word |= 0x8080_8080_8080_8080 & ((1UL << ((length - 1) * 8)) - 1);
@@ -268,7 +268,7 @@ public ref partial struct PostcardWriter
             BitConverter.IsLittleEndian ? word : BinaryPrimitives.ReverseEndianness(word));
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static ulong Spread(ulong value)
+    private static ulong SpreadSevenBitGroups(ulong value)
     {
         if (Bmi2.X64.IsSupported)
             return Bmi2.X64.ParallelBitDeposit(value, 0x7F7F_7F7F_7F7F_7F7F);
@@ -282,16 +282,16 @@ public ref partial struct PostcardWriter
     {
         // Count the requested length toward the size limit only if it is exact. Reserve may request more space than the caller writes.
         var minimumLength = (long)_position + (isExact ? length : 0);
-        if (Output is ILimitedOutput limited && minimumLength > limited.MaxValueBytes)
+        if (Output is ILimitedOutput limitedOutput && minimumLength > limitedOutput.MaxValueBytes)
             throw new OutputLimitException(minimumLength);
         if (length > Array.MaxLength - _position)
             ThrowEncodeError("The encoded value does not fit into memory.");
         var size = Math.Max(Math.Max(_position + length, 256), (int)Math.Min(2L * _buffer.Length, Array.MaxLength));
-        var larger = ArrayPool<byte>.Shared.Rent(size);
-        _buffer[.._position].CopyTo(larger);
-        if (_rented is { } rented)
-            ArrayPool<byte>.Shared.Return(rented);
-        _rented = larger;
-        _buffer = larger;
+        var newBuffer = ArrayPool<byte>.Shared.Rent(size);
+        _buffer[.._position].CopyTo(newBuffer);
+        if (_rentedBuffer is { } rentedBuffer)
+            ArrayPool<byte>.Shared.Return(rentedBuffer);
+        _rentedBuffer = newBuffer;
+        _buffer = newBuffer;
     }
 }

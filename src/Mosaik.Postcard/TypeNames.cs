@@ -12,17 +12,17 @@ internal static class TypeNames
     ];
 
     /// <summary>Formats a type in C# syntax, without its namespace, such as <c>List&lt;int?&gt;</c>.</summary>
-    public static string DisplayName(this Type? type)
+    public static string GetDisplayName(this Type? type)
     {
         if (type is null)
             return "null";
         if (Array.Find(Keywords, entry => entry.Type == type).Keyword is { } keyword)
             return keyword;
         if (type.IsArray && type.GetElementType() is { } element)
-            return $"{element.DisplayName()}[{new string(',', type.GetArrayRank() - 1)}]";
-        if (Nullable.GetUnderlyingType(type) is { } underlying)
-            return $"{underlying.DisplayName()}?";
-        var arguments = string.Join(", ", type.GetGenericArguments().Select(DisplayName));
+            return $"{element.GetDisplayName()}[{new string(',', type.GetArrayRank() - 1)}]";
+        if (Nullable.GetUnderlyingType(type) is { } underlyingType)
+            return $"{underlyingType.GetDisplayName()}?";
+        var arguments = string.Join(", ", type.GetGenericArguments().Select(GetDisplayName));
         return type.Name.Split('`') switch
         {
             [nameof(ValueTuple), _] => $"({arguments})",

@@ -13,11 +13,11 @@ public sealed record QuicCloseInfo(QuicCloseKind Kind, bool IsRemote, ulong Code
     /// <summary>Returns a one-line description for logs and exception messages.</summary>
     public override string ToString()
     {
-        var by = IsRemote ? "by the peer" : "locally";
+        var initiator = IsRemote ? "by the peer" : "locally";
         var text = Kind switch
         {
-            QuicCloseKind.Application => $"closed {by} with application code {Code}",
-            QuicCloseKind.Transport => $"closed {by} with transport error 0x{Code:x} ({NameOf(Code)})",
+            QuicCloseKind.Application => $"closed {initiator} with application code {Code}",
+            QuicCloseKind.Transport => $"closed {initiator} with transport error 0x{Code:x} ({GetErrorName(Code)})",
             QuicCloseKind.IdleTimeout => "timed out: nothing was received from the peer",
             QuicCloseKind.HandshakeTimeout => "timed out before the handshake was complete",
             QuicCloseKind.StatelessReset => "reset: the peer no longer knows the connection",
@@ -26,7 +26,7 @@ public sealed record QuicCloseInfo(QuicCloseKind Kind, bool IsRemote, ulong Code
         return Reason.Length == 0 ? text : $"{text}: {Reason}";
     }
 
-    private static string NameOf(ulong code) => code is >= (ulong)QuicError.CryptoError and < 0x200
+    private static string GetErrorName(ulong code) => code is >= (ulong)QuicError.CryptoError and < 0x200
         ? $"TLS alert {code - (ulong)QuicError.CryptoError}"
         : ((QuicError)code).ToString();
 }

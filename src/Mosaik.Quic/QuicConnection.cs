@@ -21,7 +21,7 @@ public sealed class QuicConnection : IAsyncDisposable
     /// <summary>
     /// Called on the event loop when an ICMP "port unreachable" message arrives for the current path. The connection stays open.
     /// </summary>
-    internal Action? PortClosed { get; set; }
+    internal Action? PortUnreachableCallback { get; set; }
 
     /// <summary>An id that is unique among the connections of this process.</summary>
     public long Id => _driver.Id;
@@ -43,7 +43,7 @@ public sealed class QuicConnection : IAsyncDisposable
     /// timeout is twice as long as the previous one. An unresponsive path is detected only when something is sent, at
     /// the latest after <see cref="QuicOptions.KeepAliveInterval"/>.
     /// </summary>
-    public int UnansweredProbes => _driver.UnansweredProbes;
+    public int UnansweredProbes => _driver.ProbeTimeoutCount;
 
     /// <summary>The smoothed round-trip time of the current path, sampled at most every 250 ms.</summary>
     public TimeSpan SmoothedRtt => _driver.SmoothedRtt;
@@ -83,7 +83,7 @@ public sealed class QuicConnection : IAsyncDisposable
     public ValueTask<bool> TryMoveAsync(IPEndPoint remote, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(remote);
-        return _driver.TryMoveAsync(remote, cancellationToken);
+        return _driver.TryMigrateAsync(remote, cancellationToken);
     }
 
     /// <summary>
@@ -92,7 +92,7 @@ public sealed class QuicConnection : IAsyncDisposable
     /// </summary>
     /// <exception cref="QuicException">The connection is closed.</exception>
     public ValueTask WaitSilentAsync(int unansweredProbes = 3, CancellationToken cancellationToken = default) =>
-        _driver.WaitSilentAsync(unansweredProbes, cancellationToken);
+        _driver.WaitUnresponsiveAsync(unansweredProbes, cancellationToken);
 
     /// <summary>
     /// Opens a stream. While the peer's limit of concurrent streams is reached, callers wait in first-in, first-out

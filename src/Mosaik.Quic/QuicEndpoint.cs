@@ -65,7 +65,7 @@ public sealed class QuicEndpoint : IAsyncDisposable
             throw new ArgumentException("At least one protocol must be offered.", nameof(alpn));
         QuicOptions.ValidateAlpn(alpn, nameof(alpn));
         // Copy the arguments, because the caller may modify them later.
-        return _driver.ConnectAsync(remote, peerKey.ToArray(), ServerNames.Of(peerKey.Span), [.. alpn], cancellationToken);
+        return _driver.ConnectAsync(remote, peerKey.ToArray(), ServerNames.FromPublicKey(peerKey.Span), [.. alpn], cancellationToken);
     }
 
     /// <summary>
@@ -91,15 +91,15 @@ public sealed class QuicEndpoint : IAsyncDisposable
     /// <exception cref="QuicException">The server refused the connection, or the endpoint is closed.</exception>
     internal async ValueTask<AddressReport> DiscoverAddressAsync(IPEndPoint server, string? serverName, string alpn, CancellationToken cancellationToken)
     {
-        const ulong Finished = 1;   // the close code that the Rust library iroh uses
+        const ulong FinishedCloseCode = 1;   // the close code that the Rust library iroh uses
         var connection = await _driver.ConnectAsync(server, default, serverName, [alpn], cancellationToken).ConfigureAwait(false);
         try
         {
-            return await connection.Driver.WaitObservedAsync(cancellationToken).ConfigureAwait(false);
+            return await connection.Driver.WaitObservedAddressAsync(cancellationToken).ConfigureAwait(false);
         }
         finally
         {
-            connection.Abort(Finished, "finished");
+            connection.Abort(FinishedCloseCode, "finished");
         }
     }
 

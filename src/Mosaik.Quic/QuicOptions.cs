@@ -275,60 +275,60 @@ public sealed record QuicOptions
     internal ReadOnlyMemory<byte>? StatelessResetKey { get; init; }
 
     /// <summary>Customizes the connection settings, for example with a relay's certificate or with test traces and options.</summary>
-    internal Func<ConnectionSettings, ConnectionSettings>? AdjustConnections { get; init; }
+    internal Func<ConnectionSettings, ConnectionSettings>? ConfigureConnectionSettings { get; init; }
 
     /// <summary>Validates all options.</summary>
     /// <exception cref="ArgumentException">A value is out of range; the message names the property.</exception>
     public void Validate()
     {
         if (IdentitySeed.Length != KeyLength)
-            throw Invalid(nameof(IdentitySeed), $"has {IdentitySeed.Length} bytes, but must have {KeyLength}");
+            throw CreateInvalidOptionException(nameof(IdentitySeed), $"has {IdentitySeed.Length} bytes, but must have {KeyLength}");
         ValidateAlpn(AcceptedAlpn, nameof(AcceptedAlpn));
         if (BindEndPoints is null or { Count: 0 })
-            throw Invalid(nameof(BindEndPoints), "must not be empty");
+            throw CreateInvalidOptionException(nameof(BindEndPoints), "must not be empty");
         foreach (var endPoint in BindEndPoints)
         {
             if (endPoint is null)
-                throw Invalid(nameof(BindEndPoints), "must not contain null");
+                throw CreateInvalidOptionException(nameof(BindEndPoints), "must not contain null");
         }
-        NotNegative(IdleTimeout, nameof(IdleTimeout));
-        NotNegative(KeepAliveInterval, nameof(KeepAliveInterval));
+        ThrowIfNegative(IdleTimeout, nameof(IdleTimeout));
+        ThrowIfNegative(KeepAliveInterval, nameof(KeepAliveInterval));
         if (HandshakeTimeout <= TimeSpan.Zero)
-            throw Invalid(nameof(HandshakeTimeout), "must be positive");
-        InRange(ConnectionReceiveWindow, 1, MaxVarInt, nameof(ConnectionReceiveWindow));
-        InRange(StreamReceiveWindow, 1, MaxVarInt, nameof(StreamReceiveWindow));
-        InRange(MaxStreamReceiveWindow, StreamReceiveWindow, MaxVarInt, nameof(MaxStreamReceiveWindow));
-        InRange(MaxConnectionReceiveWindow, ConnectionReceiveWindow, MaxVarInt, nameof(MaxConnectionReceiveWindow));
+            throw CreateInvalidOptionException(nameof(HandshakeTimeout), "must be positive");
+        ThrowIfOutOfRange(ConnectionReceiveWindow, 1, MaxVarInt, nameof(ConnectionReceiveWindow));
+        ThrowIfOutOfRange(StreamReceiveWindow, 1, MaxVarInt, nameof(StreamReceiveWindow));
+        ThrowIfOutOfRange(MaxStreamReceiveWindow, StreamReceiveWindow, MaxVarInt, nameof(MaxStreamReceiveWindow));
+        ThrowIfOutOfRange(MaxConnectionReceiveWindow, ConnectionReceiveWindow, MaxVarInt, nameof(MaxConnectionReceiveWindow));
         if (!Enum.IsDefined(CongestionControl))
-            throw Invalid(nameof(CongestionControl), $"is {CongestionControl}, but must be Cubic or Bbr");
-        InRange(SendWindow, 1, MaxVarInt, nameof(SendWindow));
-        InRange(StreamSendBuffer, 1, int.MaxValue, nameof(StreamSendBuffer));
-        InRange(MaxDatagramSize, SmallestMaxDatagramSize, LargestMaxDatagramSize, nameof(MaxDatagramSize));
-        InRange(DatagramQueueLength, 0, ushort.MaxValue, nameof(DatagramQueueLength));
+            throw CreateInvalidOptionException(nameof(CongestionControl), $"is {CongestionControl}, but must be Cubic or Bbr");
+        ThrowIfOutOfRange(SendWindow, 1, MaxVarInt, nameof(SendWindow));
+        ThrowIfOutOfRange(StreamSendBuffer, 1, int.MaxValue, nameof(StreamSendBuffer));
+        ThrowIfOutOfRange(MaxDatagramSize, SmallestMaxDatagramSize, LargestMaxDatagramSize, nameof(MaxDatagramSize));
+        ThrowIfOutOfRange(DatagramQueueLength, 0, ushort.MaxValue, nameof(DatagramQueueLength));
         if (QlogDirectory is "")
-            throw Invalid(nameof(QlogDirectory), "must not be empty");
-        InRange(MaxBidirectionalStreams, 0, int.MaxValue, nameof(MaxBidirectionalStreams));
-        InRange(MaxUnidirectionalStreams, 0, int.MaxValue, nameof(MaxUnidirectionalStreams));
-        InRange(MaxUnfinishedHandshakes, 1, int.MaxValue, nameof(MaxUnfinishedHandshakes));
-        InRange(HandshakePressureThreshold, 0, int.MaxValue, nameof(HandshakePressureThreshold));
-        InRange(MaxUnfinishedHandshakesPerSource, 1, int.MaxValue, nameof(MaxUnfinishedHandshakesPerSource));
-        InRange(AcceptQueueCapacity, 1, int.MaxValue, nameof(AcceptQueueCapacity));
-        InRange(MaxConnections, 1, int.MaxValue, nameof(MaxConnections));
-        InRange(EndpointReceiveBudget, 1, long.MaxValue, nameof(EndpointReceiveBudget));
+            throw CreateInvalidOptionException(nameof(QlogDirectory), "must not be empty");
+        ThrowIfOutOfRange(MaxBidirectionalStreams, 0, int.MaxValue, nameof(MaxBidirectionalStreams));
+        ThrowIfOutOfRange(MaxUnidirectionalStreams, 0, int.MaxValue, nameof(MaxUnidirectionalStreams));
+        ThrowIfOutOfRange(MaxUnfinishedHandshakes, 1, int.MaxValue, nameof(MaxUnfinishedHandshakes));
+        ThrowIfOutOfRange(HandshakePressureThreshold, 0, int.MaxValue, nameof(HandshakePressureThreshold));
+        ThrowIfOutOfRange(MaxUnfinishedHandshakesPerSource, 1, int.MaxValue, nameof(MaxUnfinishedHandshakesPerSource));
+        ThrowIfOutOfRange(AcceptQueueCapacity, 1, int.MaxValue, nameof(AcceptQueueCapacity));
+        ThrowIfOutOfRange(MaxConnections, 1, int.MaxValue, nameof(MaxConnections));
+        ThrowIfOutOfRange(EndpointReceiveBudget, 1, long.MaxValue, nameof(EndpointReceiveBudget));
         if (BusyPolling < TimeSpan.Zero || BusyPolling > LongestBusyPolling)
-            throw Invalid(nameof(BusyPolling), $"is {BusyPolling}, but must be at most {LongestBusyPolling}");
+            throw CreateInvalidOptionException(nameof(BusyPolling), $"is {BusyPolling}, but must be at most {LongestBusyPolling}");
         if (TimeProvider is null)
-            throw Invalid(nameof(TimeProvider), "must not be null");
+            throw CreateInvalidOptionException(nameof(TimeProvider), "must not be null");
         if (Scheduler is null)
-            throw Invalid(nameof(Scheduler), "must not be null");
+            throw CreateInvalidOptionException(nameof(Scheduler), "must not be null");
         if (Random is null)
-            throw Invalid(nameof(Random), "must not be null");
+            throw CreateInvalidOptionException(nameof(Random), "must not be null");
         if (CipherSuites is null or { Count: 0 })
-            throw Invalid(nameof(CipherSuites), "must not be empty");
+            throw CreateInvalidOptionException(nameof(CipherSuites), "must not be empty");
         if (Groups is null or { Count: 0 })
-            throw Invalid(nameof(Groups), "must not be empty");
+            throw CreateInvalidOptionException(nameof(Groups), "must not be empty");
         if (StatelessResetKey is { Length: < KeyLength })
-            throw Invalid(nameof(StatelessResetKey), $"must be at least {KeyLength} bytes long");
+            throw CreateInvalidOptionException(nameof(StatelessResetKey), $"must be at least {KeyLength} bytes long");
     }
 
     /// <summary>
@@ -337,32 +337,32 @@ public sealed record QuicOptions
     internal static void ValidateAlpn(IReadOnlyList<string> names, string property)
     {
         if (names is null)
-            throw Invalid(property, "must not be null");
+            throw CreateInvalidOptionException(property, "must not be null");
         var total = 0;
         foreach (var name in names)
         {
             var length = name is null ? 0 : Encoding.UTF8.GetByteCount(name);
             if (length is 0 or > byte.MaxValue)
-                throw Invalid(property, $"contains a name of {length} bytes, but each name must have 1 to 255");
+                throw CreateInvalidOptionException(property, $"contains a name of {length} bytes, but each name must have 1 to 255");
             total += 1 + length;
         }
         if (total > ushort.MaxValue)
-            throw Invalid(property, $"has {total} bytes in total, but must have at most 65,535");
+            throw CreateInvalidOptionException(property, $"has {total} bytes in total, but must have at most 65,535");
     }
 
     private const long MaxVarInt = (1L << 62) - 1;
 
-    private static ArgumentException Invalid(string property, string problem) => new($"{property} {problem}.", property);
+    private static ArgumentException CreateInvalidOptionException(string property, string problem) => new($"{property} {problem}.", property);
 
-    private static void NotNegative(TimeSpan value, string property)
+    private static void ThrowIfNegative(TimeSpan value, string property)
     {
         if (value < TimeSpan.Zero)
-            throw Invalid(property, "must not be negative");
+            throw CreateInvalidOptionException(property, "must not be negative");
     }
 
-    private static void InRange(long value, long min, long max, string property)
+    private static void ThrowIfOutOfRange(long value, long min, long max, string property)
     {
         if (value < min || value > max)
-            throw Invalid(property, $"is {value}, but must be between {min} and {max}");
+            throw CreateInvalidOptionException(property, $"is {value}, but must be between {min} and {max}");
     }
 }

@@ -45,7 +45,7 @@ public sealed class QuicStream
     /// The peer stopped reading, the stream was reset or finished, or the connection closed.
     /// </exception>
     public ValueTask WriteAsync(ReadOnlyMemory<byte> data, CancellationToken cancellationToken = default) =>
-        _driver.WriteAsync(data, complete: false, cancellationToken);
+        _driver.WriteAsync(data, completeWrites: false, cancellationToken);
 
     /// <summary>
     /// Writes <paramref name="data"/>. If <paramref name="completeWrites"/> is true, the method also finishes the

@@ -74,7 +74,7 @@ public abstract class RandomSource
 
         // The number of unused bytes at the end of the buffer.
         [ThreadStatic]
-        private static int Remaining;
+        private static int RemainingBytes;
 
         public override void Fill(Span<byte> destination)
         {
@@ -84,15 +84,15 @@ public abstract class RandomSource
                 return;
             }
             var buffer = ThreadBuffer ??= new byte[BufferLength];
-            if (Remaining < destination.Length)
+            if (RemainingBytes < destination.Length)
             {
                 RandomNumberGenerator.Fill(buffer);
-                Remaining = BufferLength;
+                RemainingBytes = BufferLength;
             }
-            var source = buffer.AsSpan(BufferLength - Remaining, destination.Length);
+            var source = buffer.AsSpan(BufferLength - RemainingBytes, destination.Length);
             source.CopyTo(destination);
             CryptographicOperations.ZeroMemory(source);
-            Remaining -= destination.Length;
+            RemainingBytes -= destination.Length;
         }
     }
 }

@@ -47,7 +47,7 @@ public class ReceivedDatagrams
     public Ecn Ecn { get; set; }
 
     /// <summary>The cached work item that queues these datagrams for the driver. Created on first use.</summary>
-    internal IWork? Work { get; set; }
+    internal IDriverWorkItem? WorkItem { get; set; }
 
     /// <summary>Returns this instance to the socket for reuse.</summary>
     public virtual void Release()

@@ -17,17 +17,17 @@ internal static class UntrustedText
     /// <summary>Replaces unsafe characters but keeps line breaks and tabs.</summary>
     public static string Sanitize(string text) => Sanitize(text.Replace("\r\n", "\n", StringComparison.Ordinal), "\n\t");
 
-    private static string Sanitize(string text, string allowed)
+    private static string Sanitize(string text, string allowedControlChars)
     {
         var result = new StringBuilder(text.Length);
         foreach (var rune in text.EnumerateRunes())
-            result.Append((IsSafe(rune, allowed) ? rune : Rune.ReplacementChar).ToString());
+            result.Append((IsSafe(rune, allowedControlChars) ? rune : Rune.ReplacementChar).ToString());
         return result.ToString();
     }
 
-    private static bool IsSafe(Rune rune, string allowed) => Rune.GetUnicodeCategory(rune) switch
+    private static bool IsSafe(Rune rune, string allowedControlChars) => Rune.GetUnicodeCategory(rune) switch
     {
-        UnicodeCategory.Control => allowed.Contains((char)rune.Value, StringComparison.Ordinal),
+        UnicodeCategory.Control => allowedControlChars.Contains((char)rune.Value, StringComparison.Ordinal),
         UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator => false,
         UnicodeCategory.Format => rune.Value is ZeroWidthNonJoiner or ZeroWidthJoiner,
         _ => true,

@@ -8,15 +8,15 @@ namespace Mosaik.Relay;
 internal interface IRelayReceiver
 {
     /// <summary>Called when datagrams arrive.</summary>
-    /// <param name="from">The relay client that received the datagrams. Replies can be sent through the same client.</param>
+    /// <param name="client">The relay client that received the datagrams. Replies can be sent through the same client.</param>
     /// <param name="source">
     /// The sender's 32-byte node id, as claimed by the relay. The sender is authenticated only later, by the QUIC handshake.
     /// </param>
     /// <param name="ecn">The ECN bits of the datagrams.</param>
     /// <param name="segmentSize">The length of every datagram except the last; 0 for a single datagram.</param>
     /// <param name="datagrams">The datagrams, back to back; valid during the call.</param>
-    void Received(RelayClient from, ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams);
+    void OnReceived(RelayClient client, ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams);
 
     /// <summary>Called when the client connects, loses its connection or is rejected by the relay.</summary>
-    void StateChanged(RelayClient client, RelayClientState state);
+    void OnStateChanged(RelayClient client, RelayClientState state);
 }

@@ -21,16 +21,16 @@ internal sealed class RelayClient : IAsyncDisposable
     private readonly Ed25519SigningKey _key;
     private readonly Lock _lock = new();
     private readonly RelayClientCore _core;
-    private readonly Signal _changed;
-    private readonly Signal _wakeWriter;
+    private readonly Signal _stateSignal;
+    private readonly Signal _writerSignal;
     private readonly CancellationTokenSource _shutdown = new();
-    private readonly long _epoch;
+    private readonly long _startTimestamp;
     private readonly Task _loop;
     private volatile RelayClientState _state;
     private bool _hasLoggedDuplicateId;
     private bool _hasLoggedFailure;
-    private long _sent;
-    private long _received;
+    private long _sentFrameCount;
+    private long _receivedFrameCount;
     private int _disposed;
 
     /// <summary>Starts connecting in the background.</summary>
@@ -39,11 +39,11 @@ internal sealed class RelayClient : IAsyncDisposable
         _options = options;
         _receiver = receiver;
         _key = Ed25519SigningKey.FromSeed(options.IdentitySeed.Span);
-        _epoch = options.TimeProvider.GetTimestamp();
+        _startTimestamp = options.TimeProvider.GetTimestamp();
         _core = new RelayClientCore(options.Random, TimeSpan.Zero);
         _state = _core.State;
-        _changed = new Signal(options.Scheduler, options.TimeProvider);
-        _wakeWriter = new Signal(options.Scheduler, options.TimeProvider);
+        _stateSignal = new Signal(options.Scheduler, options.TimeProvider);
+        _writerSignal = new Signal(options.Scheduler, options.TimeProvider);
         _loop = options.Scheduler.Start(RunAsync);
     }
 
@@ -53,16 +53,16 @@ internal sealed class RelayClient : IAsyncDisposable
     public RelayClientState State => _state;
 
     /// <summary>The number of datagrams that expired or were dropped because the queue was full.</summary>
-    public long Dropped
+    public long DroppedCount
     {
         get
         {
             lock (_lock)
-                return _core.Dropped;
+                return _core.DroppedCount;
         }
     }
 
-    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
+    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <summary>
     /// Sends datagrams to a node through the relay without blocking. While disconnected, up to 256 datagrams are queued for up to 3 s.
@@ -84,14 +84,14 @@ internal sealed class RelayClient : IAsyncDisposable
         var isQueued = true;
         for (var rest = datagrams; !rest.IsEmpty;)
         {
-            var part = rest[..Math.Min(rest.Length, maxBytesPerFrame)];
-            rest = rest[part.Length..];
-            var message = RelayMessage.OfDatagrams(destination, ecn, segmentSize, part);
+            var chunk = rest[..Math.Min(rest.Length, maxBytesPerFrame)];
+            rest = rest[chunk.Length..];
+            var message = RelayMessage.FromDatagrams(destination, ecn, segmentSize, chunk);
             lock (_lock)
-                isQueued &= _core.TrySend(message, isBatch ? (part.Length + segmentSize - 1) / segmentSize : 1, Now);
+                isQueued &= _core.TrySend(message, isBatch ? (chunk.Length + segmentSize - 1) / segmentSize : 1, Now);
         }
 
-        _wakeWriter.Set();
+        _writerSignal.Set();
         return isQueued;
     }
 
@@ -99,7 +99,7 @@ internal sealed class RelayClient : IAsyncDisposable
     public void OnNetworkChanged()
     {
         UpdateCore(core => core.OnNetworkChanged(Now));
-        _changed.Set();
+        _stateSignal.Set();
     }
 
     /// <summary>Disconnects, after flushing the queue for at most one second.</summary>
@@ -116,13 +116,13 @@ internal sealed class RelayClient : IAsyncDisposable
 
             if (!isOpen)
                 _shutdown.Cancel();
-            _wakeWriter.Set();
-            _changed.Set();
+            _writerSignal.Set();
+            _stateSignal.Set();
         }
 
         await _loop.ConfigureAwait(false);
         _key.Dispose();
-        RelayClientLog.Disconnected(_options.Logger, Relay, _sent, _received, Dropped);
+        RelayClientLog.Disconnected(_options.Logger, Relay, _sentFrameCount, _receivedFrameCount, DroppedCount);
     }
 
     private async Task RunAsync()
@@ -145,7 +145,7 @@ internal sealed class RelayClient : IAsyncDisposable
             }
             catch (Exception failure) // every failure is retried
             {
-                UpdateCore(core => core.OnConnectionLost(Describe(failure), Now));
+                UpdateCore(core => core.OnConnectionLost(DescribeFailure(failure), Now));
             }
 
             PublishState();
@@ -156,7 +156,7 @@ internal sealed class RelayClient : IAsyncDisposable
     {
         while (true)
         {
-            TimeSpan next;
+            TimeSpan nextTimeout;
             lock (_lock)
             {
                 if (_core.IsAttemptDue(Now))
@@ -165,22 +165,22 @@ internal sealed class RelayClient : IAsyncDisposable
                     return;
                 }
 
-                next = _core.NextTimeout;
+                nextTimeout = _core.NextTimeout;
             }
 
-            await _changed.WaitAsync(DelayUntil(next), _shutdown.Token).ConfigureAwait(false);
+            await _stateSignal.WaitAsync(GetDelayUntil(nextTimeout), _shutdown.Token).ConfigureAwait(false);
         }
     }
 
     private async ValueTask<WebSocket> ConnectAsync()
     {
         using var timeout = new CancellationTokenSource(RelayClientCore.ConnectTimeout, _options.TimeProvider);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _shutdown.Token);
+        using var linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _shutdown.Token);
         WebSocket? socket = null;
         try
         {
-            socket = await (_options.OpenSocket ?? RelayDialer.OpenAsync)(_options, linked.Token).ConfigureAwait(false);
-            await AuthenticateAsync(socket, linked.Token).ConfigureAwait(false);
+            socket = await (_options.OpenSocket ?? RelayDialer.OpenAsync)(_options, linkedCancellation.Token).ConfigureAwait(false);
+            await AuthenticateAsync(socket, linkedCancellation.Token).ConfigureAwait(false);
             return socket;
         }
         catch (Exception failure)
@@ -199,16 +199,16 @@ internal sealed class RelayClient : IAsyncDisposable
         {
             if (await socket.ReceiveFrameAsync(cancellationToken).ConfigureAwait(false) is not { } message)
                 throw new WebSocketException("it closed the connection before it admitted this node");
-            var answer = handshake.Receive(message.Span);
+            var response = handshake.Receive(message.Span);
             message.Release();
-            if (answer is not null)
-                await socket.SendFrameAsync(answer, cancellationToken).ConfigureAwait(false);
-            else if (handshake is { IsAdmitted: null, Problem: { } problem })
+            if (response is not null)
+                await socket.SendFrameAsync(response, cancellationToken).ConfigureAwait(false);
+            else if (handshake is { IsAdmitted: null, FailureReason: { } problem })
                 throw new WebSocketException(problem);
         }
 
         if (handshake.IsAdmitted == false)
-            throw new RelayRefusedException(handshake.Problem ?? "it gave no reason");
+            throw new RelayRefusedException(handshake.FailureReason ?? "it gave no reason");
     }
 
     /// <summary>Runs the pumps and timers until the core closes the connection.</summary>
@@ -216,20 +216,20 @@ internal sealed class RelayClient : IAsyncDisposable
     {
         UpdateCore(core => core.Open(Now));
         PublishState();
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(_shutdown.Token);
-        var reading = _options.Scheduler.Start(() => PumpAsync(ReadAsync(socket, linked.Token)));
-        var writing = _options.Scheduler.Start(() => PumpAsync(WriteAsync(socket, linked.Token)));
-        while (UpdateCore(core => core.HandleTimeout(Now)) is { } next)
+        using var linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(_shutdown.Token);
+        var readTask = _options.Scheduler.Start(() => PumpAsync(ReadAsync(socket, linkedCancellation.Token)));
+        var writeTask = _options.Scheduler.Start(() => PumpAsync(WriteAsync(socket, linkedCancellation.Token)));
+        while (UpdateCore(core => core.HandleTimeout(Now)) is { } nextTimeout)
         {
-            _wakeWriter.Set(); // a ping may have been queued
-            await _changed.WaitAsync(DelayUntil(next)).ConfigureAwait(false);
+            _writerSignal.Set(); // a ping may have been queued
+            await _stateSignal.WaitAsync(GetDelayUntil(nextTimeout)).ConfigureAwait(false);
         }
 
-        linked.Cancel();
+        linkedCancellation.Cancel();
         socket.Abort();
-        _wakeWriter.Set();
-        await reading.ConfigureAwait(false);
-        await writing.ConfigureAwait(false);
+        _writerSignal.Set();
+        await readTask.ConfigureAwait(false);
+        await writeTask.ConfigureAwait(false);
         if (_core.IsClosing)
             _shutdown.Cancel();
     }
@@ -244,18 +244,18 @@ internal sealed class RelayClient : IAsyncDisposable
         }
         catch (Exception failure)
         {
-            reason = Describe(failure);
+            reason = DescribeFailure(failure);
         }
 
         UpdateCore(core => core.OnConnectionLost(reason, Now));
-        _changed.Set();
+        _stateSignal.Set();
     }
 
     private async ValueTask ReadAsync(WebSocket socket, CancellationToken cancellationToken)
     {
         while (await socket.ReceiveFrameAsync(cancellationToken).ConfigureAwait(false) is { } message)
         {
-            _received++;
+            _receivedFrameCount++;
             try
             {
                 Receive(message.Span);
@@ -276,7 +276,7 @@ internal sealed class RelayClient : IAsyncDisposable
             lock (_lock)
             {
                 _core.OnWritten();
-                if (!_core.TryTake(Now, out message))
+                if (!_core.TryDequeue(Now, out message))
                     message = default;
                 (isOpen, isClosing) = (_core.IsOpen, _core.IsClosing);
             }
@@ -286,7 +286,7 @@ internal sealed class RelayClient : IAsyncDisposable
                 try
                 {
                     await socket.SendFrameAsync(message.Memory, cancellationToken).ConfigureAwait(false);
-                    _sent++;
+                    _sentFrameCount++;
                 }
                 finally
                 {
@@ -298,11 +298,11 @@ internal sealed class RelayClient : IAsyncDisposable
                 // Wait until the read pump sees the relay's close frame. Aborting earlier could discard the last writes.
                 await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken).ConfigureAwait(false);
                 while (true)
-                    await _wakeWriter.WaitAsync(cancellationToken).ConfigureAwait(false);
+                    await _writerSignal.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
             else
             {
-                await _wakeWriter.WaitAsync(cancellationToken).ConfigureAwait(false);
+                await _writerSignal.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
         }
     }
@@ -312,7 +312,7 @@ internal sealed class RelayClient : IAsyncDisposable
         if (!RelayFrame.TryRead(message, out var frame))
         {
             UpdateCore(core => core.ReceiveMalformed(Now));
-            _changed.Set();
+            _stateSignal.Set();
             return;
         }
 
@@ -320,17 +320,17 @@ internal sealed class RelayClient : IAsyncDisposable
         {
             lock (_lock)
                 _core.RecordActivity(Now);
-            _receiver.Received(this, frame.Id, frame.Ecn, frame.SegmentSize, frame.Payload);
+            _receiver.OnReceived(this, frame.Id, frame.Ecn, frame.SegmentSize, frame.Payload);
             return;
         }
 
         lock (_lock)
             _core.Receive(frame, Now);
-        _wakeWriter.Set(); // a pong may have been queued
-        Log(frame);
+        _writerSignal.Set(); // a pong may have been queued
+        LogStatusFrame(frame);
     }
 
-    private void Log(RelayFrame frame)
+    private void LogStatusFrame(RelayFrame frame)
     {
         switch (frame.Type)
         {
@@ -338,15 +338,15 @@ internal sealed class RelayClient : IAsyncDisposable
                 RelayClientLog.Restarting(_options.Logger, Relay);
                 break;
             case RelayFrameType.Health or RelayFrameType.Status:
-                var isSameId = frame.Type == RelayFrameType.Health
+                var isDuplicateId = frame.Type == RelayFrameType.Health
                     ? frame.Text.Contains("with the same", StringComparison.OrdinalIgnoreCase)
                     : frame.Payload[0] == (byte)RelayStatus.SameIdElsewhere;
                 var text = frame.Type == RelayFrameType.Health ? frame.Text : ((RelayStatus)frame.Payload[0]).ToString();
-                if (!isSameId)
+                if (!isDuplicateId)
                     RelayClientLog.StatusReceived(_options.Logger, Relay, text);
                 else if (!_hasLoggedDuplicateId)
                     RelayClientLog.DuplicateId(_options.Logger, Relay, text);
-                _hasLoggedDuplicateId |= isSameId;
+                _hasLoggedDuplicateId |= isDuplicateId;
                 break;
         }
     }
@@ -366,9 +366,9 @@ internal sealed class RelayClient : IAsyncDisposable
     private void PublishState()
     {
         RelayClientState state;
-        bool isExpected;
+        bool isFailureExpected;
         lock (_lock)
-            (state, isExpected) = (_core.State, _core.IsRestarting(Now) || _core.IsClosing);
+            (state, isFailureExpected) = (_core.State, _core.IsRestarting(Now) || _core.IsClosing);
         if (state == _state)
             return;
         _state = state;
@@ -378,7 +378,7 @@ internal sealed class RelayClient : IAsyncDisposable
                 RelayClientLog.Connected(_options.Logger, Relay);
                 _hasLoggedFailure = false;
                 break;
-            case RelayClientState.Connecting { Failure: { } failure } when isExpected || _hasLoggedFailure:
+            case RelayClientState.Connecting { Failure: { } failure } when isFailureExpected || _hasLoggedFailure:
                 RelayClientLog.StillUnavailable(_options.Logger, Relay, failure);
                 break;
             case RelayClientState.Connecting { Failure: { } failure }:
@@ -390,20 +390,20 @@ internal sealed class RelayClient : IAsyncDisposable
                 break;
         }
 
-        _receiver.StateChanged(this, state);
+        _receiver.OnStateChanged(this, state);
     }
 
     /// <summary>
     /// Returns the delay until a deadline, rounded up to milliseconds. Timers round down, so the loop would otherwise wake too early and
     /// spin.
     /// </summary>
-    private TimeSpan DelayUntil(TimeSpan next)
+    private TimeSpan GetDelayUntil(TimeSpan nextTimeout)
     {
-        var sleep = next - Now;
+        var sleep = nextTimeout - Now;
         return sleep > MaxSleep ? MaxSleep : TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)));
     }
 
     /// <summary>Returns a failure's message, preferring the innermost exception because it describes the root cause.</summary>
-    private static string Describe(Exception failure) =>
+    private static string DescribeFailure(Exception failure) =>
         failure is TimeoutException ? failure.Message : failure.GetBaseException().Message.TrimEnd('.');
 }

@@ -15,7 +15,7 @@ internal static class RelayProbe
     /// <param name="timeProvider">The clock, or null for the system clock.</param>
     /// <param name="certificateValidation">Validates the relay's certificate. Null uses the system trust store.</param>
     /// <param name="cancellationToken">Cancels the probe.</param>
-    public static async ValueTask<RelayPing> PingAsync(
+    public static async ValueTask<RelayPingResult> PingAsync(
         Uri relay,
         TimeProvider? timeProvider = null,
         RemoteCertificateValidationCallback? certificateValidation = null,
@@ -23,30 +23,30 @@ internal static class RelayProbe
     {
         var clock = timeProvider ?? TimeProvider.System;
         using var timeout = new CancellationTokenSource(Timeout, clock);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        using var linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         using var handler = new SocketsHttpHandler { UseProxy = !relay.IsLoopback, AllowAutoRedirect = false, UseCookies = false };
         handler.SslOptions.RemoteCertificateValidationCallback = certificateValidation;
         using var client = new HttpClient(handler);
         try
         {
             // The first request establishes the TCP and TLS connection. Time only the second request, which takes exactly one round trip.
-            using var first = await SendPingAsync(client, relay, linked.Token).ConfigureAwait(false);
+            using var warmUpResponse = await SendPingAsync(client, relay, linkedCancellation.Token).ConfigureAwait(false);
             var start = clock.GetTimestamp();
-            using var second = await SendPingAsync(client, relay, linked.Token).ConfigureAwait(false);
-            return new RelayPing
+            using var timedResponse = await SendPingAsync(client, relay, linkedCancellation.Token).ConfigureAwait(false);
+            return new RelayPingResult
             {
                 Latency = clock.GetElapsedTime(start),
-                AddressPort = PortOf(second),
+                StunPort = GetStunPort(timedResponse),
                 QuicAddressPort = relay.Scheme == Uri.UriSchemeHttps ? RelayServerOptions.DefaultQuicAddressPort : null,
             };
         }
         catch (HttpRequestException failure)
         {
-            return new RelayPing { Failure = failure.Message };
+            return new RelayPingResult { Failure = failure.Message };
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return new RelayPing { Failure = $"no answer within {Timeout.TotalSeconds} s" };
+            return new RelayPingResult { Failure = $"no answer within {Timeout.TotalSeconds} s" };
         }
     }
 
@@ -56,8 +56,8 @@ internal static class RelayProbe
         return response.EnsureSuccessStatusCode();
     }
 
-    private static int? PortOf(HttpResponseMessage response) =>
-        response.Headers.TryGetValues(RelayHttpService.AddressPortHeader, out var values)
+    private static int? GetStunPort(HttpResponseMessage response) =>
+        response.Headers.TryGetValues(RelayHttpService.StunPortHeader, out var values)
         && ushort.TryParse(values.First(), NumberStyles.None, CultureInfo.InvariantCulture, out var port) && port > 0
             ? port
             : null;

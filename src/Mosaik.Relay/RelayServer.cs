@@ -31,10 +31,10 @@ public sealed class RelayServer : IAsyncDisposable
     /// The UDP port of the STUN service, which reports public addresses to clients, or null if the service is not
     /// running.
     /// </summary>
-    public int? AddressPort => _driver.AddressPort;
+    public int? AddressPort => _driver.StunPort;
 
     /// <summary>The number of connected nodes.</summary>
-    public int ConnectedNodes => _driver.ConnectedNodes;
+    public int ConnectedNodes => _driver.ConnectedNodeCount;
 
     /// <summary>Starts a relay.</summary>
     /// <param name="options">The options, or null for the defaults.</param>

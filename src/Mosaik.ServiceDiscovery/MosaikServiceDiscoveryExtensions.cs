@@ -49,13 +49,13 @@ public static class MosaikServiceDiscoveryExtensions
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(name);
         ArgumentNullException.ThrowIfNull(urls);
-        if (!ServiceOffer.IsName(name))
+        if (!ServiceOffer.IsValidName(name))
             throw new ArgumentException(
                 $"\"{name}\" is not a valid host name for a URL. Use only letters, digits, '-', '_' and "
                 + "'.'.", nameof(name));
-        Uri[] given = [.. urls.Select(url => ServiceOffer.ReadUrl(url)
+        Uri[] parsedUrls = [.. urls.Select(url => ServiceOffer.ParseUrl(url)
             ?? throw new ArgumentException($"\"{url}\" must have the form http://HOST:PORT or https://HOST:PORT.", nameof(urls)))];
-        services.AddSingleton(new ServiceOffer(name, given));
+        services.AddSingleton(new ServiceOffer(name, parsedUrls));
         services.AddHostedService<ServiceAnnouncer>();
         return services;
     }

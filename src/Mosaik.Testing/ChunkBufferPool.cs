@@ -10,23 +10,23 @@ internal sealed class ChunkBufferPool
 {
     private const int MinSizeLog2 = 8;
 
-    private readonly List<Stack<byte[]>> _free = []; // by size: 256 bytes, 512, …
+    private readonly List<Stack<byte[]>> _freeBuffers = []; // by size: 256 bytes, 512, …
 
     /// <summary>Returns an array of at least the given length. Its contents are undefined.</summary>
     public byte[] Rent(int length)
     {
         var sizeLog2 = GetSizeLog2(length);
         var bucket = sizeLog2 - MinSizeLog2;
-        return bucket < _free.Count && _free[bucket].TryPop(out var array) ? array : new byte[1 << sizeLog2];
+        return bucket < _freeBuffers.Count && _freeBuffers[bucket].TryPop(out var array) ? array : new byte[1 << sizeLog2];
     }
 
     /// <summary>Returns an array to the pool. The caller must not use it afterwards.</summary>
     public void Return(byte[] array)
     {
         var bucket = GetSizeLog2(array.Length) - MinSizeLog2;
-        while (_free.Count <= bucket)
-            _free.Add(new Stack<byte[]>());
-        _free[bucket].Push(array);
+        while (_freeBuffers.Count <= bucket)
+            _freeBuffers.Add(new Stack<byte[]>());
+        _freeBuffers[bucket].Push(array);
     }
 
     private static int GetSizeLog2(int length) => Math.Max(MinSizeLog2, BitOperations.Log2((uint)Math.Max(1, length - 1)) + 1);

@@ -10,21 +10,21 @@ namespace Mosaik.Testing;
 /// <summary>One side of an in-memory connection.</summary>
 internal sealed class InMemoryConnection : ITransportConnection
 {
-    private const int StreamsPerDirection = 100;
+    private const int InitialStreamLimit = 100;
 
     /// <summary>The duration of the closing state: about three probe timeouts (RFC 9000 §10.2).</summary>
-    private static readonly TimeSpan ClosingTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ClosingPeriod = TimeSpan.FromSeconds(1);
 
     private readonly InMemoryTransportNetwork _network;
-    private readonly byte[] _secret;
-    private readonly Completion<TransportCloseInfo> _closed;
+    private readonly byte[] _exporterSecret;
+    private readonly Completion<TransportCloseInfo> _closeCompletion;
     private readonly List<InMemoryStream> _streams = [];
-    private readonly List<InMemoryStream> _incoming = [];
+    private readonly List<InMemoryStream> _incomingStreams = [];
     private readonly List<PendingAccept> _pendingAccepts = [];
     private readonly List<(TransportStreamDirection Direction, Completion<bool> Granted)> _pendingOpens = [];
     private readonly int[] _openCount = new int[2];
-    private readonly int[] _openLimit = [StreamsPerDirection, StreamsPerDirection];
-    private long _nextStream;
+    private readonly int[] _openLimit = [InitialStreamLimit, InitialStreamLimit];
+    private long _nextStreamId;
     private bool _isIdleTimerRunning;
     private int _idleTimerGeneration;
     private long _closedAt;
@@ -36,35 +36,35 @@ internal sealed class InMemoryConnection : ITransportConnection
         long id,
         string alpn,
         bool isDialler,
-        byte[] secret)
+        byte[] exporterSecret)
     {
         _network = network;
-        _secret = secret;
+        _exporterSecret = exporterSecret;
         Transport = transport;
-        Remote = remote;
+        RemoteTransport = remote;
         Id = id;
         Alpn = alpn;
         IsDialler = isDialler;
-        _closed = new Completion<TransportCloseInfo>(transport.Options.Scheduler);
-        _nextStream = isDialler ? 0 : 1;
+        _closeCompletion = new Completion<TransportCloseInfo>(transport.Options.Scheduler);
+        _nextStreamId = isDialler ? 0 : 1;
     }
 
     public long Id { get; }
 
-    public PeerId RemoteId => Remote.LocalId;
+    public PeerId RemoteId => RemoteTransport.LocalId;
 
     public string Alpn { get; }
 
     public bool IsDialler { get; }
 
-    public IPEndPoint RemoteEndPoint => Remote.EndPoint;
+    public IPEndPoint RemoteEndPoint => RemoteTransport.EndPoint;
 
     public TimeSpan? Rtt
     {
         get
         {
-            var (local, remote) = (Transport.EndPoint.Address, Remote.EndPoint.Address);
-            return _network.Links.Get(local, remote).MinLatency + _network.Links.Get(remote, local).MinLatency;
+            var (local, remote) = (Transport.EndPoint.Address, RemoteTransport.EndPoint.Address);
+            return _network.Links.GetConditions(local, remote).MinLatency + _network.Links.GetConditions(remote, local).MinLatency;
         }
     }
 
@@ -74,7 +74,7 @@ internal sealed class InMemoryConnection : ITransportConnection
 
     internal InMemoryTransport Transport { get; }
 
-    internal InMemoryTransport Remote { get; }
+    internal InMemoryTransport RemoteTransport { get; }
 
     /// <summary>This connection's element in the network's linked list. It allows O(1) removal, which matters in large simulations.</summary>
     internal LinkedListNode<InMemoryConnection>? NetworkListNode { get; set; }
@@ -96,7 +96,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             if (_openCount[(int)direction] < _openLimit[(int)direction])
             {
                 _openCount[(int)direction]++;
-                return Open(direction);
+                return CreateStreamPair(direction);
             }
 
             slotGranted = new Completion<bool>(Transport.Options.Scheduler);
@@ -121,7 +121,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         lock (_network.Lock)
         {
             ThrowIfClosed();
-            return Open(direction);
+            return CreateStreamPair(direction);
         }
     }
 
@@ -132,11 +132,11 @@ internal sealed class InMemoryConnection : ITransportConnection
         PendingAccept pendingAccept;
         lock (_network.Lock)
         {
-            var waiting = _incoming.Find(s => s.Direction == direction);
-            if (waiting is not null)
+            var queuedStream = _incomingStreams.Find(s => s.Direction == direction);
+            if (queuedStream is not null)
             {
-                _incoming.Remove(waiting);
-                return waiting;
+                _incomingStreams.Remove(queuedStream);
+                return queuedStream;
             }
 
             ThrowIfClosed();
@@ -154,7 +154,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             {
                 _pendingAccepts.Remove(pendingAccept);
                 if (pendingAccept.Result.TryGetResult(out var stream))
-                    EnqueueIncoming((InMemoryStream)stream!, first: true); // arrived during cancellation: keep it for the next caller
+                    EnqueueIncoming((InMemoryStream)stream!, atFront: true); // arrived during cancellation: keep it for the next caller
             }
 
             throw;
@@ -190,13 +190,13 @@ internal sealed class InMemoryConnection : ITransportConnection
 
             // The close message is retransmitted only in response to further data from the peer, so it is lost during a partition.
             var remote = RemoteSide;
-            if (_network.TrySampleLatency(Transport.EndPoint.Address, Remote.EndPoint.Address, out var latency))
+            if (_network.TrySampleLatency(Transport.EndPoint.Address, RemoteTransport.EndPoint.Address, out var latency))
             {
-                _network.Actions.After(latency, () =>
+                _network.Actions.ScheduleAfter(latency, () =>
                 {
                     lock (_network.Lock)
                     {
-                        if (_network.Links.IsBlocked(Transport.EndPoint.Address, Remote.EndPoint.Address))
+                        if (_network.Links.IsBlocked(Transport.EndPoint.Address, RemoteTransport.EndPoint.Address))
                             remote.UpdateIdleTimer();
                         else
                             remote.MarkClosed(new TransportCloseInfo(TransportCloseKind.Application, true, code, reason));
@@ -210,14 +210,14 @@ internal sealed class InMemoryConnection : ITransportConnection
     }
 
     public ValueTask<TransportCloseInfo> WaitClosedAsync(CancellationToken cancellationToken = default) =>
-        _closed.WaitAsync(cancellationToken);
+        _closeCompletion.WaitAsync(cancellationToken);
 
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output)
     {
         if (label.Length is 0 or > 249)
             throw new ArgumentException("The label must be 1 to 249 bytes long.", nameof(label));
         byte[] info = [(byte)label.Length, .. label, .. context];
-        HKDF.Expand(HashAlgorithmName.SHA256, _secret, output, info);
+        HKDF.Expand(HashAlgorithmName.SHA256, _exporterSecret, output, info);
     }
 
     /// <summary>Simulates a crash: closes this side without notifying the peer.</summary>
@@ -239,14 +239,14 @@ internal sealed class InMemoryConnection : ITransportConnection
         if (CloseInfo is not null)
             return;
         var isPeerSilent = RemoteSide.CloseInfo is not null
-            || _network.Links.IsBlocked(Remote.EndPoint.Address, Transport.EndPoint.Address);
+            || _network.Links.IsBlocked(RemoteTransport.EndPoint.Address, Transport.EndPoint.Address);
         if (isPeerSilent == _isIdleTimerRunning)
             return;
         _isIdleTimerRunning = isPeerSilent;
         var generation = ++_idleTimerGeneration;
         if (!isPeerSilent)
             return;
-        _network.Actions.After(InMemoryTransportNetwork.IdleTimeout, () =>
+        _network.Actions.ScheduleAfter(InMemoryTransportNetwork.IdleTimeout, () =>
         {
             lock (_network.Lock)
             {
@@ -261,31 +261,31 @@ internal sealed class InMemoryConnection : ITransportConnection
 
     /// <summary>
     /// Responds to data that arrives after this side has closed, provided that the node is running or has restarted. The response repeats
-    /// the close during <see cref="ClosingTime"/>, and is a stateless reset afterwards. The caller must hold the network's lock.
+    /// the close during <see cref="ClosingPeriod"/>, and is a stateless reset afterwards. The caller must hold the network's lock.
     /// </summary>
     internal void RespondAfterClose()
     {
-        var (local, remote) = (Transport.EndPoint.Address, Remote.EndPoint.Address);
-        if (RemoteSide.CloseInfo is not null || _network.Find(Transport.EndPoint)?.LocalId != Transport.LocalId
+        var (local, remote) = (Transport.EndPoint.Address, RemoteTransport.EndPoint.Address);
+        if (RemoteSide.CloseInfo is not null || _network.FindTransport(Transport.EndPoint)?.LocalId != Transport.LocalId
             || !_network.TrySampleLatency(local, remote, out var latency))
             return;
-        var answer = CloseInfo is { Kind: TransportCloseKind.Application, IsRemote: false } localClose
-            && _network.Find(Transport.EndPoint) == Transport
-            && Transport.Options.TimeProvider.GetElapsedTime(_closedAt) < ClosingTime
+        var response = CloseInfo is { Kind: TransportCloseKind.Application, IsRemote: false } localClose
+            && _network.FindTransport(Transport.EndPoint) == Transport
+            && Transport.Options.TimeProvider.GetElapsedTime(_closedAt) < ClosingPeriod
                 ? localClose with { IsRemote = true }
                 : new TransportCloseInfo(TransportCloseKind.Reset, true, CloseCode.None, "");
-        _network.Actions.After(latency, () =>
+        _network.Actions.ScheduleAfter(latency, () =>
         {
             lock (_network.Lock)
             {
                 if (!_network.Links.IsBlocked(local, remote))
-                    RemoteSide.MarkClosed(answer);
+                    RemoteSide.MarkClosed(response);
             }
         });
     }
 
     /// <summary>Called when the first message of a stream that the peer opened arrives.</summary>
-    internal void OnIncomingStream(InMemoryStream stream) => EnqueueIncoming(stream, first: false);
+    internal void OnIncomingStream(InMemoryStream stream) => EnqueueIncoming(stream, atFront: false);
 
     /// <summary>Called when both directions of a stream are closed.</summary>
     internal void OnStreamEnded(InMemoryStream stream)
@@ -317,15 +317,15 @@ internal sealed class InMemoryConnection : ITransportConnection
         foreach (var (_, slotGranted) in _pendingOpens)
             slotGranted.TrySetResult(false); // OpenStreamAsync then sees the close and throws
         _pendingOpens.Clear();
-        _closed.TrySetResult(info);
+        _closeCompletion.TrySetResult(info);
     }
 
-    private InMemoryStream Open(TransportStreamDirection direction)
+    private InMemoryStream CreateStreamPair(TransportStreamDirection direction)
     {
-        var stream = new InMemoryStream(_network, this, _nextStream, direction, isLocal: true);
-        var remote = new InMemoryStream(_network, RemoteSide, _nextStream, direction, isLocal: false) { RemoteSide = stream };
+        var stream = new InMemoryStream(_network, this, _nextStreamId, direction, isLocal: true);
+        var remote = new InMemoryStream(_network, RemoteSide, _nextStreamId, direction, isLocal: false) { RemoteSide = stream };
         stream.RemoteSide = remote;
-        _nextStream += 2;
+        _nextStreamId += 2;
         _streams.Add(stream);
         RemoteSide._streams.Add(remote);
         return stream;
@@ -348,7 +348,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         }
     }
 
-    private void EnqueueIncoming(InMemoryStream stream, bool first)
+    private void EnqueueIncoming(InMemoryStream stream, bool atFront)
     {
         var pendingAccept = _pendingAccepts.Find(a => a.Direction == stream.Direction);
         if (pendingAccept is not null)
@@ -358,7 +358,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         }
         else
         {
-            _incoming.Insert(first ? 0 : _incoming.Count, stream);
+            _incomingStreams.Insert(atFront ? 0 : _incomingStreams.Count, stream);
         }
     }
 

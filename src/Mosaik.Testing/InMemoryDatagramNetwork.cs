@@ -15,9 +15,9 @@ namespace Mosaik.Testing;
 public sealed class InMemoryDatagramNetwork : IDisposable
 {
     private readonly Lock _lock = new();
-    private readonly DelayedActions _actions;
+    private readonly DelayedActionQueue _actions;
     private readonly Dictionary<IPEndPoint, InMemorySocket> _sockets = [];
-    private int _hosts;
+    private int _hostCount;
 
     /// <summary>Creates a network without hosts.</summary>
     /// <param name="timeProvider">The simulation's clock.</param>
@@ -28,7 +28,7 @@ public sealed class InMemoryDatagramNetwork : IDisposable
     {
         ArgumentNullException.ThrowIfNull(timeProvider);
         ArgumentNullException.ThrowIfNull(random);
-        _actions = new DelayedActions(timeProvider);
+        _actions = new DelayedActionQueue(timeProvider);
         Links = new SimulatedLinks(random);
     }
 
@@ -59,8 +59,8 @@ public sealed class InMemoryDatagramNetwork : IDisposable
     {
         lock (_lock)
         {
-            var n = ++_hosts;
-            return new InMemoryHost(this, address ?? new IPAddress([10, 0, (byte)(n >> 8), (byte)n]));
+            var hostNumber = ++_hostCount;
+            return new InMemoryHost(this, address ?? new IPAddress([10, 0, (byte)(hostNumber >> 8), (byte)hostNumber]));
         }
     }
 
@@ -77,7 +77,7 @@ public sealed class InMemoryDatagramNetwork : IDisposable
     {
         lock (_lock)
         {
-            if (_sockets.TryGetValue(endPoint, out var bound) && ReferenceEquals(bound, socket))
+            if (_sockets.TryGetValue(endPoint, out var boundSocket) && ReferenceEquals(boundSocket, socket))
                 _sockets.Remove(endPoint);
         }
     }
@@ -85,24 +85,24 @@ public sealed class InMemoryDatagramNetwork : IDisposable
     internal DatagramSendResult Send(InMemorySocket socket, in OutgoingDatagrams datagrams)
     {
         var (from, to) = (socket.LocalEndPoint, datagrams.Remote);
-        var conditions = Links.Get(from.Address, to.Address);
+        var conditions = Links.GetConditions(from.Address, to.Address);
         for (var offset = 0; offset < datagrams.Payload.Length; offset += datagrams.SegmentSize)
         {
             var length = Math.Min(datagrams.SegmentSize, datagrams.Payload.Length - offset);
-            SendOne(from, to, datagrams.Payload.Slice(offset, length).ToArray(), datagrams.Ecn, conditions);
+            SendDatagram(from, to, datagrams.Payload.Slice(offset, length).ToArray(), datagrams.Ecn, conditions);
         }
 
         return DatagramSendResult.Sent;
     }
 
-    private void SendOne(IPEndPoint from, IPEndPoint to, byte[] payload, Ecn ecn, LinkConditions conditions)
+    private void SendDatagram(IPEndPoint from, IPEndPoint to, byte[] payload, Ecn ecn, LinkConditions conditions)
     {
         Sent++;
         Tap?.Invoke(from, to, payload);
         if (payload.Length > conditions.MaxDatagramSize
             || Links.IsBlocked(from.Address, to.Address)
             || Links.SampleEvent(conditions.Loss)
-            || Links.Enqueue(from.Address, to.Address, conditions, _actions.Now, payload.Length) is not { } sent)
+            || Links.Enqueue(from.Address, to.Address, conditions, _actions.Now, payload.Length) is not { } sentAt)
         {
             Lost++;
             return;
@@ -114,13 +114,13 @@ public sealed class InMemoryDatagramNetwork : IDisposable
             payload[Links.NextBelow(payload.Length)] ^= (byte)(1 << Links.NextBelow(8));
         var latency = Links.SampleLatency(conditions);
         var arrival = Links.SampleEvent(conditions.Reordering)
-            ? sent + latency + (Links.SampleLatency(conditions) * (1 + (2 * (Links.NextBelow(1000) / 1000.0))))
-            : Links.PreserveOrder(from.Address, to.Address, sent + latency);
-        _actions.At(arrival, () => Deliver(from, to, payload, ecn));
+            ? sentAt + latency + (Links.SampleLatency(conditions) * (1 + (2 * (Links.NextBelow(1000) / 1000.0))))
+            : Links.PreserveOrder(from.Address, to.Address, sentAt + latency);
+        _actions.ScheduleAt(arrival, () => Deliver(from, to, payload, ecn));
         if (Links.SampleEvent(conditions.Duplication))
         {
             var copy = payload.AsSpan().ToArray();
-            _actions.At(sent + Links.SampleLatency(conditions), () => Deliver(from, to, copy, ecn));
+            _actions.ScheduleAt(sentAt + Links.SampleLatency(conditions), () => Deliver(from, to, copy, ecn));
         }
     }
 

@@ -11,7 +11,7 @@ public sealed class InMemoryHost
 
     private readonly InMemoryDatagramNetwork _network;
     private readonly List<InMemorySocket> _sockets = [];
-    private int _lastPort = FirstPort;
+    private int _nextPort = FirstPort;
 
     internal InMemoryHost(InMemoryDatagramNetwork network, IPAddress address)
     {
@@ -34,9 +34,9 @@ public sealed class InMemoryHost
             throw new SocketException((int)SocketError.AddressNotAvailable);
         while (true)
         {
-            var bound = new IPEndPoint(Address, endPoint.Port == 0 ? _lastPort++ : endPoint.Port);
-            var socket = new InMemorySocket(_network, bound);
-            if (_network.TryBind(bound, socket))
+            var localEndPoint = new IPEndPoint(Address, endPoint.Port == 0 ? _nextPort++ : endPoint.Port);
+            var socket = new InMemorySocket(_network, localEndPoint);
+            if (_network.TryBind(localEndPoint, socket))
             {
                 _sockets.Add(socket);
                 return socket;
@@ -61,6 +61,6 @@ public sealed class InMemoryHost
     public void Rebind()
     {
         foreach (var socket in _sockets)
-            socket.MoveTo(new IPEndPoint(Address, _lastPort++));
+            socket.MoveTo(new IPEndPoint(Address, _nextPort++));
     }
 }

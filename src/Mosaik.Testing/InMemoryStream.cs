@@ -13,36 +13,36 @@ namespace Mosaik.Testing;
 /// </remarks>
 internal sealed class InMemoryStream : ITransportStream
 {
-    private const int SendBuffer = 256 * 1024;
+    private const int MaxUnsentBytes = 256 * 1024;
 
     private readonly InMemoryTransportNetwork _network;
     private readonly InMemoryConnection _connection;
     private readonly List<(long Target, Completion Done)> _ackWaiters = [];
 
     // Created lazily, because streams are numerous and few need both signals.
-    private Signal? _readable;
-    private Signal? _writable;
+    private Signal? _readableSignal;
+    private Signal? _writableSignal;
 
     // Send state.
-    private readonly Queue<(byte[] Buffer, int Length)> _unsent = new();
+    private readonly Queue<(byte[] Buffer, int Length)> _unsentBuffers = new();
     private int _unsentOffset;
     private long _unsentBytes;
-    private long _written;
-    private long _acknowledged;
-    private long _credit;
+    private long _writtenBytes;
+    private long _acknowledgedBytes;
+    private long _sendCredit;
     private bool _finWritten;
     private bool _finSent;
     private bool _finAcknowledged;
-    private bool _sendEnded;
+    private bool _isSendClosed;
     private TransportException? _sendError;
 
     // Receive state.
     private readonly Queue<StreamChunk> _chunks = new();
     private int _headOffset;
-    private int _consumed;
-    private bool _announced;
+    private int _bytesReadSinceGrant;
+    private bool _isKnownToConnection;
     private bool _finRead;
-    private bool _receiveEnded;
+    private bool _isReceiveClosed;
     private TransportException? _receiveError;
 
     internal InMemoryStream(
@@ -57,17 +57,17 @@ internal sealed class InMemoryStream : ITransportStream
         Id = id;
         Direction = direction;
         IsLocal = isLocal;
-        _credit = network.StreamWindow;
-        _announced = isLocal;
-        _sendEnded = !isLocal && direction == TransportStreamDirection.Unidirectional;
-        _receiveEnded = isLocal && direction == TransportStreamDirection.Unidirectional;
+        _sendCredit = network.StreamWindow;
+        _isKnownToConnection = isLocal;
+        _isSendClosed = !isLocal && direction == TransportStreamDirection.Unidirectional;
+        _isReceiveClosed = isLocal && direction == TransportStreamDirection.Unidirectional;
     }
 
     public long Id { get; }
 
     public TransportStreamDirection Direction { get; }
 
-    public long? AcknowledgedBytes => Volatile.Read(ref _acknowledged);
+    public long? AcknowledgedBytes => Volatile.Read(ref _acknowledgedBytes);
 
     internal bool IsLocal { get; }
 
@@ -85,7 +85,7 @@ internal sealed class InMemoryStream : ITransportStream
             {
                 if (TryRead(destination.Span, out var read))
                     return read;
-                readable = _readable ??= NewSignal();
+                readable = _readableSignal ??= CreateSignal();
             }
 
             await readable.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -101,9 +101,9 @@ internal sealed class InMemoryStream : ITransportStream
             ThrowIfNotWritable();
             // Copy the data in chunks, so that each buffer can be reused as soon as it has been read.
             for (var offset = 0; offset < data.Length; offset += _network.MaxChunkBytes)
-                _unsent.Enqueue(Copy(data.Span.Slice(offset, Math.Min(data.Length - offset, _network.MaxChunkBytes))));
+                _unsentBuffers.Enqueue(CopyToPooledBuffer(data.Span.Slice(offset, Math.Min(data.Length - offset, _network.MaxChunkBytes))));
             _unsentBytes += data.Length;
-            _written += data.Length;
+            _writtenBytes += data.Length;
 
             _finWritten |= completeWrites;
             SendPending();
@@ -118,9 +118,9 @@ internal sealed class InMemoryStream : ITransportStream
                     throw _connection.CreateClosedException();
                 if (_sendError is not null)
                     throw _sendError;
-                if (_unsentBytes <= SendBuffer)
+                if (_unsentBytes <= MaxUnsentBytes)
                     return;
-                writable = _writable ??= NewSignal();
+                writable = _writableSignal ??= CreateSignal();
             }
 
             await writable.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -131,7 +131,7 @@ internal sealed class InMemoryStream : ITransportStream
     {
         lock (_network.Lock)
         {
-            if (_sendEnded || _finWritten || _sendError is not null || _connection.CloseInfo is not null)
+            if (_isSendClosed || _finWritten || _sendError is not null || _connection.CloseInfo is not null)
                 return;
             _finWritten = true;
             SendPending();
@@ -142,7 +142,7 @@ internal sealed class InMemoryStream : ITransportStream
     {
         lock (_network.Lock)
         {
-            if (_sendEnded || _sendError is not null || _connection.CloseInfo is not null)
+            if (_isSendClosed || _sendError is not null || _connection.CloseInfo is not null)
                 return;
             FailSending(new TransportException(TransportErrorKind.StreamEnded, "The stream was reset locally."));
             _network.Deliver(_connection, () => RemoteSide.OnReset(code));
@@ -153,11 +153,11 @@ internal sealed class InMemoryStream : ITransportStream
     {
         lock (_network.Lock)
         {
-            if (_receiveEnded || _receiveError is not null || _connection.CloseInfo is not null)
+            if (_isReceiveClosed || _receiveError is not null || _connection.CloseInfo is not null)
                 return;
             _receiveError = new TransportException(TransportErrorKind.StreamEnded,
                 "Reading from the stream was stopped locally.");
-            _readable?.Set();
+            _readableSignal?.Set();
             _network.Deliver(_connection, () => RemoteSide.OnStopped(code));
             EndReceiving();
         }
@@ -165,35 +165,35 @@ internal sealed class InMemoryStream : ITransportStream
 
     public async ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken = default)
     {
-        Completion done;
+        Completion completion;
         lock (_network.Lock)
         {
             if (_connection.CloseInfo is not null)
                 throw _connection.CreateClosedException();
             if (_sendError is not null)
                 throw _sendError;
-            if (_acknowledged >= _written)
+            if (_acknowledgedBytes >= _writtenBytes)
                 return;
-            done = new Completion(_connection.Transport.Options.Scheduler);
-            _ackWaiters.Add((_written, done));
+            completion = new Completion(_connection.Transport.Options.Scheduler);
+            _ackWaiters.Add((_writtenBytes, completion));
         }
 
-        await done.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await completion.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     internal void OnConnectionEnded()
     {
         FailAckWaiters(_connection.CreateClosedException());
-        _unsent.Clear();
-        _readable?.Set();
-        _writable?.Set();
+        _unsentBuffers.Clear();
+        _readableSignal?.Set();
+        _writableSignal?.Set();
     }
 
-    private Signal NewSignal() => new(_connection.Transport.Options.Scheduler);
+    private Signal CreateSignal() => new(_connection.Transport.Options.Scheduler);
 
-    private (byte[] Buffer, int Length) Copy(ReadOnlySpan<byte> data)
+    private (byte[] Buffer, int Length) CopyToPooledBuffer(ReadOnlySpan<byte> data)
     {
-        var buffer = _network.Buffers.Rent(data.Length);
+        var buffer = _network.BufferPool.Rent(data.Length);
         data.CopyTo(buffer);
         return (buffer, data.Length);
     }
@@ -205,9 +205,9 @@ internal sealed class InMemoryStream : ITransportStream
             throw _receiveError;
         while (!_finRead && read < destination.Length && _chunks.TryPeek(out var chunk) && chunk.HasArrived)
         {
-            var part = chunk.Data[_headOffset..];
-            var count = Math.Min(part.Length, destination.Length - read);
-            part[..count].CopyTo(destination[read..]);
+            var unreadData = chunk.Data[_headOffset..];
+            var count = Math.Min(unreadData.Length, destination.Length - read);
+            unreadData[..count].CopyTo(destination[read..]);
             read += count;
             _headOffset += count;
             if (_headOffset < chunk.Length)
@@ -216,7 +216,7 @@ internal sealed class InMemoryStream : ITransportStream
             _chunks.Dequeue();
             _finRead = chunk.Fin;
             if (chunk.ReleaseBuffer() is { } buffer)
-                _network.Buffers.Return(buffer);
+                _network.BufferPool.Return(buffer);
         }
 
         if (read > 0)
@@ -240,46 +240,46 @@ internal sealed class InMemoryStream : ITransportStream
     /// Grants flow control credit in batches, as QUIC does. A grant is sent after half of the window has been read, or after an eighth if
     /// the sender is blocked. One grant per read would double the traffic.
     /// </summary>
-    private void GrantCredit(int consumed)
+    private void GrantCredit(int byteCount)
     {
-        _consumed += consumed;
-        var isSenderBlocked = RemoteSide._credit == 0 && RemoteSide._unsent.Count > 0;
-        if (_consumed < _network.StreamWindow / (isSenderBlocked ? 8 : 2) || _connection.CloseInfo is not null)
+        _bytesReadSinceGrant += byteCount;
+        var isSenderBlocked = RemoteSide._sendCredit == 0 && RemoteSide._unsentBuffers.Count > 0;
+        if (_bytesReadSinceGrant < _network.StreamWindow / (isSenderBlocked ? 8 : 2) || _connection.CloseInfo is not null)
             return;
-        var credit = _consumed;
-        _consumed = 0;
+        var credit = _bytesReadSinceGrant;
+        _bytesReadSinceGrant = 0;
         _network.Deliver(_connection, () => RemoteSide.OnCredit(credit));
     }
 
     /// <summary>Sends as many chunks as the flow control window allows.</summary>
     private void SendPending()
     {
-        while (_unsent.TryPeek(out var head) && _credit > 0 && _sendError is null)
+        while (_unsentBuffers.TryPeek(out var head) && _sendCredit > 0 && _sendError is null)
         {
-            var count = (int)Math.Min(head.Length - _unsentOffset, _credit);
+            var count = (int)Math.Min(head.Length - _unsentOffset, _sendCredit);
             var start = _unsentOffset;
             _unsentOffset += count;
-            var isLast = _unsentOffset == head.Length;
-            if (isLast)
+            var isLastInBuffer = _unsentOffset == head.Length;
+            if (isLastInBuffer)
             {
-                _unsent.Dequeue();
+                _unsentBuffers.Dequeue();
                 _unsentOffset = 0;
             }
 
             _unsentBytes -= count;
-            _credit -= count;
-            _finSent = _finWritten && _unsent.Count == 0;
-            Send(new StreamChunk(this, head.Buffer, start, count, isLast, _finSent));
+            _sendCredit -= count;
+            _finSent = _finWritten && _unsentBuffers.Count == 0;
+            Send(new StreamChunk(this, head.Buffer, start, count, isLastInBuffer, _finSent));
         }
 
-        if (_finWritten && !_finSent && _unsent.Count == 0 && _sendError is null)
+        if (_finWritten && !_finSent && _unsentBuffers.Count == 0 && _sendError is null)
         {
             _finSent = true;
-            Send(new StreamChunk(this, [], 0, 0, isLast: false, fin: true));
+            Send(new StreamChunk(this, [], 0, 0, isLastInBuffer: false, fin: true));
         }
 
-        if (_unsentBytes <= SendBuffer)
-            _writable?.Set();
+        if (_unsentBytes <= MaxUnsentBytes)
+            _writableSignal?.Set();
     }
 
     private void Send(StreamChunk chunk)
@@ -296,104 +296,104 @@ internal sealed class InMemoryStream : ITransportStream
             return;
         }
 
-        Announce();
-        _readable?.Set();
+        EnsureKnownToConnection();
+        _readableSignal?.Set();
         chunk.ConvertToAcknowledgement(_connection);
         _network.Deliver(chunk);
     }
 
     private void OnAcknowledged(StreamChunk chunk)
     {
-        _acknowledged += chunk.Length;
+        _acknowledgedBytes += chunk.Length;
         if (_ackWaiters.Count > 0)
             CompleteAcknowledgedWaiters();
         // Acknowledgements can be reordered, so the FIN may be acknowledged before earlier data.
         _finAcknowledged |= chunk.Fin;
-        if (_finAcknowledged && _acknowledged >= _written)
+        if (_finAcknowledged && _acknowledgedBytes >= _writtenBytes)
             EndSending();
     }
 
     private void CompleteAcknowledgedWaiters()
     {
-        foreach (var (target, done) in _ackWaiters)
+        foreach (var (target, completion) in _ackWaiters)
         {
-            if (_acknowledged >= target)
-                done.TrySetResult();
+            if (_acknowledgedBytes >= target)
+                completion.TrySetResult();
         }
 
-        _ackWaiters.RemoveAll(a => _acknowledged >= a.Target);
+        _ackWaiters.RemoveAll(a => _acknowledgedBytes >= a.Target);
     }
 
-    private void OnCredit(int consumed)
+    private void OnCredit(int byteCount)
     {
         if (_connection.CloseInfo is not null)
             return;
-        _credit += consumed;
+        _sendCredit += byteCount;
         SendPending();
     }
 
     private void OnReset(CloseCode code)
     {
-        if (_connection.CloseInfo is not null || _receiveEnded)
+        if (_connection.CloseInfo is not null || _isReceiveClosed)
             return;
-        Announce();
+        EnsureKnownToConnection();
         _receiveError ??= new TransportException(
             TransportErrorKind.StreamReset, $"The peer reset the stream with {code}.")
         { StreamCode = code };
-        _readable?.Set();
+        _readableSignal?.Set();
         EndReceiving();
     }
 
     private void OnStopped(CloseCode code)
     {
-        if (_connection.CloseInfo is not null || _sendEnded)
+        if (_connection.CloseInfo is not null || _isSendClosed)
             return;
         FailSending(new TransportException(
             TransportErrorKind.StreamStopped, $"The peer stopped reading with {code}.")
         { StreamCode = code });
     }
 
-    private void Announce()
+    private void EnsureKnownToConnection()
     {
-        if (_announced)
+        if (_isKnownToConnection)
             return;
-        _announced = true;
+        _isKnownToConnection = true;
         _connection.OnIncomingStream(this);
     }
 
     private void FailSending(TransportException error)
     {
         _sendError = error;
-        _unsent.Clear();
+        _unsentBuffers.Clear();
         _unsentBytes = 0;
         FailAckWaiters(error);
-        _writable?.Set();
+        _writableSignal?.Set();
         EndSending();
     }
 
     private void FailAckWaiters(Exception error)
     {
-        foreach (var (_, done) in _ackWaiters)
-            done.TrySetException(error);
+        foreach (var (_, completion) in _ackWaiters)
+            completion.TrySetException(error);
         _ackWaiters.Clear();
     }
 
     private void EndSending()
     {
-        if (_sendEnded)
+        if (_isSendClosed)
             return;
-        _sendEnded = true;
-        if (_receiveEnded)
+        _isSendClosed = true;
+        if (_isReceiveClosed)
             _connection.OnStreamEnded(this);
     }
 
     private void EndReceiving()
     {
-        if (_receiveEnded)
+        if (_isReceiveClosed)
             return;
-        _receiveEnded = true;
+        _isReceiveClosed = true;
         _chunks.Clear();
-        if (_sendEnded)
+        if (_isSendClosed)
             _connection.OnStreamEnded(this);
     }
 
@@ -403,14 +403,14 @@ internal sealed class InMemoryStream : ITransportStream
             throw _connection.CreateClosedException();
         if (_sendError is not null)
             throw _sendError;
-        if (_finWritten || _sendEnded)
+        if (_finWritten || _isSendClosed)
             throw new TransportException(TransportErrorKind.StreamEnded,
                 "The stream was finished locally and cannot be written to.");
     }
 
     /// <summary>A chunk of stream data. After it arrives, the same object is sent back as its acknowledgement.</summary>
-    private sealed class StreamChunk(InMemoryStream sender, byte[] buffer, int start, int length, bool isLast, bool fin)
-        : Delivery(sender._connection, length)
+    private sealed class StreamChunk(InMemoryStream sender, byte[] buffer, int start, int length, bool isLastInBuffer, bool fin)
+        : InFlightMessage(sender._connection, length)
     {
         private byte[] _buffer = buffer;
 
@@ -429,14 +429,14 @@ internal sealed class InMemoryStream : ITransportStream
         {
             var read = _buffer;
             _buffer = [];
-            return isLast ? read : null;
+            return isLastInBuffer ? read : null;
         }
 
         public void ConvertToAcknowledgement(InMemoryConnection receiver)
         {
             HasArrived = true;
             Sender = receiver;
-            Bytes = 0;
+            ByteCount = 0;
         }
 
         public override void Arrive()

@@ -17,9 +17,9 @@ internal sealed class InMemoryTransport : ITransport
     private static readonly TimeSpan InitialProbeTimeout = TimeSpan.FromSeconds(1);
 
     private readonly InMemoryTransportNetwork _network;
-    private readonly Mailbox<ITransportConnection> _accepted;
-    private string[] _alpn = [];
-    private bool _closed;
+    private readonly Mailbox<ITransportConnection> _acceptQueue;
+    private string[] _acceptedAlpn = [];
+    private bool _isClosed;
 
     internal InMemoryTransport(InMemoryTransportNetwork network, TransportOptions options, IPEndPoint endPoint)
     {
@@ -27,7 +27,7 @@ internal sealed class InMemoryTransport : ITransport
         Options = options;
         EndPoint = endPoint;
         LocalId = options.SecretKey.PeerId;
-        _accepted = new Mailbox<ITransportConnection>(InMemoryTransportNetwork.AcceptQueueCapacity, options.Scheduler);
+        _acceptQueue = new Mailbox<ITransportConnection>(InMemoryTransportNetwork.AcceptQueueCapacity, options.Scheduler);
     }
 
     /// <inheritdoc/>
@@ -53,7 +53,7 @@ internal sealed class InMemoryTransport : ITransport
     public void SetAcceptedAlpn(IReadOnlyList<string> protocols)
     {
         lock (_network.Lock)
-            _alpn = [.. protocols];
+            _acceptedAlpn = [.. protocols];
     }
 
     public ValueTask<ITransportConnection> ConnectAsync(
@@ -89,10 +89,10 @@ internal sealed class InMemoryTransport : ITransport
             for (var i = 0; i < targets.Length; i++)
             {
                 var target = targets[i];
-                _network.Actions.After(AttemptInterval * i, () => SendInitial(operation, target, InitialProbeTimeout));
+                _network.Actions.ScheduleAfter(AttemptInterval * i, () => SendInitial(operation, target, InitialProbeTimeout));
             }
 
-            _network.Actions.After(InMemoryTransportNetwork.HandshakeTimeout, () => operation.Fail(new TransportCloseInfo(
+            _network.Actions.ScheduleAfter(InMemoryTransportNetwork.HandshakeTimeout, () => operation.Fail(new TransportCloseInfo(
                 TransportCloseKind.TimedOut, false, CloseCode.None, "the handshake did not complete in time")));
         }
 
@@ -110,7 +110,7 @@ internal sealed class InMemoryTransport : ITransport
     }
 
     public ValueTask<ITransportConnection> AcceptAsync(CancellationToken cancellationToken = default) =>
-        AcceptCore(_accepted.ReadAsync(cancellationToken));
+        AcceptCoreAsync(_acceptQueue.ReadAsync(cancellationToken));
 
     public void Abort()
     {
@@ -130,12 +130,12 @@ internal sealed class InMemoryTransport : ITransport
     {
         lock (_network.Lock)
         {
-            if (_closed || operation.Result.IsCompleted)
+            if (_isClosed || operation.Result.IsCompleted)
                 return;
             if (_network.TrySampleLatency(EndPoint.Address, target.Address, out var latency)
                 && !_network.SampleLoss(EndPoint.Address, target.Address))
-                _network.Actions.After(latency, () => OnInitialArrived(operation, target));
-            _network.Actions.After(probeTimeout, () => SendInitial(operation, target, probeTimeout * 2));
+                _network.Actions.ScheduleAfter(latency, () => OnInitialArrived(operation, target));
+            _network.Actions.ScheduleAfter(probeTimeout, () => SendInitial(operation, target, probeTimeout * 2));
         }
     }
 
@@ -144,7 +144,7 @@ internal sealed class InMemoryTransport : ITransport
         lock (_network.Lock)
         {
             // As on a real network, an unused address does not respond. Duplicates of the first message are ignored.
-            if (_network.Find(target) is not { } remote || operation.Result.IsCompleted || !operation.TryMarkReached(target))
+            if (_network.FindTransport(target) is not { } remote || operation.Result.IsCompleted || !operation.TryMarkReached(target))
                 return;
             if (!_network.TrySampleLatency(target.Address, EndPoint.Address, out var returnLatency))
             {
@@ -152,18 +152,18 @@ internal sealed class InMemoryTransport : ITransport
                 return;
             }
 
-            var alpn = Array.Find(remote._alpn, name => operation.Protocols.Contains(name, StringComparer.Ordinal));
-            var refusal = operation.Peer is { } expected && remote.LocalId != expected ? Refusal(BadCertificate, "the peer has an unexpected identity")
-                : alpn is null ? Refusal(NoApplicationProtocol, "no common protocol")
-                : remote._accepted.Count >= InMemoryTransportNetwork.AcceptQueueCapacity ? Refusal(ConnectionRefused, "accept queue full")
+            var alpn = Array.Find(remote._acceptedAlpn, name => operation.Protocols.Contains(name, StringComparer.Ordinal));
+            var rejection = operation.Peer is { } expectedPeer && remote.LocalId != expectedPeer ? CreateRejection(BadCertificate, "the peer has an unexpected identity")
+                : alpn is null ? CreateRejection(NoApplicationProtocol, "no common protocol")
+                : remote._acceptQueue.Count >= InMemoryTransportNetwork.AcceptQueueCapacity ? CreateRejection(ConnectionRefused, "accept queue full")
                 : null;
-            if (refusal is not null)
+            if (rejection is not null)
             {
-                _network.Actions.After(returnLatency, () => operation.FailOne(refusal));
+                _network.Actions.ScheduleAfter(returnLatency, () => operation.FailAttempt(rejection));
                 return;
             }
 
-            _network.Actions.After(returnLatency, () => CompleteHandshake(operation, remote, alpn!)); // a null ALPN was refused above
+            _network.Actions.ScheduleAfter(returnLatency, () => CompleteHandshake(operation, remote, alpn!)); // a null ALPN was refused above
         }
     }
 
@@ -171,7 +171,7 @@ internal sealed class InMemoryTransport : ITransport
     {
         lock (_network.Lock)
         {
-            if (_closed || remote._closed || operation.Result.IsCompleted)
+            if (_isClosed || remote._isClosed || operation.Result.IsCompleted)
                 return;
             var (client, server) = _network.CreateConnectionPair(this, remote, alpn);
             client.UpdateIdleTimer();
@@ -180,7 +180,7 @@ internal sealed class InMemoryTransport : ITransport
             // The peer accepts the connection when the client's final handshake message arrives.
             _network.Deliver(client, () =>
             {
-                if (server.CloseInfo is null && !remote._accepted.TryPost(server))
+                if (server.CloseInfo is null && !remote._acceptQueue.TryPost(server))
                     server.Abort(CloseCode.None, "");
             });
             if (!operation.Result.TrySetResult(client))
@@ -192,26 +192,26 @@ internal sealed class InMemoryTransport : ITransport
     {
         lock (_network.Lock)
         {
-            if (_closed)
+            if (_isClosed)
                 return [];
-            _closed = true;
+            _isClosed = true;
             _network.Remove(this);
-            _accepted.Complete();
+            _acceptQueue.Complete();
             return [.. Connections];
         }
     }
 
     private void ThrowIfClosed()
     {
-        if (_closed)
+        if (_isClosed)
             throw new TransportException(TransportErrorKind.TransportClosed, "The transport is closed.");
     }
 
-    private static async ValueTask<ITransportConnection> AcceptCore(ValueTask<ITransportConnection> read)
+    private static async ValueTask<ITransportConnection> AcceptCoreAsync(ValueTask<ITransportConnection> readTask)
     {
         try
         {
-            return await read.ConfigureAwait(false);
+            return await readTask.ConfigureAwait(false);
         }
         catch (MailboxCompletedException e)
         {
@@ -219,14 +219,14 @@ internal sealed class InMemoryTransport : ITransport
         }
     }
 
-    private static TransportCloseInfo Refusal(ulong code, string reason) =>
+    private static TransportCloseInfo CreateRejection(ulong code, string reason) =>
         new(TransportCloseKind.Protocol, true, new CloseCode(code), reason);
 
     /// <summary>The state of one connect call, shared by its attempts on all addresses.</summary>
-    private sealed class PendingConnect(PeerId? peer, IReadOnlyList<string> protocols, int attempts, TaskScheduler scheduler)
+    private sealed class PendingConnect(PeerId? peer, IReadOnlyList<string> protocols, int attemptCount, TaskScheduler scheduler)
     {
-        private readonly HashSet<IPEndPoint> _reached = [];
-        private int _remainingAttempts = attempts;
+        private readonly HashSet<IPEndPoint> _reachedTargets = [];
+        private int _remainingAttempts = attemptCount;
 
         public PeerId? Peer { get; } = peer;
 
@@ -234,12 +234,12 @@ internal sealed class InMemoryTransport : ITransport
 
         public Completion<ITransportConnection> Result { get; } = new(scheduler);
 
-        public bool TryMarkReached(IPEndPoint target) => _reached.Add(target);
+        public bool TryMarkReached(IPEndPoint target) => _reachedTargets.Add(target);
 
-        public void ClearReached(IPEndPoint target) => _reached.Remove(target);
+        public void ClearReached(IPEndPoint target) => _reachedTargets.Remove(target);
 
         /// <summary>Records that one address refused. When all have refused, the call fails with the last error.</summary>
-        public void FailOne(TransportCloseInfo info)
+        public void FailAttempt(TransportCloseInfo info)
         {
             if (--_remainingAttempts == 0)
                 Fail(info);

@@ -41,10 +41,10 @@ public sealed class InMemoryTransportNetwork : IDisposable
 
     private readonly Dictionary<IPEndPoint, InMemoryTransport> _transports = [];
     private readonly LinkedList<InMemoryConnection> _connections = [];
-    private readonly List<Delivery> _heldDeliveries = [];
+    private readonly List<InFlightMessage> _heldDeliveries = [];
     private readonly RandomSource _random;
-    private int _hosts;
-    private long _connectionIds;
+    private int _hostCount;
+    private long _lastConnectionId;
 
     /// <summary>Creates a network without nodes.</summary>
     /// <param name="timeProvider">The simulation's clock.</param>
@@ -56,7 +56,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
         ArgumentNullException.ThrowIfNull(timeProvider);
         ArgumentNullException.ThrowIfNull(random);
         _random = random;
-        Actions = new DelayedActions(timeProvider);
+        Actions = new DelayedActionQueue(timeProvider);
         Links = new SimulatedLinks(random) { Changed = OnLinksChanged };
     }
 
@@ -71,7 +71,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
     /// </summary>
     public int MaxChunkBytes { get; set; } = 64 * 1024;
 
-    internal ChunkBufferPool Buffers { get; } = new();
+    internal ChunkBufferPool BufferPool { get; } = new();
 
     /// <summary>
     /// The flow control window: the number of unread bytes that a stream may buffer at the receiver. The default is
@@ -98,7 +98,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
     /// <summary>Guards all state of the network.</summary>
     internal Lock Lock { get; } = new();
 
-    internal DelayedActions Actions { get; }
+    internal DelayedActionQueue Actions { get; }
 
     /// <summary>Creates the transport for one node.</summary>
     /// <param name="options">
@@ -111,12 +111,12 @@ public sealed class InMemoryTransportNetwork : IDisposable
         ArgumentNullException.ThrowIfNull(options);
         lock (Lock)
         {
-            var n = ++_hosts;
-            var requested = options.BindAddresses.Count > 0 ? options.BindAddresses[0] : new IPEndPoint(IPAddress.Any, 0);
-            var address = requested.Address.Equals(IPAddress.Any) || requested.Address.Equals(IPAddress.IPv6Any)
-                ? new IPAddress([10, 1, (byte)(n >> 8), (byte)n])
-                : requested.Address;
-            var endPoint = new IPEndPoint(address, requested.Port == 0 ? 10_000 + n : requested.Port);
+            var hostNumber = ++_hostCount;
+            var requestedEndPoint = options.BindAddresses.Count > 0 ? options.BindAddresses[0] : new IPEndPoint(IPAddress.Any, 0);
+            var address = requestedEndPoint.Address.Equals(IPAddress.Any) || requestedEndPoint.Address.Equals(IPAddress.IPv6Any)
+                ? new IPAddress([10, 1, (byte)(hostNumber >> 8), (byte)hostNumber])
+                : requestedEndPoint.Address;
+            var endPoint = new IPEndPoint(address, requestedEndPoint.Port == 0 ? 10_000 + hostNumber : requestedEndPoint.Port);
             var transport = new InMemoryTransport(this, options, endPoint);
             if (!_transports.TryAdd(endPoint, transport))
                 throw new System.Net.Sockets.SocketException((int)System.Net.Sockets.SocketError.AddressAlreadyInUse);
@@ -131,21 +131,21 @@ public sealed class InMemoryTransportNetwork : IDisposable
     /// <param name="address">The address of the node's host.</param>
     public void Crash(IPAddress address)
     {
-        InMemoryTransport[] victims;
+        InMemoryTransport[] transports;
         lock (Lock)
-            victims = [.. _transports.Values.Where(t => t.EndPoint.Address.Equals(address))];
-        foreach (var victim in victims)
-            victim.Abort();
+            transports = [.. _transports.Values.Where(t => t.EndPoint.Address.Equals(address))];
+        foreach (var transport in transports)
+            transport.Abort();
     }
 
     /// <summary>Discards all data that is in flight.</summary>
     public void Dispose() => Actions.Dispose();
 
-    internal InMemoryTransport? Find(IPEndPoint endPoint) => _transports.GetValueOrDefault(endPoint);
+    internal InMemoryTransport? FindTransport(IPEndPoint endPoint) => _transports.GetValueOrDefault(endPoint);
 
     internal void Remove(InMemoryTransport transport)
     {
-        if (_transports.TryGetValue(transport.EndPoint, out var found) && ReferenceEquals(found, transport))
+        if (_transports.TryGetValue(transport.EndPoint, out var registeredTransport) && ReferenceEquals(registeredTransport, transport))
             _transports.Remove(transport.EndPoint);
     }
 
@@ -154,8 +154,8 @@ public sealed class InMemoryTransportNetwork : IDisposable
     {
         var secret = new byte[32];
         _random.Fill(secret);
-        var client = new InMemoryConnection(this, dialler, acceptor, ++_connectionIds, alpn, true, secret);
-        var server = new InMemoryConnection(this, acceptor, dialler, ++_connectionIds, alpn, false, secret);
+        var client = new InMemoryConnection(this, dialler, acceptor, ++_lastConnectionId, alpn, true, secret);
+        var server = new InMemoryConnection(this, acceptor, dialler, ++_lastConnectionId, alpn, false, secret);
         client.RemoteSide = server;
         server.RemoteSide = client;
         client.NetworkListNode = _connections.AddLast(client);
@@ -176,32 +176,32 @@ public sealed class InMemoryTransportNetwork : IDisposable
     }
 
     /// <summary>Sends a control message, and runs <paramref name="onDelivered"/> when it reaches the peer.</summary>
-    internal void Deliver(InMemoryConnection sender, Action onDelivered) => Deliver(new Message(sender, onDelivered));
+    internal void Deliver(InMemoryConnection sender, Action onDelivered) => Deliver(new CallbackMessage(sender, onDelivered));
 
     /// <summary>
     /// Schedules a delivery after the link's latency plus one retransmission delay per loss. On a blocked link, the delivery is held until
     /// the link heals.
     /// </summary>
-    internal void Deliver(Delivery delivery)
+    internal void Deliver(InFlightMessage delivery)
     {
-        if (delivery.Bytes > 0)
+        if (delivery.ByteCount > 0)
         {
             SentMessages++;
-            SentBytes += delivery.Bytes;
+            SentBytes += delivery.ByteCount;
         }
 
-        var (from, to) = (delivery.Sender.Transport.EndPoint.Address, delivery.Sender.Remote.EndPoint.Address);
-        if (Links.GetReliableArrivalTime(from, to, Actions.Now, delivery.Bytes, MinRetransmissionDelay, MaxRetransmissionDelay) is { } arrival)
-            Actions.At(arrival, delivery);
+        var (from, to) = (delivery.Sender.Transport.EndPoint.Address, delivery.Sender.RemoteTransport.EndPoint.Address);
+        if (Links.GetReliableArrivalTime(from, to, Actions.Now, delivery.ByteCount, MinRetransmissionDelay, MaxRetransmissionDelay) is { } arrival)
+            Actions.ScheduleAt(arrival, delivery);
         else
             _heldDeliveries.Add(delivery);
     }
 
-    internal void Arrive(Delivery delivery)
+    internal void OnArrivalDue(InFlightMessage delivery)
     {
         lock (Lock)
         {
-            if (Links.IsBlocked(delivery.Sender.Transport.EndPoint.Address, delivery.Sender.Remote.EndPoint.Address))
+            if (Links.IsBlocked(delivery.Sender.Transport.EndPoint.Address, delivery.Sender.RemoteTransport.EndPoint.Address))
                 _heldDeliveries.Add(delivery); // the link was blocked while the message was in flight
             else
                 delivery.Arrive();
@@ -211,21 +211,21 @@ public sealed class InMemoryTransportNetwork : IDisposable
     /// <summary>Samples the latency of a message that is not retransmitted. Returns false if the link is blocked.</summary>
     internal bool TrySampleLatency(IPAddress from, IPAddress to, out TimeSpan latency)
     {
-        latency = Links.SampleLatency(Links.Get(from, to));
+        latency = Links.SampleLatency(Links.GetConditions(from, to));
         return !Links.IsBlocked(from, to);
     }
 
-    internal bool SampleLoss(IPAddress from, IPAddress to) => Links.SampleEvent(Links.Get(from, to).Loss);
+    internal bool SampleLoss(IPAddress from, IPAddress to) => Links.SampleEvent(Links.GetConditions(from, to).Loss);
 
     private void OnLinksChanged()
     {
         lock (Lock)
         {
-            var waiting = _heldDeliveries.ToArray();
+            var heldMessages = _heldDeliveries.ToArray();
             _heldDeliveries.Clear();
-            foreach (var message in waiting)
+            foreach (var message in heldMessages)
             {
-                var (from, to) = (message.Sender.Transport.EndPoint.Address, message.Sender.Remote.EndPoint.Address);
+                var (from, to) = (message.Sender.Transport.EndPoint.Address, message.Sender.RemoteTransport.EndPoint.Address);
                 if (Links.IsBlocked(from, to))
                 {
                     _heldDeliveries.Add(message);
@@ -233,8 +233,8 @@ public sealed class InMemoryTransportNetwork : IDisposable
                 }
 
                 // The sender notices the healed link with its next probe.
-                var probe = MaxProbeDelay * (Links.NextBelow(1000) / 1000.0);
-                Actions.After(probe, () =>
+                var probeDelay = MaxProbeDelay * (Links.NextBelow(1000) / 1000.0);
+                Actions.ScheduleAfter(probeDelay, () =>
                 {
                     lock (Lock)
                     {
@@ -249,7 +249,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
         }
     }
 
-    private sealed class Message(InMemoryConnection sender, Action onDelivered) : Delivery(sender, 0)
+    private sealed class CallbackMessage(InMemoryConnection sender, Action onDelivered) : InFlightMessage(sender, 0)
     {
         public override void Arrive() => onDelivered();
     }

@@ -12,8 +12,8 @@ namespace Mosaik.Testing;
 public static class LayoutAssert
 {
     private const string Header = "# Written by Mosaik.Testing.LayoutAssert. Commit this file; only its last two lines are compared.\n";
-    private const string Marker = "layout:";
-    private const string NameMarker = "wire name: ";
+    private const string LayoutPrefix = "layout:";
+    private const string WireNamePrefix = "wire name: ";
 
     /// <summary>
     /// Checks a collection value, command or stream message type against a layout file, which also records the type's wire name. If the
@@ -39,34 +39,34 @@ public static class LayoutAssert
     private static void Check<T>(string path, LayoutUse use, PostcardSerializer? serializer, string sourceFile)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(path);
-        path = Resolve(path, sourceFile);
-        var current = Layout.Of(("value", use, (serializer ?? PostcardSerializer.Default).GetConverter<T>()));
+        path = ResolvePath(path, sourceFile);
+        var currentLayout = Layout.Create(("value", use, (serializer ?? PostcardSerializer.Default).GetConverter<T>()));
         var name = WireNames.Of<T>();
         if (!File.Exists(path))
         {
-            Write(path, current, name);
+            Write(path, currentLayout, name);
             throw new InvalidOperationException($"The layout file '{path}' did not exist and has been created. Commit it, and run the test again.");
         }
 
-        var recorded = Read(path);
-        if (current.FindConflict(recorded) is { } conflict)
-            throw new InvalidOperationException($"{typeof(T).DisplayName()} is incompatible with the release recorded in '{path}'. {conflict}");
+        var recordedLayout = Read(path);
+        if (currentLayout.FindConflict(recordedLayout) is { } conflict)
+            throw new InvalidOperationException($"{typeof(T).GetDisplayName()} is incompatible with the release recorded in '{path}'. {conflict}");
 
-        var recordedName = File.ReadLines(path).LastOrDefault(static line => line.StartsWith(NameMarker, StringComparison.Ordinal))?[NameMarker.Length..].Trim();
+        var recordedName = File.ReadLines(path).LastOrDefault(static line => line.StartsWith(WireNamePrefix, StringComparison.Ordinal))?[WireNamePrefix.Length..].Trim();
         if (recordedName is not null && recordedName != name)
         {
             throw new InvalidOperationException(
-                $"{typeof(T).DisplayName()} has the wire name \"{name}\", but '{path}' records \"{recordedName}\", so a collection of this type could not open its data. "
+                $"{typeof(T).GetDisplayName()} has the wire name \"{name}\", but '{path}' records \"{recordedName}\", so a collection of this type could not open its data. "
                 + "Give the renamed type a [WireName] with its earlier name. If no collection and no stream without a name uses the type, "
                 + "delete the line with the wire name from the file instead.");
         }
 
         // Compare the text form, which omits type numbering: renumbering alone should not rewrite a committed file.
-        if (current.Merge(recorded) is var updated && (recordedName is null || updated.ToString() != recorded.ToString()))
-            Write(path, updated, name);
+        if (currentLayout.Merge(recordedLayout) is var mergedLayout && (recordedName is null || mergedLayout.ToString() != recordedLayout.ToString()))
+            Write(path, mergedLayout, name);
     }
 
-    private static string Resolve(string path, string sourceFile)
+    private static string ResolvePath(string path, string sourceFile)
     {
         if (Path.IsPathRooted(path))
             return path;
@@ -79,7 +79,7 @@ public static class LayoutAssert
     {
         var line = File.ReadLines(path).LastOrDefault(static line => !string.IsNullOrWhiteSpace(line))?.Trim() ?? "";
         var bytes = new byte[line.Length];
-        return line.StartsWith(Marker, StringComparison.Ordinal) && Convert.TryFromBase64Chars(line.AsSpan(Marker.Length), bytes, out var length)
+        return line.StartsWith(LayoutPrefix, StringComparison.Ordinal) && Convert.TryFromBase64Chars(line.AsSpan(LayoutPrefix.Length), bytes, out var length)
             && Layout.Decode(bytes.AsSpan(0, length)) is { } layout && layout.FindRole("value") is not null
             ? layout
             : throw new InvalidOperationException($"'{path}' is not a layout file, or it is damaged. Restore it from version control.");
@@ -88,6 +88,6 @@ public static class LayoutAssert
     private static void Write(string path, Layout layout, string name)
     {
         Directory.CreateDirectory(Path.GetDirectoryName(path) ?? ".");
-        File.WriteAllText(path, $"{Header}{layout}{NameMarker}{name}\n{Marker} {Convert.ToBase64String(layout.Encoded.Span)}\n");
+        File.WriteAllText(path, $"{Header}{layout}{WireNamePrefix}{name}\n{LayoutPrefix} {Convert.ToBase64String(layout.Encoded.Span)}\n");
     }
 }

@@ -15,10 +15,10 @@ public sealed class SimulatedLinks
     private readonly Lock _lock = new();
     private readonly RandomSource _random;
     private readonly Dictionary<(IPAddress From, IPAddress To), LinkConditions> _conditions = [];
-    private readonly HashSet<(IPAddress From, IPAddress To)> _blocked = [];
-    private readonly HashSet<IPAddress> _isolated = [];
-    private readonly Dictionary<(IPAddress From, IPAddress To), Traffic> _traffic = [];
-    private LinkConditions _default = new();
+    private readonly HashSet<(IPAddress From, IPAddress To)> _blockedLinks = [];
+    private readonly HashSet<IPAddress> _isolatedHosts = [];
+    private readonly Dictionary<(IPAddress From, IPAddress To), LinkQueueState> _queueStates = [];
+    private LinkConditions _defaultConditions = new();
 
     internal SimulatedLinks(RandomSource random) => _random = random;
 
@@ -31,14 +31,14 @@ public sealed class SimulatedLinks
         get
         {
             lock (_lock)
-                return _default;
+                return _defaultConditions;
         }
 
         set
         {
             ArgumentNullException.ThrowIfNull(value);
             lock (_lock)
-                _default = value;
+                _defaultConditions = value;
         }
     }
 
@@ -65,7 +65,7 @@ public sealed class SimulatedLinks
     public void Block(IPAddress from, IPAddress to)
     {
         lock (_lock)
-            _blocked.Add((from, to));
+            _blockedLinks.Add((from, to));
         Changed?.Invoke();
     }
 
@@ -75,7 +75,7 @@ public sealed class SimulatedLinks
     public void Unblock(IPAddress from, IPAddress to)
     {
         lock (_lock)
-            _blocked.Remove((from, to));
+            _blockedLinks.Remove((from, to));
         Changed?.Invoke();
     }
 
@@ -95,8 +95,8 @@ public sealed class SimulatedLinks
             {
                 foreach (var other in others)
                 {
-                    _blocked.Add((host, other));
-                    _blocked.Add((other, host));
+                    _blockedLinks.Add((host, other));
+                    _blockedLinks.Add((other, host));
                 }
             }
         }
@@ -109,8 +109,8 @@ public sealed class SimulatedLinks
     {
         lock (_lock)
         {
-            _blocked.Clear();
-            _isolated.Clear();
+            _blockedLinks.Clear();
+            _isolatedHosts.Clear();
         }
 
         Changed?.Invoke();
@@ -125,7 +125,7 @@ public sealed class SimulatedLinks
     public bool IsBlocked(IPAddress from, IPAddress to)
     {
         lock (_lock)
-            return IsBlockedLocked(from, to, GetLocked(from, to));
+            return IsBlockedLocked(from, to, GetConditionsLocked(from, to));
     }
 
     /// <summary>
@@ -135,24 +135,24 @@ public sealed class SimulatedLinks
     internal void Isolate(IReadOnlyCollection<IPAddress> hosts, IEnumerable<IPAddress> others)
     {
         lock (_lock)
-            _isolated.UnionWith(hosts);
+            _isolatedHosts.UnionWith(hosts);
         Partition(hosts, others);
     }
 
     internal bool IsIsolated(IPAddress host)
     {
         lock (_lock)
-            return _isolated.Contains(host);
+            return _isolatedHosts.Contains(host);
     }
 
     /// <summary>Partitions a new host from the hosts that are currently isolated.</summary>
     internal void OnHostAdded(IPAddress host)
     {
-        IPAddress[] isolated;
+        IPAddress[] isolatedHosts;
         lock (_lock)
-            isolated = _isolated.Contains(host) ? [] : [.. _isolated];
-        if (isolated.Length > 0)
-            Partition([host], isolated);
+            isolatedHosts = _isolatedHosts.Contains(host) ? [] : [.. _isolatedHosts];
+        if (isolatedHosts.Length > 0)
+            Partition([host], isolatedHosts);
     }
 
     /// <summary>
@@ -164,27 +164,27 @@ public sealed class SimulatedLinks
     {
         lock (_lock)
         {
-            var conditions = GetLocked(from, to);
+            var conditions = GetConditionsLocked(from, to);
             if (IsBlockedLocked(from, to, conditions))
                 return null;
             var latency = SampleLatencyLocked(conditions);
             var arrival = latency + (conditions.Bandwidth is null
                 ? now
                 : Enqueue(from, to, conditions with { MaxDatagramSize = int.MaxValue / MinQueueDatagrams }, now, bytes) ?? now);
-            for (var wait = latency * 2; SampleEventLocked(conditions.Loss); wait *= 2)
+            for (var retransmissionDelay = latency * 2; SampleEventLocked(conditions.Loss); retransmissionDelay *= 2)
             {
-                wait = TimeSpan.FromTicks(Math.Clamp(wait.Ticks, minRetransmissionDelay.Ticks, maxRetransmissionDelay.Ticks));
-                arrival += wait;
+                retransmissionDelay = TimeSpan.FromTicks(Math.Clamp(retransmissionDelay.Ticks, minRetransmissionDelay.Ticks, maxRetransmissionDelay.Ticks));
+                arrival += retransmissionDelay;
             }
 
             return arrival;
         }
     }
 
-    internal LinkConditions Get(IPAddress from, IPAddress to)
+    internal LinkConditions GetConditions(IPAddress from, IPAddress to)
     {
         lock (_lock)
-            return GetLocked(from, to);
+            return GetConditionsLocked(from, to);
     }
 
     internal TimeSpan SampleLatency(LinkConditions conditions)
@@ -216,15 +216,15 @@ public sealed class SimulatedLinks
             return now;
         lock (_lock)
         {
-            var traffic = TrafficOf(from, to);
-            var start = traffic.FreeAt > now ? traffic.FreeAt : now;
-            var queued = (start - now).TotalSeconds * bandwidth;
+            var queueState = GetQueueState(from, to);
+            var start = queueState.DrainedAt > now ? queueState.DrainedAt : now;
+            var queuedBytes = (start - now).TotalSeconds * bandwidth;
             var capacity = Math.Max(
                 (double)MinQueueDatagrams * conditions.MaxDatagramSize, bandwidth * 2 * conditions.MaxLatency.TotalSeconds);
-            if (queued + bytes > capacity)
+            if (queuedBytes + bytes > capacity)
                 return null;
-            traffic.FreeAt = start + TimeSpan.FromSeconds((double)bytes / bandwidth);
-            return traffic.FreeAt;
+            queueState.DrainedAt = start + TimeSpan.FromSeconds((double)bytes / bandwidth);
+            return queueState.DrainedAt;
         }
     }
 
@@ -233,39 +233,39 @@ public sealed class SimulatedLinks
     {
         lock (_lock)
         {
-            var traffic = TrafficOf(from, to);
-            if (arrival < traffic.LastArrival)
-                arrival = traffic.LastArrival;
-            traffic.LastArrival = arrival;
+            var queueState = GetQueueState(from, to);
+            if (arrival < queueState.LastArrival)
+                arrival = queueState.LastArrival;
+            queueState.LastArrival = arrival;
             return arrival;
         }
     }
 
-    private LinkConditions GetLocked(IPAddress from, IPAddress to) =>
-        _conditions.Count > 0 && _conditions.TryGetValue((from, to), out var custom) ? custom : _default;
+    private LinkConditions GetConditionsLocked(IPAddress from, IPAddress to) =>
+        _conditions.Count > 0 && _conditions.TryGetValue((from, to), out var custom) ? custom : _defaultConditions;
 
     private bool IsBlockedLocked(IPAddress from, IPAddress to, LinkConditions conditions) =>
-        conditions.Loss >= 1 || (_blocked.Count > 0 && _blocked.Contains((from, to)));
+        conditions.Loss >= 1 || (_blockedLinks.Count > 0 && _blockedLinks.Contains((from, to)));
 
     private TimeSpan SampleLatencyLocked(LinkConditions conditions)
     {
-        var span = (conditions.MaxLatency - conditions.MinLatency).Ticks;
-        var ticks = conditions.MinLatency.Ticks + (span <= 0 ? 0 : (long)_random.NextBelow((ulong)span + 1));
+        var rangeTicks = (conditions.MaxLatency - conditions.MinLatency).Ticks;
+        var ticks = conditions.MinLatency.Ticks + (rangeTicks <= 0 ? 0 : (long)_random.NextBelow((ulong)rangeTicks + 1));
         return TimeSpan.FromTicks(SampleEventLocked(conditions.TailProbability) ? (long)(ticks * conditions.TailFactor) : ticks);
     }
 
     private bool SampleEventLocked(double probability) => probability > 0 && (probability >= 1 || _random.NextDouble() < probability);
 
-    private Traffic TrafficOf(IPAddress from, IPAddress to)
+    private LinkQueueState GetQueueState(IPAddress from, IPAddress to)
     {
-        if (!_traffic.TryGetValue((from, to), out var traffic))
-            _traffic[(from, to)] = traffic = new Traffic();
-        return traffic;
+        if (!_queueStates.TryGetValue((from, to), out var queueState))
+            _queueStates[(from, to)] = queueState = new LinkQueueState();
+        return queueState;
     }
 
-    private sealed class Traffic
+    private sealed class LinkQueueState
     {
-        public TimeSpan FreeAt { get; set; }
+        public TimeSpan DrainedAt { get; set; }
 
         public TimeSpan LastArrival { get; set; }
     }

@@ -19,9 +19,9 @@ public sealed class SimulatedWorld : IDisposable
 
     private readonly SimulationRandom _random;
     private readonly SimulationScheduler _scheduler = new();
-    private readonly InMemoryTransportNetwork _transports;
+    private readonly InMemoryTransportNetwork _transportNetwork;
     private readonly List<Network> _nodes = [];
-    private readonly HashSet<Network> _crashed = []; // a crashed node does not signal its termination immediately
+    private readonly HashSet<Network> _crashedNodes = []; // a crashed node does not signal its termination immediately
     private readonly HashSet<Network> _nodesWithCustomClock = [];
     private Task _lastStart = Task.CompletedTask;
 
@@ -30,14 +30,14 @@ public sealed class SimulatedWorld : IDisposable
     public SimulatedWorld(ulong seed = 1)
     {
         _random = new SimulationRandom(seed);
-        _transports = new InMemoryTransportNetwork(_scheduler.TimeProvider, _random.Stream("links"));
+        _transportNetwork = new InMemoryTransportNetwork(_scheduler.TimeProvider, _random.Stream("links"));
     }
 
     /// <summary>The virtual clock, which advances when no work is ready to run.</summary>
     public TimeProvider Time => _scheduler.TimeProvider;
 
     /// <summary>Controls latency, loss and partitions between hosts.</summary>
-    public SimulatedLinks Links => _transports.Links;
+    public SimulatedLinks Links => _transportNetwork.Links;
 
     /// <summary>Runs a test in the simulation until the test completes.</summary>
     /// <param name="test">The test.</param>
@@ -75,8 +75,8 @@ public sealed class SimulatedWorld : IDisposable
         await previousStart.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         var random = _random.Stream($"node/{_nodes.Count}");
         var clock = SelectClock(options.TimeProvider);
-        var seedNode = _nodes.Where(node => node.NetworkId == network && !_crashed.Contains(node) && !node.Local.Termination.IsCancellationRequested)
-            .OrderBy(node => Links.IsIsolated(HostOf(node)))
+        var seedNode = _nodes.Where(node => node.NetworkId == network && !_crashedNodes.Contains(node) && !node.Local.Termination.IsCancellationRequested)
+            .OrderBy(node => Links.IsIsolated(GetHostAddress(node)))
             .ThenBy(_nodesWithCustomClock.Contains) // a seed node with a skewed clock may reject all peers
             .FirstOrDefault();
         var node = await Network.StartAsync(
@@ -129,7 +129,7 @@ public sealed class SimulatedWorld : IDisposable
     /// </summary>
     /// <param name="nodes">The nodes.</param>
     public void Isolate(params IReadOnlyCollection<Network> nodes) =>
-        Links.Isolate([.. nodes.Select(HostOf)], [.. _nodes.Except(nodes).Select(HostOf)]);
+        Links.Isolate([.. nodes.Select(GetHostAddress)], [.. _nodes.Except(nodes).Select(GetHostAddress)]);
 
     /// <summary>Heals all partitions.</summary>
     public void Heal() => Links.Heal();
@@ -141,8 +141,8 @@ public sealed class SimulatedWorld : IDisposable
     public void Crash(Network node)
     {
         ArgumentNullException.ThrowIfNull(node);
-        _transports.Crash(HostOf(node));
-        _crashed.Add(node);
+        _transportNetwork.Crash(GetHostAddress(node));
+        _crashedNodes.Add(node);
         node.Abort();
     }
 
@@ -154,15 +154,15 @@ public sealed class SimulatedWorld : IDisposable
             foreach (var node in _nodes)
                 await node.DisposeAsync().ConfigureAwait(true);
         });
-        _transports.Dispose();
+        _transportNetwork.Dispose();
     }
 
     private ITransport CreateTransport(TransportOptions options)
     {
-        var transport = _transports.CreateTransport(options);
+        var transport = _transportNetwork.CreateTransport(options);
         Links.OnHostAdded(transport.LocalAddresses[0].Address);
         return transport;
     }
 
-    private static IPAddress HostOf(Network node) => node.Local.Endpoint.LocalAddresses[0].Address;
+    private static IPAddress GetHostAddress(Network node) => node.Local.Endpoint.LocalAddresses[0].Address;
 }

@@ -8,14 +8,14 @@ public sealed class SimulationClock : TimeProvider
 {
     private readonly TimeProvider _simulationTime;
     private readonly DateTimeOffset _wallStart;
-    private readonly long _start;
+    private readonly long _startTimestamp;
 
     internal SimulationClock(TimeProvider simulationTime, double rate, TimeSpan wallOffset)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(rate);
         _simulationTime = simulationTime;
         _wallStart = simulationTime.GetUtcNow();
-        _start = simulationTime.GetTimestamp();
+        _startTimestamp = simulationTime.GetTimestamp();
         Rate = rate;
         WallOffset = wallOffset;
     }
@@ -35,16 +35,16 @@ public sealed class SimulationClock : TimeProvider
     public override TimeZoneInfo LocalTimeZone => TimeZoneInfo.Utc;
 
     /// <inheritdoc/>
-    public override DateTimeOffset GetUtcNow() => _wallStart + Elapsed() + WallOffset;
+    public override DateTimeOffset GetUtcNow() => _wallStart + GetScaledElapsedTime() + WallOffset;
 
     /// <inheritdoc/>
-    public override long GetTimestamp() => _start + Elapsed().Ticks;
+    public override long GetTimestamp() => _startTimestamp + GetScaledElapsedTime().Ticks;
 
     /// <inheritdoc/>
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
         new ScaledTimer(_simulationTime.CreateTimer(callback, state, ToSimulationTime(dueTime), ToSimulationTime(period)), this);
 
-    private TimeSpan Elapsed() => _simulationTime.GetElapsedTime(_start) * Rate;
+    private TimeSpan GetScaledElapsedTime() => _simulationTime.GetElapsedTime(_startTimestamp) * Rate;
 
     /// <summary>Converts a duration to simulation time. Rounds up, so that a timer never fires early on this clock.</summary>
     private TimeSpan ToSimulationTime(TimeSpan time) => time == Timeout.InfiniteTimeSpan || time <= TimeSpan.Zero

@@ -33,10 +33,10 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     public const int LivelockSteps = 1_000_000;
 
     private readonly Lock _lock = new();
-    private readonly Queue<object> _ready = new(); // tasks and continuations
+    private readonly Queue<object> _readyQueue = new(); // tasks and continuations
     private readonly VirtualTimeProvider _time;
-    private int _runningThread;
-    private int _crossThreadPosts;
+    private int _runningThreadId;
+    private int _crossThreadPostCount;
     private SynchronizationContext? _previousContext;
 
     /// <summary>Creates a scheduler at virtual time zero.</summary>
@@ -56,10 +56,10 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     public long Steps { get; private set; }
 
     /// <summary>The number of timers that are scheduled to fire. It is 0 after everything has been disposed.</summary>
-    public int PendingTimers => _time.Pending;
+    public int PendingTimers => _time.PendingTimerCount;
 
     /// <summary>The size of the timer queue, including stale entries. It is bounded by a multiple of the pending timers.</summary>
-    internal int QueuedTimers => _time.Queued;
+    internal int QueuedTimerCount => _time.QueueEntryCount;
 
     /// <summary>
     /// An optional callback whose result, such as the state of the nodes, is appended to failure messages.
@@ -86,7 +86,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     {
         var task = this.Start(body);
         RunLoop(() => task.IsCompleted, limit, what);
-        Rethrow(task);
+        ThrowIfFailed(task);
     }
 
     /// <summary>Runs the simulation until an async method completes, and returns the method's result.</summary>
@@ -121,24 +121,24 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     /// <param name="duration">The virtual time to run.</param>
     public void RunFor(TimeSpan duration)
     {
-        var end = _time.Now + duration;
-        Enter();
+        var deadline = _time.Now + duration;
+        BeginRun();
         try
         {
             while (true)
             {
-                if (Step())
+                if (TryRunStep())
                     continue;
-                if (!_time.TryFireNext(end))
+                if (!_time.TryFireNext(deadline))
                     break;
                 CountStep();
             }
 
-            _time.AdvanceTo(end);
+            _time.AdvanceTo(deadline);
         }
         finally
         {
-            Leave();
+            EndRun();
         }
     }
 
@@ -155,40 +155,40 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     protected override IEnumerable<Task> GetScheduledTasks()
     {
         lock (_lock)
-            return _ready.OfType<Task>().ToArray();
+            return _readyQueue.OfType<Task>().ToArray();
     }
 
-    private static void Rethrow(Task completed)
+    private static void ThrowIfFailed(Task task)
     {
-        if (completed.IsCompletedSuccessfully)
+        if (task.IsCompletedSuccessfully)
             return;
-        ExceptionDispatchInfo.Throw(completed.Exception?.InnerException ?? new OperationCanceledException("cancelled"));
+        ExceptionDispatchInfo.Throw(task.Exception?.InnerException ?? new OperationCanceledException("cancelled"));
     }
 
-    private void RunLoop(Func<bool> done, TimeSpan limit, string what)
+    private void RunLoop(Func<bool> isDone, TimeSpan limit, string what)
     {
-        var end = _time.Now + limit;
-        Enter();
+        var deadline = _time.Now + limit;
+        BeginRun();
         try
         {
-            while (!done())
+            while (!isDone())
             {
-                if (Step())
+                if (TryRunStep())
                     continue;
-                if (_time.TryFireNext(end))
+                if (_time.TryFireNext(deadline))
                     CountStep();
-                else if (_time.Pending == 0)
-                    throw Failure("deadlock: no task or timer is pending", what);
+                else if (_time.PendingTimerCount == 0)
+                    throw CreateException("deadlock: no task or timer is pending", what);
                 else
                 {
-                    _time.AdvanceTo(end);
-                    throw Failure(FormattableString.Invariant($"timed out after {limit.TotalSeconds:0.###} s"), what);
+                    _time.AdvanceTo(deadline);
+                    throw CreateException(FormattableString.Invariant($"timed out after {limit.TotalSeconds:0.###} s"), what);
                 }
             }
         }
         finally
         {
-            Leave();
+            EndRun();
         }
     }
 
@@ -196,20 +196,20 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     {
         lock (_lock)
         {
-            if (_runningThread != 0 && _runningThread != Environment.CurrentManagedThreadId)
-                _crossThreadPosts++;
-            _ready.Enqueue(work);
+            if (_runningThreadId != 0 && _runningThreadId != Environment.CurrentManagedThreadId)
+                _crossThreadPostCount++;
+            _readyQueue.Enqueue(work);
         }
     }
 
-    private bool Step()
+    private bool TryRunStep()
     {
         object? work;
         lock (_lock)
         {
-            if (_crossThreadPosts > 0)
-                throw Failure("a continuation came from another thread (for example after Task.Run or a real-time delay)", "work on the simulation thread");
-            if (!_ready.TryDequeue(out work))
+            if (_crossThreadPostCount > 0)
+                throw CreateException("a continuation came from another thread (for example after Task.Run or a real-time delay)", "work on the simulation thread");
+            if (!_readyQueue.TryDequeue(out work))
                 return false;
         }
 
@@ -225,38 +225,38 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     {
         Steps++;
         if (_time.CountStep() > LivelockSteps)
-            throw Failure("livelock: time does not advance", "the work at this instant to finish");
+            throw CreateException("livelock: time does not advance", "the work at this instant to finish");
     }
 
-    private void Enter()
+    private void BeginRun()
     {
         lock (_lock)
         {
-            if (_runningThread != 0)
+            if (_runningThreadId != 0)
                 throw new InvalidOperationException("The simulation is already running.");
-            _runningThread = Environment.CurrentManagedThreadId;
+            _runningThreadId = Environment.CurrentManagedThreadId;
         }
 
         _previousContext = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(null); // a test runner's context would capture continuations
     }
 
-    private void Leave()
+    private void EndRun()
     {
         SynchronizationContext.SetSynchronizationContext(_previousContext);
         lock (_lock)
-            _runningThread = 0;
+            _runningThreadId = 0;
     }
 
-    private SimulationException Failure(string problem, string what)
+    private SimulationException CreateException(string problem, string what)
     {
-        var at = _time.Now;
+        var now = _time.Now;
         var message = FormattableString.Invariant(
-            $"{problem} at t={at.TotalSeconds:0.######} s while waiting for: {what}\n  step {Steps}, {_time.Pending} timers");
-        if (_time.NextDue is { } next)
+            $"{problem} at t={now.TotalSeconds:0.######} s while waiting for: {what}\n  step {Steps}, {_time.PendingTimerCount} timers");
+        if (_time.NextDueTime is { } next)
             message += FormattableString.Invariant($", the next at t={next.TotalSeconds:0.######} s");
         if (Describe is { } describe)
             message += "\n" + describe();
-        return new SimulationException(message, what, at);
+        return new SimulationException(message, what, now);
     }
 }

@@ -8,7 +8,7 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
 
     private readonly Lock _lock = new();
     private PriorityQueue<TimerQueueEntry, (long Due, long Sequence)> _queue = new();
-    private long _now;
+    private long _nowTicks;
     private long _sequence;
     private int _stepsAtThisInstant;
 
@@ -16,11 +16,11 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
 
     public override TimeZoneInfo LocalTimeZone => TimeZoneInfo.Utc;
 
-    public TimeSpan Now => TimeSpan.FromTicks(Volatile.Read(ref _now));
+    public TimeSpan Now => TimeSpan.FromTicks(Volatile.Read(ref _nowTicks));
 
-    public int Pending { get; private set; }
+    public int PendingTimerCount { get; private set; }
 
-    public int Queued
+    public int QueueEntryCount
     {
         get
         {
@@ -29,18 +29,18 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
         }
     }
 
-    public TimeSpan? NextDue
+    public TimeSpan? NextDueTime
     {
         get
         {
             lock (_lock)
-                return TryPeek(out var due) ? TimeSpan.FromTicks(due) : null;
+                return TryPeek(out var dueTime) ? TimeSpan.FromTicks(dueTime) : null;
         }
     }
 
     public override DateTimeOffset GetUtcNow() => start + Now;
 
-    public override long GetTimestamp() => FirstTimestamp + Volatile.Read(ref _now);
+    public override long GetTimestamp() => FirstTimestamp + Volatile.Read(ref _nowTicks);
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
@@ -50,18 +50,18 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
         return timer;
     }
 
-    /// <summary>Advances the clock to the next timer and fires it. Returns false if no timer is due by <paramref name="end"/>.</summary>
-    public bool TryFireNext(TimeSpan end)
+    /// <summary>Advances the clock to the next timer and fires it. Returns false if no timer is due by <paramref name="deadline"/>.</summary>
+    public bool TryFireNext(TimeSpan deadline)
     {
         VirtualTimer timer;
         lock (_lock)
         {
-            if (!TryPeek(out var due) || due > end.Ticks)
+            if (!TryPeek(out var dueTime) || dueTime > deadline.Ticks)
                 return false;
             timer = _queue.Dequeue().Timer;
-            MoveTo(due);
+            MoveTo(dueTime);
             timer.Sequence = 0;
-            Pending--;
+            PendingTimerCount--;
             if (timer.Period > TimeSpan.Zero)
                 Arm(timer, timer.Period);
         }
@@ -73,39 +73,39 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
     public void AdvanceTo(TimeSpan time)
     {
         lock (_lock)
-            MoveTo(Math.Max(_now, time.Ticks));
+            MoveTo(Math.Max(_nowTicks, time.Ticks));
     }
 
     public int CountStep() => ++_stepsAtThisInstant;
 
     private void MoveTo(long ticks)
     {
-        if (ticks == _now)
+        if (ticks == _nowTicks)
             return;
-        Volatile.Write(ref _now, ticks);
+        Volatile.Write(ref _nowTicks, ticks);
         _stepsAtThisInstant = 0;
     }
 
-    private bool TryPeek(out long due)
+    private bool TryPeek(out long dueTime)
     {
         while (_queue.TryPeek(out var entry, out var key))
         {
-            due = key.Due;
+            dueTime = key.Due;
             if (entry.Sequence == entry.Timer.Sequence)
                 return true;
             _queue.Dequeue(); // stale entry: the timer was rescheduled or stopped
         }
 
-        due = 0;
+        dueTime = 0;
         return false;
     }
 
-    private void Arm(VirtualTimer timer, TimeSpan due)
+    private void Arm(VirtualTimer timer, TimeSpan dueTime)
     {
         timer.Sequence = ++_sequence;
-        Pending++;
-        _queue.Enqueue(new TimerQueueEntry(timer, _sequence), (_now + Math.Max(0, due.Ticks), _sequence));
-        if (_queue.Count > 1024 && _queue.Count > 4 * Pending)
+        PendingTimerCount++;
+        _queue.Enqueue(new TimerQueueEntry(timer, _sequence), (_nowTicks + Math.Max(0, dueTime.Ticks), _sequence));
+        if (_queue.Count > 1024 && _queue.Count > 4 * PendingTimerCount)
             RemoveStaleEntries();
     }
 
@@ -114,19 +114,19 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
         if (timer.Sequence == 0)
             return;
         timer.Sequence = 0;
-        Pending--;
+        PendingTimerCount--;
     }
 
     private void RemoveStaleEntries()
     {
-        var live = new PriorityQueue<TimerQueueEntry, (long, long)>();
+        var liveEntries = new PriorityQueue<TimerQueueEntry, (long, long)>();
         foreach (var (entry, key) in _queue.UnorderedItems)
         {
             if (entry.Sequence == entry.Timer.Sequence)
-                live.Enqueue(entry, key);
+                liveEntries.Enqueue(entry, key);
         }
 
-        _queue = live;
+        _queue = liveEntries;
     }
 
     private readonly record struct TimerQueueEntry(VirtualTimer Timer, long Sequence);

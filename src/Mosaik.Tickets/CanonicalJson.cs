@@ -12,9 +12,9 @@ namespace Mosaik.Tickets;
 /// </summary>
 internal static class CanonicalJson
 {
-    private static readonly string[] Registered = ["iss", "sub", "aud", "exp", "nbf", "iat", "jti"];
+    private static readonly string[] RegisteredClaimNames = ["iss", "sub", "aud", "exp", "nbf", "iat", "jti"];
 
-    private static readonly Comparer<string> ByBytes = Comparer<string>.Create(
+    private static readonly Comparer<string> Utf8Comparer = Comparer<string>.Create(
         static (x, y) => Encoding.UTF8.GetBytes(x).AsSpan().SequenceCompareTo(Encoding.UTF8.GetBytes(y)));
 
     /// <summary>Validates application claims and returns them sorted by name, with canonical JSON values.</summary>
@@ -23,11 +23,11 @@ internal static class CanonicalJson
     /// </exception>
     public static (string Name, string Value)[] SerializeClaims(JsonObject claims, string property)
     {
-        OptionCheck.NotNull(claims, property);
-        var members = SortedMembers(JsonElement.Parse(claims.ToJsonString())).ToArray();
+        OptionCheck.RequireNotNull(claims, property);
+        var members = GetSortedMembers(JsonElement.Parse(claims.ToJsonString())).ToArray();
         foreach (var member in members)
         {
-            OptionCheck.Require(!Registered.Contains(member.Name, StringComparer.Ordinal), property, $"must not contain the registered claim {member.Name}, which is configured separately");
+            OptionCheck.Require(!RegisteredClaimNames.Contains(member.Name, StringComparer.Ordinal), property, $"must not contain the registered claim {member.Name}, which is configured separately");
             OptionCheck.Require(!HasFraction(member.Value), property, $"contains a non-integer number in {member.Name}. Use a string instead");
         }
 
@@ -40,7 +40,7 @@ internal static class CanonicalJson
 
     public static string Serialize(JsonElement value) => value.ValueKind switch
     {
-        JsonValueKind.Object => SerializeObject(SortedMembers(value).Select(static member => (member.Name, Serialize(member.Value)))),
+        JsonValueKind.Object => SerializeObject(GetSortedMembers(value).Select(static member => (member.Name, Serialize(member.Value)))),
         JsonValueKind.Array => $"[{string.Join(',', value.EnumerateArray().Select(Serialize))}]",
         JsonValueKind.String => Serialize(value.GetString()!), // not null for a string value
         _ => value.GetRawText(),
@@ -67,7 +67,7 @@ internal static class CanonicalJson
         return json.Append('"').ToString();
     }
 
-    private static IEnumerable<JsonProperty> SortedMembers(JsonElement value) => value.EnumerateObject().OrderBy(static m => m.Name, ByBytes);
+    private static IEnumerable<JsonProperty> GetSortedMembers(JsonElement value) => value.EnumerateObject().OrderBy(static m => m.Name, Utf8Comparer);
 
     private static bool HasFraction(JsonElement value) => value.ValueKind switch
     {

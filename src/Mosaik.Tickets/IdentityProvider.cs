@@ -18,7 +18,7 @@ public sealed class IdentityProvider : IAsyncDisposable
     private readonly KeyFetcher _fetcher;
     private readonly ILogger _logger;
     private readonly Signal _refreshRequested;
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly Task _loop;
     private volatile JwtKey[] _keys;
     private int _isDisposed;
@@ -57,9 +57,9 @@ public sealed class IdentityProvider : IAsyncDisposable
         options ??= new IdentityProviderOptions();
         OptionCheck.Require(KeyFetcher.IsSafe(issuer), nameof(issuer),
             "must be an https URL, or an http URL on the loopback interface");
-        OptionCheck.PositiveUpTo(30, options.MinRefreshInterval, nameof(options.MinRefreshInterval));
+        OptionCheck.RequirePositiveUpTo(30, options.MinRefreshInterval, nameof(options.MinRefreshInterval));
         OptionCheck.Require(options.RefreshInterval >= options.MinRefreshInterval, nameof(options.RefreshInterval), "must be at least MinRefreshInterval");
-        OptionCheck.NotNull(options.TimeProvider, nameof(options.TimeProvider));
+        OptionCheck.RequireNotNull(options.TimeProvider, nameof(options.TimeProvider));
         var fetcher = new KeyFetcher(issuer, options.HttpClient);
         try
         {
@@ -79,17 +79,17 @@ public sealed class IdentityProvider : IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return;
-        _stop.Cancel();
+        _stopSource.Cancel();
         await _loop.ConfigureAwait(false);
         _fetcher.Dispose();
-        _stop.Dispose();
+        _stopSource.Dispose();
     }
 
     /// <summary>
     /// Requests an early key refresh, because a token was signed with an unknown key. Refreshes are rate limited, because anyone can send
     /// such tokens.
     /// </summary>
-    internal void RefreshSoon() => _refreshRequested.Set();
+    internal void RequestRefresh() => _refreshRequested.Set();
 
     private async Task RunAsync()
     {
@@ -98,11 +98,11 @@ public sealed class IdentityProvider : IAsyncDisposable
         {
             while (true)
             {
-                await timer.WaitAsync(_options.MinRefreshInterval, _stop.Token).ConfigureAwait(false);
-                await _refreshRequested.WaitAsync(_options.RefreshInterval - _options.MinRefreshInterval, _stop.Token).ConfigureAwait(false);
+                await timer.WaitAsync(_options.MinRefreshInterval, _stopSource.Token).ConfigureAwait(false);
+                await _refreshRequested.WaitAsync(_options.RefreshInterval - _options.MinRefreshInterval, _stopSource.Token).ConfigureAwait(false);
                 try
                 {
-                    _keys = (await _fetcher.FetchAsync(_stop.Token).ConfigureAwait(false)).Keys;
+                    _keys = (await _fetcher.FetchAsync(_stopSource.Token).ConfigureAwait(false)).Keys;
                 }
                 catch (IdentityProviderException e)
                 {
@@ -111,7 +111,7 @@ public sealed class IdentityProvider : IAsyncDisposable
                 }
             }
         }
-        catch (OperationCanceledException) when (_stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (_stopSource.IsCancellationRequested)
         {
             // Disposed.
         }

@@ -81,19 +81,19 @@ public sealed record JwtIssuer
     public string IssueToken(PeerId node)
     {
         var now = TimeProvider.GetUtcNow();
-        var header = EncodePart([("alg", JsonString(_key.Algorithm)), ("typ", JsonString("JWT")), ("kid", JsonString(_key.Id))]);
+        var header = EncodePart([("alg", ToJsonString(_key.Algorithm)), ("typ", ToJsonString("JWT")), ("kid", ToJsonString(_key.Id))]);
         var claims = EncodePart(
         [
-            ("iss", JsonString(Issuer)), ("sub", JsonString(Subject ?? node.ToString(null, CultureInfo.InvariantCulture))), ("aud", JsonString(Audience)), ("exp", JsonTime(now + Lifetime)),
-            ("nbf", JsonTime(NotBefore)), ("iat", JsonTime(now)), ("jti", JsonString(TokenId)), .. _claims,
+            ("iss", ToJsonString(Issuer)), ("sub", ToJsonString(Subject ?? node.ToString(null, CultureInfo.InvariantCulture))), ("aud", ToJsonString(Audience)), ("exp", ToNumericDate(now + Lifetime)),
+            ("nbf", ToNumericDate(NotBefore)), ("iat", ToNumericDate(now)), ("jti", ToJsonString(TokenId)), .. _claims,
         ]);
-        var signed = $"{header}.{claims}";
-        return $"{signed}.{Base64Url.EncodeToString(_key.Sign(Encoding.ASCII.GetBytes(signed)))}";
+        var signingInput = $"{header}.{claims}";
+        return $"{signingInput}.{Base64Url.EncodeToString(_key.Sign(Encoding.ASCII.GetBytes(signingInput)))}";
     }
 
-    private static string? JsonString(string? text) => text is null ? null : CanonicalJson.Serialize(text);
+    private static string? ToJsonString(string? text) => text is null ? null : CanonicalJson.Serialize(text);
 
-    private static string? JsonTime(DateTimeOffset? time) => time?.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture);
+    private static string? ToNumericDate(DateTimeOffset? time) => time?.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture);
 
     private static string EncodePart((string Name, string? Value)[] members) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(
         CanonicalJson.SerializeObject(members.Where(static m => m.Value is not null).Select(static m => (m.Name, m.Value!))))); // null values were filtered out

@@ -27,10 +27,10 @@ public sealed class JwtKey
     private readonly Func<byte[], byte[], bool> _verify;
     private readonly Func<byte[], byte[]>? _sign;
 
-    private JwtKey(string algorithm, ReadOnlySpan<byte> material, Func<byte[], byte[], bool> verify, Func<byte[], byte[]>? sign)
+    private JwtKey(string algorithm, ReadOnlySpan<byte> keyMaterial, Func<byte[], byte[], bool> verify, Func<byte[], byte[]>? sign)
     {
         (Algorithm, _verify, _sign) = (algorithm, verify, sign);
-        Fingerprint = UniqueId.From(algorithm == EdDsa ? "EdDsa" : algorithm.ToLowerInvariant()).Derive(material);
+        Fingerprint = UniqueId.From(algorithm == EdDsa ? "EdDsa" : algorithm.ToLowerInvariant()).Derive(keyMaterial);
     }
 
     /// <summary>The algorithm name as it appears in a token header, such as <c>ES256</c>.</summary>
@@ -60,7 +60,7 @@ public sealed class JwtKey
     /// <param name="algorithm"><c>HS256</c>, <c>HS384</c> or <c>HS512</c>.</param>
     /// <returns>The key.</returns>
     public static JwtKey Hmac(ReadOnlySpan<byte> secret, string algorithm = "HS256") =>
-        secret.IsEmpty ? throw TooShort(0, algorithm, nameof(secret)) : From(new SymmetricSecurityKey(secret.ToArray()), algorithm);
+        secret.IsEmpty ? throw CreateShortSecretException(0, algorithm, nameof(secret)) : From(new SymmetricSecurityKey(secret.ToArray()), algorithm);
 
     /// <summary>
     /// Creates a public key for <c>ES256</c>, <c>ES384</c> or <c>ES512</c>. The key length determines the algorithm.
@@ -70,7 +70,7 @@ public sealed class JwtKey
     public static JwtKey EcdsaPublic(ReadOnlySpan<byte> point)
     {
         var length = point.Length;
-        var curve = Array.Find(Curves, c => length == 1 + c.Bytes || length == 1 + (2 * c.Bytes))
+        var curve = Array.Find(Curves, c => length == 1 + c.CoordinateLength || length == 1 + (2 * c.CoordinateLength))
             ?? throw new ArgumentException($"A compressed public key must be 33, 49 or 67 bytes long, not {length}.", nameof(point));
         return FromPoint(curve, curve.Parameters.Curve.DecodePoint(point.ToArray()), null);
     }
@@ -84,7 +84,7 @@ public sealed class JwtKey
     public static JwtKey EcdsaPrivate(ReadOnlySpan<byte> scalar)
     {
         var length = scalar.Length;
-        var curve = Array.Find(Curves, c => length == c.Bytes)
+        var curve = Array.Find(Curves, c => length == c.CoordinateLength)
             ?? throw new ArgumentException($"A private key must be 32, 48 or 66 bytes long, not {length}.", nameof(scalar));
         var number = new BigInteger(1, scalar.ToArray());
         if (number.SignValue == 0 || number.CompareTo(curve.Parameters.N) >= 0)
@@ -124,7 +124,7 @@ public sealed class JwtKey
             return FromEd25519(Base64Url.DecodeFromChars(okp.X), okp.D is null ? null : Base64Url.DecodeFromChars(okp.D), id);
         var secret = key is JsonWebKey { Kty: "oct" } oct ? Base64Url.DecodeFromChars(oct.K) : (key as SymmetricSecurityKey)?.Key;
         if (secret is not null && secret.Length < algorithm switch { "HS384" => 48, "HS512" => 64, _ => 32 })
-            throw TooShort(secret.Length, algorithm, nameof(key));
+            throw CreateShortSecretException(secret.Length, algorithm, nameof(key));
         var factory = key.CryptoProviderFactory;
         SignatureProvider verifier;
         try
@@ -138,22 +138,22 @@ public sealed class JwtKey
         }
 
         var signer = new Lazy<SignatureProvider>(() => factory.CreateForSigning(key, algorithm, cacheProvider: false));
-        var point = CompressedPointOf(key);
-        var material = secret ?? point ?? (key.CanComputeJwkThumbprint()
+        var point = GetCompressedPoint(key);
+        var keyMaterial = secret ?? point ?? (key.CanComputeJwkThumbprint()
             ? key.ComputeJwkThumbprint()
             : UniqueId.From(id ?? throw new ArgumentException("A custom key type must have a KeyId that identifies the key.", nameof(key))).ToByteArray());
-        return new JwtKey(algorithm, material, verifier.Verify, data => signer.Value.Sign(data)) { PublicBytes = point, Id = id };
+        return new JwtKey(algorithm, keyMaterial, verifier.Verify, data => signer.Value.Sign(data)) { PublicBytes = point, Id = id };
     }
 
     /// <summary>Returns the algorithm and a prefix of the fingerprint. The string contains nothing secret.</summary>
     /// <returns>A short description of the key.</returns>
     public override string ToString() => $"{Algorithm} {Fingerprint:S}";
 
-    internal bool HasSigned(SignedToken token)
+    internal bool VerifySignature(SignedToken token)
     {
         try
         {
-            return _verify(token.Signed, token.Signature);
+            return _verify(token.SigningInput, token.Signature);
         }
         catch (Exception e) when (e is ArgumentException or CryptographicException)
         {
@@ -164,19 +164,19 @@ public sealed class JwtKey
     /// <exception cref="InvalidOperationException">This is a public key.</exception>
     internal byte[] Sign(byte[] data)
     {
-        const string problem = "This key cannot sign tokens. Give the private key to the issuer and the public key to "
+        const string message = "This key cannot sign tokens. Give the private key to the issuer and the public key to "
             + "the validators.";
         try
         {
-            return _sign?.Invoke(data) ?? throw new InvalidOperationException(problem);
+            return _sign?.Invoke(data) ?? throw new InvalidOperationException(message);
         }
         catch (CryptographicException e)
         {
-            throw new InvalidOperationException(problem, e);
+            throw new InvalidOperationException(message, e);
         }
     }
 
-    private static ArgumentException TooShort(int length, string algorithm, string parameter) => new(
+    private static ArgumentException CreateShortSecretException(int length, string algorithm, string parameter) => new(
         $"A secret of {length} bytes is too short for {algorithm}. Use at least as many random bytes as the hash size, "
         + "for example 32 for HS256.", parameter);
 
@@ -185,7 +185,7 @@ public sealed class JwtKey
         point = point.Normalize();
         var parameters = new ECParameters
         {
-            Curve = curve.Named,
+            Curve = curve.NamedCurve,
             Q = new ECPoint { X = point.AffineXCoord.GetEncoded(), Y = point.AffineYCoord.GetEncoded() },
             D = scalar,
         };
@@ -211,7 +211,7 @@ public sealed class JwtKey
         }
     }
 
-    private static byte[]? CompressedPointOf(SecurityKey key)
+    private static byte[]? GetCompressedPoint(SecurityKey key)
     {
         var point = key switch
         {
@@ -222,7 +222,7 @@ public sealed class JwtKey
         return point is { X: { } x, Y: [.., var last] } ? [(byte)(2 + (last & 1)), .. x] : null;
     }
 
-    private sealed record Curve(string Algorithm, string Name, int Bytes, ECCurve Named)
+    private sealed record Curve(string Algorithm, string Name, int CoordinateLength, ECCurve NamedCurve)
     {
         public X9ECParameters Parameters => Org.BouncyCastle.Crypto.EC.CustomNamedCurves.GetByName(Name);
     }

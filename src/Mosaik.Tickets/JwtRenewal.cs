@@ -19,17 +19,17 @@ public sealed class JwtRenewal : IAsyncDisposable
     private static readonly TimeSpan MinDelay = TimeSpan.FromSeconds(1), MaxDelay = TimeSpan.FromMinutes(1);
 
     private readonly Network _network;
-    private readonly LinkContext _node;
+    private readonly LinkContext _context;
     private readonly Func<CancellationToken, Task<string>> _getToken;
-    private readonly CancellationTokenSource _stop;
+    private readonly CancellationTokenSource _stopSource;
     private readonly Task _loop;
     private int _isDisposed;
 
     private JwtRenewal(Network network, Func<CancellationToken, Task<string>> getToken, Ticket ticket, Expiration expiration)
     {
-        (_network, _node, _getToken) = (network, network.Local.Links, getToken);
-        _stop = CancellationTokenSource.CreateLinkedTokenSource(network.Local.Termination);
-        _loop = _node.Scheduler.StartApplicationCode(() => RunAsync(ticket, expiration));
+        (_network, _context, _getToken) = (network, network.Local.Links, getToken);
+        _stopSource = CancellationTokenSource.CreateLinkedTokenSource(network.Local.Termination);
+        _loop = _context.Scheduler.StartApplicationCode(() => RunAsync(ticket, expiration));
     }
 
     /// <summary>Publishes a node's first token, and renews it until the result is disposed or the node stops.</summary>
@@ -46,7 +46,7 @@ public sealed class JwtRenewal : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(network);
         ArgumentNullException.ThrowIfNull(getToken);
-        var (ticket, expiration) = await AddAsync(network, getToken, cancellationToken).ConfigureAwait(false);
+        var (ticket, expiration) = await FetchAndPublishAsync(network, getToken, cancellationToken).ConfigureAwait(false);
         return new JwtRenewal(network, getToken, ticket, expiration);
     }
 
@@ -56,82 +56,82 @@ public sealed class JwtRenewal : IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return;
-        _stop.Cancel();
+        _stopSource.Cancel();
         await _loop.ConfigureAwait(false);
-        _stop.Dispose();
+        _stopSource.Dispose();
     }
 
-    private static async Task<(Ticket Ticket, Expiration End)> AddAsync(
+    private static async Task<(Ticket Ticket, Expiration End)> FetchAndPublishAsync(
         Network network, Func<CancellationToken, Task<string>> getToken, CancellationToken cancellationToken)
     {
         var time = network.Local.Links.TimeProvider;
         var text = await Deadline.RunAsync(
             time, MaxDelay, "Getting a token", null, token => new ValueTask<string>(getToken(token).WaitAsync(token)), cancellationToken).ConfigureAwait(false);
         var ticket = Jwt.TicketOf(text);
-        if (!SignedToken.TryRead(ticket.Data.Span, out var read) || !read.TryGetTime("exp", out var expiration))
+        if (!SignedToken.TryRead(ticket.Data.Span, out var parsedToken) || !parsedToken.TryGetTime("exp", out var expiration))
             throw new FormatException("The token's exp claim is not an integer number of seconds since 1970.");
         var now = time.GetUtcNow();
         if (expiration <= now)
             throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"The token expired at {expiration:u} (this node's time is {now:u})."));
         network.Discovery.AddTicket(ticket);
-        return (ticket, expiration is { } at ? Expiration.At(at) : Expiration.Never);
+        return (ticket, expiration is { } expiresAt ? Expiration.At(expiresAt) : Expiration.Never);
     }
 
     private static TimeSpan Clamp(TimeSpan time, TimeSpan max) => time > max ? max : time < MinDelay ? MinDelay : time;
 
     private async Task RunAsync(Ticket current, Expiration expiration)
     {
-        var timer = new Signal(_node.Scheduler, _node.TimeProvider); // never set; used only for timed waits
+        var timer = new Signal(_context.Scheduler, _context.TimeProvider); // never set; used only for timed waits
         Ticket? previous = null;
         try
         {
-            while (expiration.Time is { } at)
+            while (expiration.Time is { } expiresAt)
             {
                 // Wait in short intervals and recheck the wall clock. Tokens expire by wall-clock time, but timers pause while the host is
                 // suspended.
-                var now = _node.TimeProvider.GetUtcNow();
-                var due = now + ((at - now) / 2);
+                var now = _context.TimeProvider.GetUtcNow();
+                var renewAt = now + ((expiresAt - now) / 2);
                 do
                 {
-                    await timer.WaitAsync(Clamp(due - _node.TimeProvider.GetUtcNow(), MaxDelay), _stop.Token).ConfigureAwait(false);
-                    Remove(ref previous);
+                    await timer.WaitAsync(Clamp(renewAt - _context.TimeProvider.GetUtcNow(), MaxDelay), _stopSource.Token).ConfigureAwait(false);
+                    RemoveTicket(ref previous);
                 }
-                while (_node.TimeProvider.GetUtcNow() < due);
+                while (_context.TimeProvider.GetUtcNow() < renewAt);
 
-                (var next, expiration) = await RenewAsync(timer, at).ConfigureAwait(false);
+                (var next, expiration) = await RenewAsync(timer, expiresAt).ConfigureAwait(false);
                 if (!next.Equals(current))
                     (previous, current) = (current, next);
             }
         }
-        catch (Exception) when (_stop.IsCancellationRequested)
+        catch (Exception) when (_stopSource.IsCancellationRequested)
         {
             // Disposed, or the node has stopped.
         }
 
-        Remove(ref previous);
+        RemoveTicket(ref previous);
     }
 
     private async Task<(Ticket Ticket, Expiration End)> RenewAsync(Signal timer, DateTimeOffset expiration)
     {
-        for (var pause = MinDelay; ; pause = Clamp(pause * 2, MaxDelay))
+        for (var retryDelay = MinDelay; ; retryDelay = Clamp(retryDelay * 2, MaxDelay))
         {
             try
             {
-                return await AddAsync(_network, _getToken, _stop.Token).ConfigureAwait(false);
+                return await FetchAndPublishAsync(_network, _getToken, _stopSource.Token).ConfigureAwait(false);
             }
-            catch (Exception e) when (!_stop.IsCancellationRequested)
+            catch (Exception e) when (!_stopSource.IsCancellationRequested)
             {
                 // Retry more often as the expiration approaches.
-                if (expiration - _node.TimeProvider.GetUtcNow() is { Ticks: > 0 } remaining)
-                    pause = Clamp(remaining / 2, pause);
-                TicketsLog.NotRenewed(_node.Logger, e, expiration, pause);
+                if (expiration - _context.TimeProvider.GetUtcNow() is { Ticks: > 0 } remaining)
+                    retryDelay = Clamp(remaining / 2, retryDelay);
+                TicketsLog.NotRenewed(_context.Logger, e, expiration, retryDelay);
             }
 
-            await timer.WaitAsync(pause, _stop.Token).ConfigureAwait(false);
+            await timer.WaitAsync(retryDelay, _stopSource.Token).ConfigureAwait(false);
         }
     }
 
-    private void Remove(ref Ticket? ticket)
+    private void RemoveTicket(ref Ticket? ticket)
     {
         try
         {

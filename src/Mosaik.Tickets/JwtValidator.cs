@@ -17,7 +17,7 @@ namespace Mosaik.Tickets;
 /// <see cref="TimeProvider"/>. Each node validates time claims against its own clock, in whole seconds and with no allowance for clock
 /// skew.
 /// </remarks>
-public sealed record JwtValidator : ITicketValidator, ITicketWarning
+public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
 {
     private const int MaxQuotedLength = 80;
 
@@ -29,7 +29,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     /// <param name="keys">One or more keys. A token may be signed with any of them.</param>
     public JwtValidator(params IReadOnlyList<JwtKey> keys)
     {
-        OptionCheck.NoNulls(keys);
+        OptionCheck.RequireNoNulls(keys);
         OptionCheck.Require(keys.Count > 0, nameof(keys), "must contain at least one key to verify tokens with");
         _keys = [.. keys];
     }
@@ -47,13 +47,13 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     }
 
     /// <summary>The accepted values of the <c>iss</c> claim. An empty list accepts any issuer.</summary>
-    public IReadOnlyList<string> Issuers { get; init => field = Copy(value, nameof(Issuers)); } = [];
+    public IReadOnlyList<string> Issuers { get; init => field = ValidateAndCopy(value, nameof(Issuers)); } = [];
 
     /// <summary>
     /// The accepted audiences. The <c>aud</c> claim must contain one of them. An empty list (the default) accepts any
     /// audience.
     /// </summary>
-    public IReadOnlyList<string> Audiences { get; init => field = Copy(value, nameof(Audiences)); } = [];
+    public IReadOnlyList<string> Audiences { get; init => field = ValidateAndCopy(value, nameof(Audiences)); } = [];
 
     /// <summary>
     /// The required value of the <c>sub</c> claim. Null (the default) requires the node's id, unless
@@ -91,13 +91,13 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     /// The maximum remaining lifetime of a token. Tokens that expire later are rejected. Null (the default) means no
     /// limit.
     /// </summary>
-    public TimeSpan? MaxLifetime { get; init => field = Seconds(value, nameof(MaxLifetime)); }
+    public TimeSpan? MaxLifetime { get; init => field = ValidateAndTruncateToSeconds(value, nameof(MaxLifetime)); }
 
     /// <summary>
     /// The maximum age of a token. Tokens whose <c>iat</c> claim is older or missing are rejected. Null (the default)
     /// means no limit.
     /// </summary>
-    public TimeSpan? MaxAge { get; init => field = Seconds(value, nameof(MaxAge)); }
+    public TimeSpan? MaxAge { get; init => field = ValidateAndTruncateToSeconds(value, nameof(MaxAge)); }
 
     /// <summary>
     /// An optional custom check that runs after all other checks have passed, for example to require a role claim. The callback must be
@@ -108,7 +108,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     /// <summary>The source of the current time. The default is the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    string? ITicketWarning.Warning => Subject is null || NodeClaim is not null || AllowSharedTokens ? null
+    string? ITicketWarningSource.Warning => Subject is null || NodeClaim is not null || AllowSharedTokens ? null
         : "JwtValidator.Subject is set without NodeClaim, so any node can copy a token from a peer entry and be admitted. Set NodeClaim to the "
             + "claim that contains the node's id, or set AllowSharedTokens to accept this.";
 
@@ -136,32 +136,32 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
 
     /// <inheritdoc/>
     public bool TryValidate(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration) =>
-        Check(ticket, peer, out expiration) is null;
+        GetRejectionReason(ticket, peer, out expiration) is null;
 
     /// <inheritdoc/>
-    public string? Explain(ReadOnlySpan<byte> ticket, PeerEntry peer) => Check(ticket, peer, out _);
+    public string? Explain(ReadOnlySpan<byte> ticket, PeerEntry peer) => GetRejectionReason(ticket, peer, out _);
 
-    private static string[] Copy(IReadOnlyList<string> texts, string property)
+    private static string[] ValidateAndCopy(IReadOnlyList<string> values, string property)
     {
-        OptionCheck.NoNulls(texts, property);
-        return [.. texts];
+        OptionCheck.RequireNoNulls(values, property);
+        return [.. values];
     }
 
-    private static TimeSpan? Seconds(TimeSpan? time, string property)
+    private static TimeSpan? ValidateAndTruncateToSeconds(TimeSpan? time, string property)
     {
         OptionCheck.Require(time is not { TotalSeconds: < 1 }, property, "must be at least one second, or null");
         return time - TimeSpan.FromTicks(time?.Ticks % TimeSpan.TicksPerSecond ?? 0);
     }
 
     /// <summary>Formats a claim for an error message, truncated and restricted to printable ASCII.</summary>
-    private static string Quote(SignedToken token, string name) => token.Claims.TryGetProperty(name, out var value)
+    private static string FormatClaim(SignedToken token, string name) => token.Claims.TryGetProperty(name, out var value)
         ? $"{name} {string.Concat(value.GetRawText().Take(MaxQuotedLength).Select(static c => c is >= ' ' and <= '~' ? c : '?'))}"
         : $"no {name}";
 
     private static string FormatInvariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
     /// <returns>The reason for the rejection, or null if the token is valid.</returns>
-    private string? Check(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration)
+    private string? GetRejectionReason(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration)
     {
         ArgumentNullException.ThrowIfNull(peer);
         expiration = default;
@@ -178,10 +178,10 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
         var (algorithm, id) = (token.Token.Alg, token.Token.Kid);
         var keys = _provider?.Keys ?? _keys;
         var candidates = keys.Where(key => key.Algorithm == algorithm).ToList();
-        if (candidates.Exists(key => (key.Id is null || id.Length == 0 || key.Id == id) && key.HasSigned(token)))
+        if (candidates.Exists(key => (key.Id is null || id.Length == 0 || key.Id == id) && key.VerifySignature(token)))
             return null;
         if (_provider is not null && token.GetString("iss") == _provider.Issuer)
-            _provider.RefreshSoon(); // the provider may have rotated its keys
+            _provider.RequestRefresh(); // the provider may have rotated its keys
         return candidates.Count == 0
             ? $"is not signed with {string.Join(" or ", keys.Select(static key => key.Algorithm).Distinct(StringComparer.Ordinal))}"
             : "is not signed by a key that this node trusts";
@@ -190,49 +190,49 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     private string? CheckIdentityClaims(SignedToken token, string node)
     {
         if (Issuers.Count > 0 && !Issuers.Contains(token.GetString("iss"), StringComparer.Ordinal))
-            return $"has {Quote(token, "iss")}, but {string.Join(" or ", Issuers)} is required";
+            return $"has {FormatClaim(token, "iss")}, but {string.Join(" or ", Issuers)} is required";
         if (Subject is not null && token.GetString("sub") != Subject)
-            return $"has {Quote(token, "sub")}, but a different subject is required";
+            return $"has {FormatClaim(token, "sub")}, but a different subject is required";
         if (NodeClaim is not null ? !token.ClaimContains(NodeClaim, node) : Subject is null && token.GetString("sub") != node)
-            return $"has {Quote(token, NodeClaim ?? "sub")}, but the id of the node that presents it is required";
+            return $"has {FormatClaim(token, NodeClaim ?? "sub")}, but the id of the node that presents it is required";
         return Audiences.Count > 0 && !Audiences.Any(audience => token.ClaimContains("aud", audience))
-            ? $"has {Quote(token, "aud")}, but {string.Join(" or ", Audiences)} is required"
+            ? $"has {FormatClaim(token, "aud")}, but {string.Join(" or ", Audiences)} is required"
             : null;
     }
 
     private string? CheckTimes(SignedToken token, out Expiration expiration)
     {
         expiration = default;
-        if (!token.TryGetTime("nbf", out var notBefore) || !token.TryGetTime("exp", out var expires) || !token.TryGetTime("iat", out var issued))
+        if (!token.TryGetTime("nbf", out var notBefore) || !token.TryGetTime("exp", out var expiresAt) || !token.TryGetTime("iat", out var issuedAt))
             return "has a time claim that is not an integer number of seconds since 1970";
         var now = DateTimeOffset.FromUnixTimeSeconds(TimeProvider.GetUtcNow().ToUnixTimeSeconds());
         if (notBefore > now)
             return FormatInvariant($"is not valid before {notBefore:u} (this node's time is {now:u})");
-        if (expires is null && !AllowNonExpiring)
+        if (expiresAt is null && !AllowNonExpiring)
             return "has no exp claim, but an expiration is required";
-        if (expires <= now)
-            return FormatInvariant($"expired at {expires:u} (this node's time is {now:u})");
-        if (expires - now > MaxLifetime)
-            return FormatInvariant($"is valid until {expires:u}, which exceeds the maximum lifetime of {MaxLifetime}");
-        if (MaxAge is not null && issued is null)
+        if (expiresAt <= now)
+            return FormatInvariant($"expired at {expiresAt:u} (this node's time is {now:u})");
+        if (expiresAt - now > MaxLifetime)
+            return FormatInvariant($"is valid until {expiresAt:u}, which exceeds the maximum lifetime of {MaxLifetime}");
+        if (MaxAge is not null && issuedAt is null)
             return "has no iat claim, which MaxAge requires";
-        if (now - issued > MaxAge)
-            return FormatInvariant($"was issued at {issued:u}, which exceeds the maximum age of {MaxAge}");
+        if (now - issuedAt > MaxAge)
+            return FormatInvariant($"was issued at {issuedAt:u}, which exceeds the maximum age of {MaxAge}");
 
         // Cap the expiration at the time when the token exceeds MaxAge. Connections then close at that time, instead of when the peer next
         // updates its entry.
-        if (MaxAge is { } age && issued is { } start && age < (expires ?? DateTimeOffset.MaxValue) - start - TimeSpan.FromSeconds(1))
-            expires = start + age + TimeSpan.FromSeconds(1);
-        expiration = expires is { } time ? Expiration.At(time) : Expiration.Never;
+        if (MaxAge is { } maxAge && issuedAt is { } start && maxAge < (expiresAt ?? DateTimeOffset.MaxValue) - start - TimeSpan.FromSeconds(1))
+            expiresAt = start + maxAge + TimeSpan.FromSeconds(1);
+        expiration = expiresAt is { } time ? Expiration.At(time) : Expiration.Never;
         return null;
     }
 
     private string? CheckClaims(SignedToken token)
     {
-        foreach (var (name, required) in _claims)
+        foreach (var (name, requiredValue) in _claims)
         {
-            if (!token.Claims.TryGetProperty(name, out var value) || CanonicalJson.Serialize(value) != required)
-                return $"has {Quote(token, name)}, but a different value is required";
+            if (!token.Claims.TryGetProperty(name, out var value) || CanonicalJson.Serialize(value) != requiredValue)
+                return $"has {FormatClaim(token, name)}, but a different value is required";
         }
 
         return AcceptIf?.Invoke(token.Token) == false ? "has claims that the application's AcceptIf rule rejects" : null;

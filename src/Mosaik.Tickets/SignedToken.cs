@@ -10,9 +10,9 @@ namespace Mosaik.Tickets;
 /// <summary>A well-formed JWT. Its contents are untrusted until its signature is verified.</summary>
 /// <param name="Token">The header and claims as parsed by Microsoft.IdentityModel.</param>
 /// <param name="Claims">The claims with their original JSON types. Names are unique.</param>
-/// <param name="Signed">The bytes that the signature covers.</param>
+/// <param name="SigningInput">The bytes that the signature covers.</param>
 /// <param name="Signature">The signature.</param>
-internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[] Signed, byte[] Signature)
+internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[] SigningInput, byte[] Signature)
 {
     private static readonly SearchValues<byte> Alphabet =
         SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."u8);
@@ -25,17 +25,17 @@ internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[
         token = null;
         if (text.ContainsAnyExcept(Alphabet) || text.Count((byte)'.') != 2)
             return false;
-        var (first, last) = (text.IndexOf((byte)'.'), text.LastIndexOf((byte)'.'));
-        if (Decode(text[..first]) is null || Decode(text[(first + 1)..last]) is not { } claims || Decode(text[(last + 1)..]) is not { } signature)
+        var (firstDot, lastDot) = (text.IndexOf((byte)'.'), text.LastIndexOf((byte)'.'));
+        if (Decode(text[..firstDot]) is null || Decode(text[(firstDot + 1)..lastDot]) is not { } claims || Decode(text[(lastDot + 1)..]) is not { } signature)
             return false;
         try
         {
             var json = JsonElement.Parse(claims, new JsonDocumentOptions { AllowDuplicateProperties = false });
             if (json.ValueKind != JsonValueKind.Object)
                 return false;
-            var parsed = new JsonWebToken(Encoding.ASCII.GetString(text));
-            _ = (parsed.Alg, parsed.Kid); // force lazy parsing inside this try block
-            token = new SignedToken(parsed, json, text[..last].ToArray(), signature);
+            var parsedToken = new JsonWebToken(Encoding.ASCII.GetString(text));
+            _ = (parsedToken.Alg, parsedToken.Kid); // force lazy parsing inside this try block
+            token = new SignedToken(parsedToken, json, text[..lastDot].ToArray(), signature);
             return true;
         }
         catch (Exception e) when (e is ArgumentException or JsonException or InvalidOperationException or FormatException)

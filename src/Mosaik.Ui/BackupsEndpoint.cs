@@ -17,17 +17,17 @@ internal sealed class BackupsEndpoint
         {
             var status = backup.GetStatus(groups.Drivers);
             json.Add("destination", status.Destination).Add("retention", status.Retention.TotalMilliseconds).Add("isEncrypted", status.IsEncrypted).AddList(
-                "groups", request.GetText("view") == "points" ? (await ListAsync(store, request.Aborted).ConfigureAwait(false)).Select(Describe) : status.Groups.Select(Describe));
+                "groups", request.GetQueryText("view") == "points" ? (await ListAsync(store, request.RequestAborted).ConfigureAwait(false)).Select(ToJson) : status.Groups.Select(ToJson));
         }
 
         await request.WriteAsync(json).ConfigureAwait(false);
     }
 
-    private static JsonTree Describe(GroupBackupStatus group) => new JsonTree()
-        .Add("key", group.Id.ToString("S", null)).Add("name", group.Name).Add("lag", group.Lag?.TotalMilliseconds).Add("lastUpload", group.LastUpload)
-        .Add("error", group.Error).Add("exclusion", group.Exclusion);
+    private static JsonTree ToJson(GroupBackupStatus group) => new JsonTree()
+        .Add("key", group.Id.ToString("S", null)).Add("name", group.Name).Add("lag", group.Lag?.TotalMilliseconds).Add("lastUpload", group.LastUploadAt)
+        .Add("error", group.Error).Add("exclusion", group.ExclusionReason);
 
-    private static JsonTree Describe(BackedUpGroup group) => new JsonTree()
+    private static JsonTree ToJson(BackedUpGroup group) => new JsonTree()
         .Add("key", group.Folder).Add("name", group.Name).Add("bytes", group.Bytes).AddList("problems", group.Problems.Select(static problem => problem.Message))
         .AddList("ranges", group.Ranges.Select(static range => new JsonTree().Add("from", range.From).Add("to", range.To)));
 

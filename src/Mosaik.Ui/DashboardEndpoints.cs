@@ -8,30 +8,30 @@ using Mosaik.Monitoring.Protocol.Presentation;
 namespace Mosaik.Ui;
 
 /// <summary>Handles the endpoints of <c>MapMosaikUi</c>, which show the status of the cluster.</summary>
-/// <param name="key">The service key of the node.</param>
-internal sealed class DashboardEndpoints(string? key)
+/// <param name="nodeKey">The service key of the node.</param>
+internal sealed class DashboardEndpoints(string? nodeKey)
 {
     private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(5);
 
     private readonly DashboardGuard _guard = new();
-    private int _openStreams;
+    private int _openStreamCount;
 
     public static async Task WriteStateAsync(DashboardRequest request)
     {
-        var overview = await request.Node.Monitor.Shared.Use().SettleAsync(SettleTimeout, request.Aborted).ConfigureAwait(false);
-        await request.WriteAsync("application/json", OverviewJson.Of(overview)).ConfigureAwait(false);
+        var overview = await request.Node.Monitor.SharedWatcher.GetOrStart().WaitUntilSettledAsync(SettleTimeout, request.RequestAborted).ConfigureAwait(false);
+        await request.WriteAsync("application/json", OverviewJson.Format(overview)).ConfigureAwait(false);
     }
 
     public static Task WritePageAsync(DashboardRequest request)
     {
-        request.Node.Monitor.Shared.Use(); // start monitoring now, so that data is ready when the page requests it
+        request.Node.Monitor.SharedWatcher.GetOrStart(); // start monitoring now, so that data is ready when the page requests it
         return request.WritePageAsync("overview");
     }
 
-    public RequestDelegate Guard(Func<DashboardRequest, Task> handler) => DashboardRequest.Handle(key, async request =>
+    public RequestDelegate WithAccessCheck(Func<DashboardRequest, Task> handler) => DashboardRequest.CreateDelegate(nodeKey, async request =>
     {
-        if (await _guard.CheckAsync(request.Context).ConfigureAwait(false) is { } refusal)
-            throw new BadHttpRequestException(refusal, StatusCodes.Status403Forbidden);
+        if (await _guard.GetDenialReasonAsync(request.Context).ConfigureAwait(false) is { } denialReason)
+            throw new BadHttpRequestException(denialReason, StatusCodes.Status403Forbidden);
         if (request.Context.GetEndpoint()?.Metadata.GetMetadata<DashboardSource>() is { IsDevelopmentOnly: true } source && !source.IsAvailable(request.Context))
             throw new BadHttpRequestException("Application data is available only through MapMosaikJobs and MapMosaikData.", StatusCodes.Status403Forbidden);
         await handler(request).ConfigureAwait(false);
@@ -40,21 +40,21 @@ internal sealed class DashboardEndpoints(string? key)
     /// <summary>Sends one event per update until the browser disconnects or the host begins to stop.</summary>
     public async Task StreamEventsAsync(DashboardRequest request)
     {
-        var (context, shared) = (request.Context, request.Node.Monitor.Shared);
-        var stopping = context.RequestServices.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
+        var (context, sharedWatcher) = (request.Context, request.Node.Monitor.SharedWatcher);
+        var stoppingToken = context.RequestServices.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stoppingToken);
         try
         {
-            if (Interlocked.Increment(ref _openStreams) > DashboardPage.MaxOpen)
+            if (Interlocked.Increment(ref _openStreamCount) > DashboardPage.MaxConnectedDashboards)
                 throw new BadHttpRequestException("Too many dashboards are open. Close one and try again.", StatusCodes.Status503ServiceUnavailable);
 
-            var watcher = shared.Use();
+            var watcher = sharedWatcher.GetOrStart();
             var feed = new DashboardFeed(watcher.History);
             (context.Response.ContentType, context.Response.Headers["X-Accel-Buffering"]) = ("text/event-stream", "no"); // disables nginx buffering
             context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
-            for (var overview = watcher.Overview; ; overview = await shared.Use().NextAsync(stop.Token).ConfigureAwait(false))
+            for (var overview = watcher.Overview; ; overview = await sharedWatcher.GetOrStart().WaitForNextAsync(stop.Token).ConfigureAwait(false))
             {
-                await context.Response.Body.WriteAsync(DashboardPage.EventOf(feed.Next(overview)), stop.Token).ConfigureAwait(false);
+                await context.Response.Body.WriteAsync(DashboardPage.EncodeServerSentEvent(feed.CreateNextMessage(overview)), stop.Token).ConfigureAwait(false);
                 await context.Response.Body.FlushAsync(stop.Token).ConfigureAwait(false);
             }
         }
@@ -64,7 +64,7 @@ internal sealed class DashboardEndpoints(string? key)
         }
         finally
         {
-            Interlocked.Decrement(ref _openStreams);
+            Interlocked.Decrement(ref _openStreamCount);
         }
     }
 }

@@ -23,11 +23,11 @@ internal sealed partial class DashboardGuard
     public static bool IsLocalDevelopment(HttpContext context) => context.RequestServices.GetService<IHostEnvironment>()?.IsDevelopment() == true && IsLocal(context);
 
     /// <summary>Rejects a request for application data, unless the route requires authorization or a local developer sent it.</summary>
-    public static void RequireDataAccess(HttpContext context, string method)
+    public static void RequireDataAccess(HttpContext context, string mapMethodName)
     {
         var metadata = context.GetEndpoint()?.Metadata;
         if ((metadata?.GetMetadata<IAuthorizeData>() is null || metadata.GetMetadata<IAllowAnonymous>() is not null) && !IsLocalDevelopment(context))
-            throw new BadHttpRequestException($"Application data requires authorization. Add RequireAuthorization to {method}, without AllowAnonymous.", StatusCodes.Status403Forbidden);
+            throw new BadHttpRequestException($"Application data requires authorization. Add RequireAuthorization to {mapMethodName}, without AllowAnonymous.", StatusCodes.Status403Forbidden);
     }
 
     /// <summary>Prevents cross-site request forgery. Browsers send <c>Sec-Fetch-Site</c> over HTTPS, and <c>Origin</c> with every POST.</summary>
@@ -42,18 +42,18 @@ internal sealed partial class DashboardGuard
     }
 
     /// <summary>Returns the reason why a request for the cluster's status is refused, or null if the request is allowed.</summary>
-    public async Task<string?> CheckAsync(HttpContext context)
+    public async Task<string?> GetDenialReasonAsync(HttpContext context)
     {
         // ASP.NET Core refuses to run an endpoint with authorization metadata unless the authorization middleware has checked the request.
         if (context.GetEndpoint()?.Metadata.Any(static item => item is IAuthorizeData or IAllowAnonymous) == true)
             return null;
         var services = context.RequestServices;
-        var fallback = services.GetService<IAuthorizationPolicyProvider>() is { } policies ? await policies.GetFallbackPolicyAsync().ConfigureAwait(false) : null;
-        if (fallback is not null && await SatisfiesAsync(context, fallback).ConfigureAwait(false))
+        var fallbackPolicy = services.GetService<IAuthorizationPolicyProvider>() is { } policies ? await policies.GetFallbackPolicyAsync().ConfigureAwait(false) : null;
+        if (fallbackPolicy is not null && await SatisfiesPolicyAsync(context, fallbackPolicy).ConfigureAwait(false))
             return null;
         if (services.GetService<IHostEnvironment>()?.IsDevelopment() == true)
             return IsLocal(context) ? null : "The dashboard is available only on localhost. To allow other hosts, add RequireAuthorization to MapMosaikUi.";
-        if (fallback is not null)
+        if (fallbackPolicy is not null)
             return "The dashboard requires a signed-in user who satisfies the fallback authorization policy.";
         if (Interlocked.Exchange(ref _hasWarned, 1) == 0 && services.GetService<ILoggerFactory>() is { } loggers)
             NoAuthorization(loggers.CreateLogger("Mosaik.Ui"));
@@ -64,12 +64,12 @@ internal sealed partial class DashboardGuard
     /// Evaluates the fallback policy explicitly. If the authorization middleware is missing from the pipeline, ASP.NET Core silently
     /// ignores the fallback policy, so this class cannot assume that the policy was enforced.
     /// </summary>
-    private static async Task<bool> SatisfiesAsync(HttpContext context, AuthorizationPolicy fallback) =>
+    private static async Task<bool> SatisfiesPolicyAsync(HttpContext context, AuthorizationPolicy fallbackPolicy) =>
         context.User.Identity?.IsAuthenticated == true && context.RequestServices.GetService<IAuthorizationService>() is { } authorization
-        && (await authorization.AuthorizeAsync(context.User, context, fallback).ConfigureAwait(false)).Succeeded;
+        && (await authorization.AuthorizeAsync(context.User, context, fallbackPolicy).ConfigureAwait(false)).Succeeded;
 
     private static bool IsLocal(HttpContext context) =>
-        context.Connection.RemoteIpAddress is { } from && IPAddress.IsLoopback(from.IsIPv4MappedToIPv6 ? from.MapToIPv4() : from)
+        context.Connection.RemoteIpAddress is { } remoteAddress && IPAddress.IsLoopback(remoteAddress.IsIPv4MappedToIPv6 ? remoteAddress.MapToIPv4() : remoteAddress)
         && DashboardPage.IsLoopback(context.Request.Host.Value ?? "") && !context.Request.Headers.Keys.Any(IsProxyHeader);
 
     private static bool IsProxyHeader(string name) => ProxyHeaderPrefixes.Any(prefix => name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase));

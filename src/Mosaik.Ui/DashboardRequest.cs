@@ -10,21 +10,21 @@ namespace Mosaik.Ui;
 
 /// <summary>Reads the parameters of a request to the dashboard, and writes the response.</summary>
 /// <param name="context">The request.</param>
-/// <param name="key">The service key of the node.</param>
-internal sealed class DashboardRequest(HttpContext context, string? key)
+/// <param name="nodeKey">The service key of the node.</param>
+internal sealed class DashboardRequest(HttpContext context, string? nodeKey)
 {
     private static readonly DashboardPage Page = new(typeof(DashboardRequest).Assembly);
 
     public HttpContext Context => context;
 
-    public Network Node => context.RequestServices.GetRequiredKeyedService<Network>(key);
+    public Network Node => context.RequestServices.GetRequiredKeyedService<Network>(nodeKey);
 
-    public CancellationToken Aborted => context.RequestAborted;
+    public CancellationToken RequestAborted => context.RequestAborted;
 
     /// <summary>Wraps a handler, so that a refused request or a failure of the node becomes a message that the page can show.</summary>
-    public static RequestDelegate Handle(string? key, Func<DashboardRequest, Task> handler) => async context =>
+    public static RequestDelegate CreateDelegate(string? nodeKey, Func<DashboardRequest, Task> handler) => async context =>
     {
-        var request = new DashboardRequest(context, key);
+        var request = new DashboardRequest(context, nodeKey);
         (context.Response.Headers.CacheControl, context.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
         try
         {
@@ -40,24 +40,24 @@ internal sealed class DashboardRequest(HttpContext context, string? key)
     };
 
     /// <summary>Returns a query parameter, or null if the parameter is missing or empty.</summary>
-    public string? GetText(string name, int maxLength = 1024) => context.Request.Query[name].FirstOrDefault() switch
+    public string? GetQueryText(string name, int maxLength = 1024) => context.Request.Query[name].FirstOrDefault() switch
     {
         null or "" => null,
         var text when text.Length <= maxLength => text,
         _ => throw new BadHttpRequestException(FormattableString.Invariant($"The parameter '{name}' must have at most {maxLength} characters.")),
     };
 
-    public long? GetNumber(string name) => GetText(name) is not { } text ? null
+    public long? GetQueryNumber(string name) => GetQueryText(name) is not { } text ? null
         : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number
         : throw new BadHttpRequestException($"The parameter '{name}' must be an integer of at least 0.");
 
-    /// <summary>Writes the page, which opens at the section <paramref name="home"/>.</summary>
-    public Task WritePageAsync(string home)
+    /// <summary>Writes the page, which opens at the section <paramref name="initialSection"/>.</summary>
+    public Task WritePageAsync(string initialSection)
     {
-        const string Attribute = "<body data-routes=\"";
-        var routes = WebUtility.HtmlEncode(DashboardSource.ListPaths(context, key).Add("home", home).ToString());
-        (context.Response.Headers.ContentSecurityPolicy, context.Response.Headers["Referrer-Policy"]) = (Page.Policy, "no-referrer");
-        return WriteAsync("text/html; charset=utf-8", Page.Html.Replace(Attribute, Attribute + routes, StringComparison.Ordinal));
+        const string RoutesAttribute = "<body data-routes=\"";
+        var routes = WebUtility.HtmlEncode(DashboardSource.ListPaths(context, nodeKey).Add("home", initialSection).ToString());
+        (context.Response.Headers.ContentSecurityPolicy, context.Response.Headers["Referrer-Policy"]) = (Page.ContentSecurityPolicy, "no-referrer");
+        return WriteAsync("text/html; charset=utf-8", Page.Html.Replace(RoutesAttribute, RoutesAttribute + routes, StringComparison.Ordinal));
     }
 
     /// <summary>Writes JSON. The node's time is included, so that ages and TTLs do not depend on the browser's clock.</summary>
@@ -66,6 +66,6 @@ internal sealed class DashboardRequest(HttpContext context, string? key)
     public Task WriteAsync(string contentType, string body)
     {
         context.Response.ContentType = contentType;
-        return context.Response.WriteAsync(body, Aborted);
+        return context.Response.WriteAsync(body, RequestAborted);
     }
 }

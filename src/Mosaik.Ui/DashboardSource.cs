@@ -12,19 +12,19 @@ namespace Mosaik.Ui;
 /// A user who may see the cluster's status therefore gains no access to jobs or collections.
 /// </remarks>
 /// <param name="Kind">The kind of data: status, backups, jobs or data.</param>
-/// <param name="Key">The service key of the node.</param>
+/// <param name="NodeKey">The service key of the node.</param>
 /// <param name="IsDevelopmentOnly">Whether the route serves only local developers, and only if the application has mapped no route of this kind.</param>
-internal sealed record DashboardSource(string Kind, string? Key, bool IsDevelopmentOnly = false)
+internal sealed record DashboardSource(string Kind, string? NodeKey, bool IsDevelopmentOnly = false)
 {
     /// <summary>Lists the paths of each kind. Paths below the requested page come first, because an application can map several dashboards.</summary>
-    public static JsonTree ListPaths(HttpContext context, string? key)
+    public static JsonTree ListPaths(HttpContext context, string? nodeKey)
     {
-        var (page, binders) = (new PathString(context.Request.Path.Value?.TrimEnd('/')), context.RequestServices.GetRequiredService<TemplateBinderFactory>());
-        var paths = new JsonTree().Add("path", page.ToUriComponent());
-        foreach (var kind in FindRoutes(context).Where(route => route.Source.Key == key && route.Source.IsAvailable(context)).GroupBy(static route => route.Source.Kind, StringComparer.Ordinal))
+        var (pagePath, binders) = (new PathString(context.Request.Path.Value?.TrimEnd('/')), context.RequestServices.GetRequiredService<TemplateBinderFactory>());
+        var paths = new JsonTree().Add("path", pagePath.ToUriComponent());
+        foreach (var routesOfKind in FindRoutes(context).Where(route => route.Source.NodeKey == nodeKey && route.Source.IsAvailable(context)).GroupBy(static route => route.Source.Kind, StringComparer.Ordinal))
         {
-            paths.AddList(kind.Key, kind.Select(route => BindPath(route.Endpoint)).OfType<string>()
-                .OrderBy(path => PathString.FromUriComponent(path).StartsWithSegments(page, StringComparison.OrdinalIgnoreCase) ? path.Length : int.MaxValue));
+            paths.AddList(routesOfKind.Key, routesOfKind.Select(route => BindPath(route.Endpoint)).OfType<string>()
+                .OrderBy(path => PathString.FromUriComponent(path).StartsWithSegments(pagePath, StringComparison.OrdinalIgnoreCase) ? path.Length : int.MaxValue));
         }
         return paths;
 

@@ -9,32 +9,32 @@ using Mosaik.Tables.Protocol;
 namespace Mosaik.Ui;
 
 /// <summary>Serves the local items of collections to the dashboard.</summary>
-/// <param name="exposed">The collections that the application has exposed, or null for all open collections.</param>
-internal sealed class DataEndpoint(string[]? exposed)
+/// <param name="exposedNames">The collections that the application has exposed, or null for all open collections.</param>
+internal sealed class DataEndpoint(string[]? exposedNames)
 {
     private const int MaxSearchLength = 256;
 
     public Task HandleAsync(DashboardRequest request)
     {
         DashboardGuard.RequireDataAccess(request.Context, "MapMosaikData");
-        var (collections, view) = (request.Node.Collections, request.GetText("view"));
-        var (search, start) = (request.GetText("search", MaxSearchLength) ?? "", int.CreateSaturating(request.GetNumber("from") ?? 0));
-        var names = exposed ?? collections.Services.List<CollectionInstance>().Select(static open => open.StoreId.Name).OfType<string>();
-        if (request.GetText("collection") is not { } name)
+        var (collections, view) = (request.Node.Collections, request.GetQueryText("view"));
+        var (search, start) = (request.GetQueryText("search", MaxSearchLength) ?? "", int.CreateSaturating(request.GetQueryNumber("from") ?? 0));
+        var names = exposedNames ?? collections.Services.GetInstances<CollectionInstance>().Select(static instance => instance.StoreId.Name).OfType<string>();
+        if (request.GetQueryText("collection") is not { } name)
             return view is null ? request.WritePageAsync("data") : request.WriteAsync(new JsonTree().AddList("names", names));
         if (!names.Contains(name, StringComparer.Ordinal) || collections.Browse(StoreId.From(name)) is not var (table, state, isOnline))
             throw new BadHttpRequestException("This collection is not open on this replica, or its name was not passed to MapMosaikData.", StatusCodes.Status404NotFound);
         if (view is null)
             return request.WritePageAsync("data");
 
-        var (rows, next) = table.Read(state, start, search);
+        var (rows, nextPosition) = table.ReadPage(state, start, search);
         return request.WriteAsync(new JsonTree()
             .Add("count", state.Items.Count).Add("revision", state.Revision.ToString(CultureInfo.InvariantCulture)).Add("isOffline", !isOnline)
-            .Add("from", start).Add("next", next).Add("pageSize", ItemTable.PageRows).AddList("columns", table.Columns)
-            .AddList("rows", rows.Select(row => Describe(state.Items[row.Position]).Add("position", row.Position).AddList("cells", row.Cells))));
+            .Add("from", start).Add("next", nextPosition).Add("pageSize", ItemRenderer.RowsPerPage).AddList("columns", table.Columns)
+            .AddList("rows", rows.Select(row => ToJson(state.Items[row.Position]).Add("position", row.Position).AddList("cells", row.Cells))));
     }
 
-    private static JsonTree Describe(StoredItem item)
+    private static JsonTree ToJson(StoredItem item)
     {
         var json = new JsonTree().Add("bytes", item.Bytes.Length);
         return item is TableItem row

@@ -18,10 +18,10 @@ internal static partial class JobActions
 
         // The action is logged first, because the action can take effect even if the request is aborted.
         var logger = context.RequestServices.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.Ui");
-        var (user, query) = (JsonTree.Text(context.User.Identity?.Name ?? ""), QueryString.Create(context.Request.Query).Value);
+        var (user, query) = (JsonTree.EncodeString(context.User.Identity?.Name ?? ""), QueryString.Create(context.Request.Query).Value);
         ActionRequested(logger, user, query);
         var outcome = await PerformAsync(request, queue).ConfigureAwait(false);
-        if (request.GetText("view") is not null)
+        if (request.GetQueryText("view") is not null)
             await request.WriteAsync(new JsonTree().Add("text", outcome)).ConfigureAwait(false);
         else // the pages of earlier releases post a form and expect a redirect
             (context.Response.StatusCode, context.Response.Headers.Location) = (StatusCodes.Status303SeeOther, $"?queue={Uri.EscapeDataString(queue.Name)}");
@@ -29,8 +29,8 @@ internal static partial class JobActions
 
     private static Task<string> PerformAsync(DashboardRequest request, JobDriver queue)
     {
-        var (state, group, aborted) = (JobsEndpoint.GetState(request) ?? JobState.DeadLetter, request.GetText("group", JobLimits.NameLength), request.Aborted);
-        return request.GetText("action") switch
+        var (state, group, cancellationToken) = (JobsEndpoint.GetState(request) ?? JobState.DeadLetter, request.GetQueryText("group", JobLimits.MaxNameLength), request.RequestAborted);
+        return request.GetQueryText("action") switch
         {
             "requeue" => ChangeJobsAsync(queue.RequeueAsync, "Requeued"),
             "remove" or "cancel" => ChangeJobsAsync(queue.RemoveAsync, state == JobState.DeadLetter ? "Deleted" : "Canceled"),
@@ -46,21 +46,21 @@ internal static partial class JobActions
 
         async Task<string> ChangeJobsAsync(Func<JobState, string?, long, CancellationToken, ValueTask<int>> change, string verb)
         {
-            var number = request.GetNumber("job") ?? throw new BadHttpRequestException("The parameter 'job' must be a job number, or 0 for all jobs.");
-            var count = await change(state, group, number, aborted).ConfigureAwait(false);
+            var number = request.GetQueryNumber("job") ?? throw new BadHttpRequestException("The parameter 'job' must be a job number, or 0 for all jobs.");
+            var count = await change(state, group, number, cancellationToken).ConfigureAwait(false);
             return count > 0 ? FormattableString.Invariant($"{verb} {count:N0} {(count == 1 ? "job" : "jobs")}.") : "Nothing was changed, because no such job is in this state any longer.";
         }
 
         async Task<string> SetPausedAsync(bool isPaused)
         {
-            await queue.SetPausedAsync(isPaused, group, aborted).ConfigureAwait(false);
+            await queue.SetPausedAsync(isPaused, group, cancellationToken).ConfigureAwait(false);
             return $"{(isPaused ? "Paused" : "Resumed")} the {(group is null ? "queue" : "consumer group")}.";
         }
 
         async Task<string> ChangeScheduleAsync(Func<string, CancellationToken, ValueTask<bool>> change, string verb)
         {
-            var name = request.GetText("schedule") ?? throw new BadHttpRequestException("The parameter 'schedule' must name a schedule.");
-            return await change(name, aborted).ConfigureAwait(false) ? $"{verb} the schedule." : "Nothing was changed, because the schedule no longer exists.";
+            var name = request.GetQueryText("schedule") ?? throw new BadHttpRequestException("The parameter 'schedule' must name a schedule.");
+            return await change(name, cancellationToken).ConfigureAwait(false) ? $"{verb} the schedule." : "Nothing was changed, because the schedule no longer exists.";
         }
     }
 

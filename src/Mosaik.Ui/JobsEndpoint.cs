@@ -12,20 +12,20 @@ namespace Mosaik.Ui;
 /// </summary>
 internal static class JobsEndpoint
 {
-    private const int PageRows = 50, PreviewLength = 300, MaxPreviewBytes = 64 * 1024, MaxTokenLength = 4096;
+    private const int PageSize = 50, PreviewLength = 300, MaxPreviewBytes = 64 * 1024, MaxTokenLength = 4096;
 
     public static async Task HandleAsync(DashboardRequest request)
     {
         DashboardGuard.RequireDataAccess(request.Context, "MapMosaikJobs");
-        var name = request.GetText("queue");
-        var queues = request.Node.Jobs.Opened.FindAll(queue => name is null || queue.Name == name);
+        var name = request.GetQueryText("queue");
+        var queues = request.Node.Jobs.OpenQueues.FindAll(queue => name is null || queue.Name == name);
         try
         {
-            await (request.GetText("view") switch
+            await (request.GetQueryText("view") switch
             {
                 _ when HttpMethods.IsPost(request.Context.Request.Method) => JobActions.HandleAsync(request, GetQueue()),
                 null => name is null || queues.Count > 0 ? request.WritePageAsync("jobs") : throw CreateNotFound(),
-                "queues" => request.WriteAsync(new JsonTree().AddList("queues", queues.Select(Describe))),
+                "queues" => request.WriteAsync(new JsonTree().AddList("queues", queues.Select(ToJson))),
                 "jobs" => request.WriteAsync(ListJobs(request, GetQueue())),
                 "job" => request.WriteAsync(FindJob(request, GetQueue())),
                 "schedules" => request.WriteAsync(ListSchedules(request, queues)),
@@ -43,62 +43,62 @@ internal static class JobsEndpoint
         static BadHttpRequestException CreateNotFound() => new("This replica has no such work queue. Register it with AddWorkQueue.", StatusCodes.Status404NotFound);
     }
 
-    public static JobState? GetState(DashboardRequest request) => request.GetText("state") is not { } name ? null
+    public static JobState? GetState(DashboardRequest request) => request.GetQueryText("state") is not { } name ? null
         : Enum.GetNames<JobState>().Contains(name, StringComparer.Ordinal) ? Enum.Parse<JobState>(name)
         : throw new BadHttpRequestException($"The parameter 'state' must be one of {string.Join(", ", Enum.GetNames<JobState>())}.");
 
     private static JsonTree ListJobs(DashboardRequest request, JobDriver queue)
     {
         var state = GetState(request) ?? JobState.Waiting;
-        var page = queue.GetJobs(state, request.GetText("group"), PageRows, request.GetText("after", MaxTokenLength));
-        return Describe(queue).Add("state", state.ToString()).Add("next", page.ContinuationToken).AddList("rows", page.Jobs.Select(job => Describe(job)
-            .Add("error", JobText.Shorten(job.LastError ?? "", PreviewLength))
-            .Add("payload", job.Payload.Length > MaxPreviewBytes ? "…" : JobText.Shorten(FormatPayload(queue, job), PreviewLength))));
+        var page = queue.GetJobs(state, request.GetQueryText("group"), PageSize, request.GetQueryText("after", MaxTokenLength));
+        return ToJson(queue).Add("state", state.ToString()).Add("next", page.ContinuationToken).AddList("rows", page.Jobs.Select(job => ToJson(job)
+            .Add("error", JobText.Truncate(job.LastError ?? "", PreviewLength))
+            .Add("payload", job.Payload.Length > MaxPreviewBytes ? "…" : JobText.Truncate(FormatPayload(queue, job), PreviewLength))));
     }
 
     private static JsonTree FindJob(DashboardRequest request, JobDriver queue)
     {
-        var (id, number, group) = (request.GetText("id"), request.GetNumber("job"), request.GetText("group"));
-        var job = number is { } known ? queue.Read(table => JobQueries.FindCopies(table, known).FirstOrDefault(copy => group is null || copy.ConsumerGroup == group))
+        var (id, number, group) = (request.GetQueryText("id"), request.GetQueryNumber("job"), request.GetQueryText("group"));
+        var job = number is { } jobNumber ? queue.Read(table => JobQueries.FindCopies(table, jobNumber).FirstOrDefault(copy => group is null || copy.ConsumerGroup == group))
             : id is not null ? queue.Read(table => JobQueries.FindStatus(table, id))
             : throw new BadHttpRequestException("The request must have the parameter 'job' or 'id'.");
-        return job is null ? Describe(queue) : Describe(queue).Add("job", Describe(job)
-            .Add("error", job.LastError).Add("payload", ItemTable.Shorten(FormatPayload(queue, job))).Add("bytes", job.Payload.Length).Add("orderingKey", job.Key)
+        return job is null ? ToJson(queue) : ToJson(queue).Add("job", ToJson(job)
+            .Add("error", job.LastError).Add("payload", ItemRenderer.Truncate(FormatPayload(queue, job))).Add("bytes", job.Payload.Length).Add("orderingKey", job.Key)
             .AddList("headers", job.Headers.Select(static header => new JsonTree().Add("name", header.Key).Add("value", header.Value))));
     }
 
     private static JsonTree ListSchedules(DashboardRequest request, List<JobDriver> queues)
     {
-        var (search, start) = (request.GetText("search") ?? "", int.CreateSaturating(request.GetNumber("from") ?? 0));
+        var (search, start) = (request.GetQueryText("search") ?? "", int.CreateSaturating(request.GetQueryNumber("from") ?? 0));
         var rows = queues.SelectMany(static queue => queue.Schedules.List(), static (queue, schedule) => (Queue: queue, Schedule: schedule))
             .Where(row => row.Schedule.Name.Contains(search, StringComparison.OrdinalIgnoreCase)).ToList();
-        return new JsonTree().Add("count", rows.Count).Add("from", start).Add("pageSize", PageRows).Add("isOffline", queues.Exists(IsOffline))
-            .AddList("rows", rows.Skip(start).Take(PageRows).Select(static row => Describe(row.Queue, row.Schedule)));
+        return new JsonTree().Add("count", rows.Count).Add("from", start).Add("pageSize", PageSize).Add("isOffline", queues.Exists(IsOffline))
+            .AddList("rows", rows.Skip(start).Take(PageSize).Select(static row => ToJson(row.Queue, row.Schedule)));
     }
 
     private static bool IsOffline(JobDriver queue) => !queue.Group.IsOnline || queue.Read(static table => table.IsUnloaded);
 
     // A job that has left the queue has no consumer group and no payload.
-    private static string FormatPayload(JobDriver queue, JobStatus job) => job.ConsumerGroup is null ? "" : ItemTable.TextOf(queue.PayloadForm, job.Payload.ToArray());
+    private static string FormatPayload(JobDriver queue, JobStatus job) => job.ConsumerGroup is null ? "" : ItemRenderer.FormatCell(queue.PayloadFormatter, job.Payload.ToArray());
 
-    private static JsonTree Describe(JobDriver queue)
+    private static JsonTree ToJson(JobDriver queue)
     {
         var statistics = queue.GetStatistics();
         return new JsonTree().Add("name", queue.Name).Add("isOffline", IsOffline(queue)).Add("level", queue.Read(static table => table.Level))
             .Add("isPaused", statistics.IsPaused).Add("concurrencyLimit", statistics.ConcurrencyLimit).Add("bytes", statistics.Bytes).Add("maxBytes", statistics.MaxBytes)
-            .AddList("groups", statistics.ConsumerGroups.Select(Describe));
+            .AddList("groups", statistics.ConsumerGroups.Select(ToJson));
     }
 
-    private static JsonTree Describe(ConsumerGroupStatistics group) => new JsonTree()
+    private static JsonTree ToJson(ConsumerGroupStatistics group) => new JsonTree()
         .Add("name", group.Name).Add("isPaused", group.IsPaused).Add("workers", group.Workers).Add("oldest", group.OldestAge.TotalMilliseconds)
         .Add("waiting", group.Waiting).Add("delayed", group.Delayed).Add("running", group.Running).Add("dead", group.DeadLetters)
         .Add("enqueued", group.Enqueued).Add("completed", group.Completed).Add("failed", group.Failed);
 
-    private static JsonTree Describe(JobStatus job) => new JsonTree()
+    private static JsonTree ToJson(JobStatus job) => new JsonTree()
         .Add("number", job.Number).Add("state", job.State.ToString()).Add("group", job.ConsumerGroup).Add("id", job.Id)
         .Add("attempts", job.Attempts).Add("time", job.Time).Add("node", job.Node);
 
-    private static JsonTree Describe(JobDriver queue, JobSchedule schedule) => new JsonTree()
+    private static JsonTree ToJson(JobDriver queue, JobSchedule schedule) => new JsonTree()
         .Add("queue", queue.Name).Add("level", queue.Read(static table => table.Level)).Add("name", schedule.Name).Add("cron", schedule.Cron).Add("zone", schedule.TimeZone)
         .Add("isPaused", schedule.IsPaused).Add("isDeclared", schedule.IsDeclared).Add("lastRun", schedule.LastRun).Add("nextRun", schedule.NextRun);
 }

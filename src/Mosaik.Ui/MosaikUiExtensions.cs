@@ -35,20 +35,20 @@ public static class MosaikUiExtensions
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik", string? key = null)
     {
         RequireNode(endpoints, pattern, key, nameof(MapMosaikUi));
-        var (group, status) = (endpoints.MapGroup(pattern), new DashboardEndpoints(key));
-        group.MapGet("/", status.Guard(DashboardEndpoints.WritePageAsync));
-        group.MapGet("/state.json", status.Guard(DashboardEndpoints.WriteStateAsync));
-        group.MapGet("/events", status.Guard(status.StreamEventsAsync)).WithMetadata(new DashboardSource("status", key));
-        group.MapGet("/backups.json", status.Guard(new BackupsEndpoint().HandleAsync)).WithMetadata(new DashboardSource("backups", key));
+        var (group, dashboard) = (endpoints.MapGroup(pattern), new DashboardEndpoints(key));
+        group.MapGet("/", dashboard.WithAccessCheck(DashboardEndpoints.WritePageAsync));
+        group.MapGet("/state.json", dashboard.WithAccessCheck(DashboardEndpoints.WriteStateAsync));
+        group.MapGet("/events", dashboard.WithAccessCheck(dashboard.StreamEventsAsync)).WithMetadata(new DashboardSource("status", key));
+        group.MapGet("/backups.json", dashboard.WithAccessCheck(new BackupsEndpoint().HandleAsync)).WithMetadata(new DashboardSource("backups", key));
         if (endpoints.ServiceProvider.GetService<IHostEnvironment>()?.IsDevelopment() == true)
         {
-            group.MapGet("/data.json", status.Guard(new DataEndpoint(exposed: null).HandleAsync)).WithMetadata(new DashboardSource("data", key, IsDevelopmentOnly: true));
-            group.MapMethods("/jobs.json", ["GET", "POST"], status.Guard(JobsEndpoint.HandleAsync)).WithMetadata(new DashboardSource("jobs", key, IsDevelopmentOnly: true));
+            group.MapGet("/data.json", dashboard.WithAccessCheck(new DataEndpoint(exposedNames: null).HandleAsync)).WithMetadata(new DashboardSource("data", key, IsDevelopmentOnly: true));
+            group.MapMethods("/jobs.json", ["GET", "POST"], dashboard.WithAccessCheck(JobsEndpoint.HandleAsync)).WithMetadata(new DashboardSource("jobs", key, IsDevelopmentOnly: true));
         }
 
         // A route group does not reveal its prefix, so the address of a dashboard inside a group is unknown.
-        if (endpoints is not RouteGroupBuilder && endpoints.ServiceProvider.GetService<IHostApplicationLifetime>() is { } application)
-            new DashboardRoute(key, "/" + pattern.Trim('/')).Register(application);
+        if (endpoints is not RouteGroupBuilder && endpoints.ServiceProvider.GetService<IHostApplicationLifetime>() is { } lifetime)
+            new DashboardRoute(key, "/" + pattern.Trim('/')).Register(lifetime);
         return group;
     }
 
@@ -74,7 +74,7 @@ public static class MosaikUiExtensions
         ArgumentNullException.ThrowIfNull(collections);
         string[] names = [.. collections];
         return names.Length > 0 && !Array.Exists(names, string.IsNullOrEmpty)
-            ? endpoints.MapGet(pattern, DashboardRequest.Handle(key, new DataEndpoint(names).HandleAsync)).WithMetadata(new DashboardSource("data", key))
+            ? endpoints.MapGet(pattern, DashboardRequest.CreateDelegate(key, new DataEndpoint(names).HandleAsync)).WithMetadata(new DashboardSource("data", key))
             : throw new ArgumentException("Name at least one collection, and use no empty name.", nameof(collections));
     }
 
@@ -95,7 +95,7 @@ public static class MosaikUiExtensions
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik/jobs", string? key = null)
     {
         RequireNode(endpoints, pattern, key, nameof(MapMosaikJobs));
-        return endpoints.MapMethods(pattern, ["GET", "POST"], DashboardRequest.Handle(key, JobsEndpoint.HandleAsync)).WithMetadata(new DashboardSource("jobs", key));
+        return endpoints.MapMethods(pattern, ["GET", "POST"], DashboardRequest.CreateDelegate(key, JobsEndpoint.HandleAsync)).WithMetadata(new DashboardSource("jobs", key));
     }
 
     private static void RequireNode(IEndpointRouteBuilder endpoints, string pattern, string? key, string method)

@@ -19,7 +19,7 @@ public sealed class Completion<T>
     private IntrusiveList<Waiter> _waiters;
     private T? _result;
     private Exception? _error;
-    private Task<T>? _failure;
+    private Task<T>? _faultedTask;
     private volatile bool _completed;
 
     /// <summary>Creates a pending completion.</summary>
@@ -96,7 +96,7 @@ public sealed class Completion<T>
     /// Returns a faulted task that is shared by all waits that start after the failure. If each wait created its own task, the exception
     /// would accumulate the stack traces of all waiters.
     /// </summary>
-    private Task<T> GetFaultedTask(Exception error) => _failure ??= Task.FromException<T>(error);
+    private Task<T> GetFaultedTask(Exception error) => _faultedTask ??= Task.FromException<T>(error);
 
     private Waiter? TryAddWaiter(CancellationToken cancellationToken)
     {

@@ -22,14 +22,14 @@ internal static class ContinuationChain
     private static bool IsCollecting;
 
     [ThreadStatic]
-    private static IPoolWork? Next;
+    private static IChainableContinuation? Successor;
 
     [ThreadStatic]
     private static bool IsHandingOff;
 
     /// <summary>
     /// Opens a scope in which the first internal continuation (<see cref="NodeWork"/>) that this thread wakes becomes the successor. This
-    /// avoids waking a pool thread. The caller must not block in the scope, and must await or call <see cref="QueueNext"/> soon afterwards.
+    /// avoids waking a pool thread. The caller must not block in the scope, and must await or call <see cref="QueueSuccessor"/> soon afterwards.
     /// </summary>
     public static HandOffScope BeginHandOff()
     {
@@ -39,17 +39,17 @@ internal static class ContinuationChain
     }
 
     /// <summary>Makes <paramref name="work"/> the successor if this thread is inside a <see cref="BeginHandOff"/> scope.</summary>
-    public static bool TryHandOff(IPoolWork work) => IsHandingOff && TryRunNext(work);
+    public static bool TryHandOff(IChainableContinuation work) => IsHandingOff && TrySetSuccessor(work);
 
     /// <summary>Runs a continuation and its successors.</summary>
-    public static void Run(IPoolWork work)
+    public static void Run(IChainableContinuation work)
     {
-        var remaining = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be application code, which StandbyThread must not run
+        var remainingSuccessors = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be application code, which StandbyThread must not run
         try
         {
-            for (var next = work; next is not null; (next, Next) = (Next, null))
+            for (var next = work; next is not null; (next, Successor) = (Successor, null))
             {
-                AcceptsSuccessor = remaining-- > 0;
+                AcceptsSuccessor = remainingSuccessors-- > 0;
                 next.Run();
             }
         }
@@ -62,11 +62,11 @@ internal static class ContinuationChain
     /// <summary>
     /// Schedules work to run on this thread after the current continuation. Returns false if the caller must queue it instead.
     /// </summary>
-    public static bool TryRunNext(IPoolWork work)
+    public static bool TrySetSuccessor(IChainableContinuation work)
     {
-        if (!AcceptsSuccessor || Next is not null)
+        if (!AcceptsSuccessor || Successor is not null)
             return false;
-        Next = work;
+        Successor = work;
         return true;
     }
 
@@ -79,11 +79,11 @@ internal static class ContinuationChain
     /// <summary>
     /// Moves the scheduled successor to the thread pool. Call this method if the current continuation keeps running instead of awaiting.
     /// </summary>
-    public static void QueueNext()
+    public static void QueueSuccessor()
     {
-        if (!AcceptsSuccessor || Next is not { } next)
+        if (!AcceptsSuccessor || Successor is not { } next)
             return;
-        Next = null;
+        Successor = null;
         next.Queue();
     }
 
@@ -91,20 +91,20 @@ internal static class ContinuationChain
     /// Saves a continuation to run later on this thread, if the thread is collecting. Returns false if the caller must queue the
     /// continuation instead.
     /// </summary>
-    public static bool TryCollect(IPoolWork work)
+    public static bool TryCollect(IChainableContinuation work)
     {
-        if (!IsCollecting || Next is not null)
+        if (!IsCollecting || Successor is not null)
             return false;
-        Next = work;
+        Successor = work;
         return true;
     }
 
     /// <summary>Stops collecting, and returns the collected continuation, if any. The caller must run or queue it.</summary>
-    public static IPoolWork? EndCollecting()
+    public static IChainableContinuation? EndCollecting()
     {
         IsCollecting = false;
-        var work = Next;
-        Next = null;
+        var work = Successor;
+        Successor = null;
         return work;
     }
 

@@ -13,24 +13,24 @@ public sealed partial class Mailbox<T>
     /// </param>
     internal int PostMany(ReadOnlySpan<T> items, bool willAwait)
     {
-        PendingRead woken;
-        var posted = 1;
+        PendingRead pendingRead;
+        var postedCount = 1;
         lock (_lock)
         {
-            if (items.IsEmpty || _closed || _count >= Capacity || _writers.First is not null)
+            if (items.IsEmpty || _isClosed || _count >= Capacity || _waitingWriters.First is not null)
                 return 0;
-            woken = Accept(items[0]);
-            while (posted < items.Length && _count < Capacity)
-                Store(items[posted++]);
+            pendingRead = StoreOrHandOff(items[0]);
+            while (postedCount < items.Length && _count < Capacity)
+                Store(items[postedCount++]);
         }
 
         if (!willAwait)
-            Wake(woken, items[0]);
-        else if (woken == PendingRead.ForItem)
-            _item.SucceedNext(items[0]);
-        else if (woken == PendingRead.ForReadiness)
-            _readiness.SucceedNext(true);
-        return posted;
+            WakeReader(pendingRead, items[0]);
+        else if (pendingRead == PendingRead.ForItem)
+            _itemWait.SucceedAndRunNext(items[0]);
+        else if (pendingRead == PendingRead.ForReadiness)
+            _readinessWait.SucceedAndRunNext(true);
+        return postedCount;
     }
 
     /// <summary>
@@ -38,15 +38,15 @@ public sealed partial class Mailbox<T>
     /// </summary>
     internal int ReadMany(Span<T> items)
     {
-        Writer? admitted = null;
-        var read = 0;
+        WaitingWriter? unblockedWriter = null;
+        var readCount = 0;
         lock (_lock)
         {
-            while (read < items.Length && _count > 0 && admitted is null)
-                items[read++] = Take(out admitted);
+            while (readCount < items.Length && _count > 0 && unblockedWriter is null)
+                items[readCount++] = Dequeue(out unblockedWriter);
         }
 
-        admitted?.Succeed(true);
-        return read;
+        unblockedWriter?.Succeed(true);
+        return readCount;
     }
 }

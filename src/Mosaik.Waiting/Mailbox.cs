@@ -31,16 +31,16 @@ public sealed partial class Mailbox<T>
 
     private readonly Lock _lock = new();
     private readonly TaskScheduler _scheduler;
-    private readonly ReaderWait<bool> _readiness;
-    private readonly ReaderWait<T> _item;
+    private readonly ReaderWait<bool> _readinessWait;
+    private readonly ReaderWait<T> _itemWait;
     private T[] _buffer = [];
     private int _head;
     private int _count;
-    private IntrusiveList<Writer> _writers;
-    private Writer? _pooledWriters;
+    private IntrusiveList<WaitingWriter> _waitingWriters;
+    private WaitingWriter? _pooledWriters;
     private int _pooledCount;
     private PendingRead _pendingRead;
-    private bool _closed;
+    private bool _isClosed;
     private Exception? _error;
 
     /// <summary>Creates an empty mailbox.</summary>
@@ -51,8 +51,8 @@ public sealed partial class Mailbox<T>
         ArgumentOutOfRangeException.ThrowIfLessThan(capacity, 1);
         Capacity = capacity;
         _scheduler = scheduler ?? TaskScheduler.Default;
-        _readiness = new ReaderWait<bool>(this, PendingRead.ForReadiness);
-        _item = new ReaderWait<T>(this, PendingRead.ForItem);
+        _readinessWait = new ReaderWait<bool>(this, PendingRead.ForReadiness);
+        _itemWait = new ReaderWait<T>(this, PendingRead.ForItem);
     }
 
     private enum PendingRead
@@ -81,7 +81,7 @@ public sealed partial class Mailbox<T>
         get
         {
             lock (_lock)
-                return _closed && _count == 0;
+                return _isClosed && _count == 0;
         }
     }
 
@@ -111,15 +111,15 @@ public sealed partial class Mailbox<T>
     /// <returns>False if the mailbox was completed.</returns>
     public bool TryPostBeyond(T item)
     {
-        PendingRead woken;
+        PendingRead pendingRead;
         lock (_lock)
         {
-            if (_closed)
+            if (_isClosed)
                 return false;
-            woken = Accept(item);
+            pendingRead = StoreOrHandOff(item);
         }
 
-        Wake(woken, item);
+        WakeReader(pendingRead, item);
         return true;
     }
 
@@ -131,21 +131,21 @@ public sealed partial class Mailbox<T>
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<bool>(cancellationToken);
-        Writer? writer = null;
-        var woken = PendingRead.None;
+        WaitingWriter? writer = null;
+        var pendingRead = PendingRead.None;
         lock (_lock)
         {
-            if (_closed)
+            if (_isClosed)
                 return new ValueTask<bool>(false);
-            if (_count < Capacity && _writers.First is null)
-                woken = Accept(item);
+            if (_count < Capacity && _waitingWriters.First is null)
+                pendingRead = StoreOrHandOff(item);
             else
-                writer = Enqueue(item, cancellationToken);
+                writer = AddWaitingWriter(item, cancellationToken);
         }
 
         if (writer is null)
         {
-            Wake(woken, item);
+            WakeReader(pendingRead, item);
             return new ValueTask<bool>(true);
         }
 
@@ -158,7 +158,7 @@ public sealed partial class Mailbox<T>
     /// <returns>False if the mailbox is empty.</returns>
     public bool TryRead([MaybeNullWhen(false)] out T item)
     {
-        Writer? admitted;
+        WaitingWriter? unblockedWriter;
         lock (_lock)
         {
             if (_count == 0)
@@ -167,10 +167,10 @@ public sealed partial class Mailbox<T>
                 return false;
             }
 
-            item = Take(out admitted);
+            item = Dequeue(out unblockedWriter);
         }
 
-        admitted?.Succeed(true);
+        unblockedWriter?.Succeed(true);
         return true;
     }
 
@@ -198,14 +198,14 @@ public sealed partial class Mailbox<T>
         {
             if (_count > 0)
                 return new ValueTask<bool>(true);
-            if (_closed)
+            if (_isClosed)
                 return _error is null ? new ValueTask<bool>(false) : ValueTask.FromException<bool>(_error);
             StartReading(PendingRead.ForReadiness);
-            _readiness.Token = cancellationToken;
+            _readinessWait.Token = cancellationToken;
         }
 
-        _readiness.RegisterCancellation();
-        return _readiness.Task;
+        _readinessWait.RegisterCancellation();
+        return _readinessWait.Task;
     }
 
     /// <summary>Reads the oldest item, waiting while the mailbox is empty.</summary>
@@ -218,34 +218,34 @@ public sealed partial class Mailbox<T>
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<T>(cancellationToken);
         T item;
-        Writer? admitted;
-        var waits = true;
+        WaitingWriter? unblockedWriter;
+        var mustWait = true;
         lock (_lock)
         {
             if (_count == 0)
             {
-                if (_closed)
+                if (_isClosed)
                     return ValueTask.FromException<T>(_error ?? new MailboxCompletedException());
                 StartReading(PendingRead.ForItem);
-                _item.Token = cancellationToken;
+                _itemWait.Token = cancellationToken;
                 item = default!; // unused: the pending read returns the item
-                admitted = null;
+                unblockedWriter = null;
             }
             else
             {
-                item = Take(out admitted);
-                waits = false;
+                item = Dequeue(out unblockedWriter);
+                mustWait = false;
             }
         }
 
-        if (!waits)
+        if (!mustWait)
         {
-            admitted?.Succeed(true);
+            unblockedWriter?.Succeed(true);
             return new ValueTask<T>(item);
         }
 
-        _item.RegisterCancellation();
-        return _item.Task;
+        _itemWait.RegisterCancellation();
+        return _itemWait.Task;
     }
 
     /// <summary>Reads all items until the mailbox is completed.</summary>
@@ -266,16 +266,16 @@ public sealed partial class Mailbox<T>
     /// <returns>False if the mailbox was already completed.</returns>
     public bool Complete(Exception? error = null)
     {
-        Writer? writers;
-        PendingRead reading;
+        WaitingWriter? writers;
+        PendingRead readKind;
         lock (_lock)
         {
-            if (_closed)
+            if (_isClosed)
                 return false;
-            _closed = true;
+            _isClosed = true;
             _error = error;
-            writers = _writers.TakeAll();
-            reading = _pendingRead; // a pending read wait means that the mailbox is empty
+            writers = _waitingWriters.TakeAll();
+            readKind = _pendingRead; // a pending read wait means that the mailbox is empty
             _pendingRead = PendingRead.None;
         }
 
@@ -286,12 +286,12 @@ public sealed partial class Mailbox<T>
             writers = next;
         }
 
-        if (reading == PendingRead.ForItem)
-            _item.Fail(error ?? new MailboxCompletedException());
-        else if (reading == PendingRead.ForReadiness && error is null)
-            _readiness.Succeed(false);
-        else if (reading == PendingRead.ForReadiness)
-            _readiness.Fail(error!); // the previous branch handles null
+        if (readKind == PendingRead.ForItem)
+            _itemWait.Fail(error ?? new MailboxCompletedException());
+        else if (readKind == PendingRead.ForReadiness && error is null)
+            _readinessWait.Succeed(false);
+        else if (readKind == PendingRead.ForReadiness)
+            _readinessWait.Fail(error!); // the previous branch handles null
         return true;
     }
 
@@ -299,33 +299,33 @@ public sealed partial class Mailbox<T>
     /// Stores an item, unless a pending ReadAsync call can take the item directly. Returns the kind of pending read that the caller must
     /// complete. The caller holds the lock.
     /// </summary>
-    private PendingRead Accept(T item)
+    private PendingRead StoreOrHandOff(T item)
     {
-        var reading = _pendingRead;
+        var readKind = _pendingRead;
         _pendingRead = PendingRead.None;
-        if (reading != PendingRead.ForItem)
+        if (readKind != PendingRead.ForItem)
             Store(item);
-        return reading;
+        return readKind;
     }
 
-    private void Wake(PendingRead reading, T item)
+    private void WakeReader(PendingRead readKind, T item)
     {
-        if (reading == PendingRead.ForItem)
-            _item.Succeed(item);
-        else if (reading == PendingRead.ForReadiness)
-            _readiness.Succeed(true);
+        if (readKind == PendingRead.ForItem)
+            _itemWait.Succeed(item);
+        else if (readKind == PendingRead.ForReadiness)
+            _readinessWait.Succeed(true);
     }
 
-    private void StartReading(PendingRead reading)
+    private void StartReading(PendingRead readKind)
     {
-        if (_pendingRead != PendingRead.None || _readiness.Busy || _item.Busy)
+        if (_pendingRead != PendingRead.None || _readinessWait.IsInUse || _itemWait.IsInUse)
             throw new InvalidOperationException(
                 "Another read is already pending. Await it before you start the next read.");
-        _pendingRead = reading;
-        if (reading == PendingRead.ForItem)
-            _item.Busy = true;
+        _pendingRead = readKind;
+        if (readKind == PendingRead.ForItem)
+            _itemWait.IsInUse = true;
         else
-            _readiness.Busy = true;
+            _readinessWait.IsInUse = true;
     }
 
     private void Store(T item)
@@ -342,41 +342,41 @@ public sealed partial class Mailbox<T>
     private void Grow()
     {
         var limit = _count < Capacity ? Capacity : Array.MaxLength; // only TryPostBeyond exceeds Capacity
-        var larger = new T[(int)Math.Min(limit, Math.Max(MinBufferSize, 2L * _buffer.Length))];
-        var first = Math.Min(_count, _buffer.Length - _head);
-        Array.Copy(_buffer, _head, larger, 0, first);
-        Array.Copy(_buffer, 0, larger, first, _count - first);
-        _buffer = larger;
+        var newBuffer = new T[(int)Math.Min(limit, Math.Max(MinBufferSize, 2L * _buffer.Length))];
+        var headLength = Math.Min(_count, _buffer.Length - _head);
+        Array.Copy(_buffer, _head, newBuffer, 0, headLength);
+        Array.Copy(_buffer, 0, newBuffer, headLength, _count - headLength);
+        _buffer = newBuffer;
         _head = 0;
     }
 
     /// <summary>
     /// Removes the oldest item. If that frees capacity, stores the first waiting writer's item and returns the writer in
-    /// <paramref name="admitted"/>. The caller holds the lock.
+    /// <paramref name="unblockedWriter"/>. The caller holds the lock.
     /// </summary>
-    private T Take(out Writer? admitted)
+    private T Dequeue(out WaitingWriter? unblockedWriter)
     {
         var item = _buffer[_head];
         _buffer[_head] = default!; // release the reference
         if (++_head == _buffer.Length)
             _head = 0;
         _count--;
-        admitted = _count < Capacity ? _writers.First : null;
-        if (admitted is not null)
+        unblockedWriter = _count < Capacity ? _waitingWriters.First : null;
+        if (unblockedWriter is not null)
         {
-            _writers.Remove(admitted);
-            Store(admitted.Item);
+            _waitingWriters.Remove(unblockedWriter);
+            Store(unblockedWriter.Item);
         }
 
         return item;
     }
 
-    private Writer Enqueue(T item, CancellationToken cancellationToken)
+    private WaitingWriter AddWaitingWriter(T item, CancellationToken cancellationToken)
     {
         var writer = _pooledWriters;
         if (writer is null)
         {
-            writer = new Writer(this);
+            writer = new WaitingWriter(this);
         }
         else
         {
@@ -386,23 +386,23 @@ public sealed partial class Mailbox<T>
 
         writer.Item = item;
         writer.Token = cancellationToken;
-        _writers.Add(writer);
+        _waitingWriters.Add(writer);
         return writer;
     }
 
     /// <summary>
     /// A pending WaitToReadAsync or ReadAsync call. A pending ReadAsync call receives its item directly, without using the ring buffer.
     /// </summary>
-    private sealed class ReaderWait<TResult>(Mailbox<T> owner, PendingRead reading) : WaitSource<TResult>(owner._scheduler)
+    private sealed class ReaderWait<TResult>(Mailbox<T> owner, PendingRead readKind) : WaitSource<TResult>(owner._scheduler)
     {
         /// <summary>True from the start of the wait until its result is consumed. Guarded by the owner's lock.</summary>
-        internal bool Busy { get; set; }
+        internal bool IsInUse { get; set; }
 
         protected override void TryCancel(CancellationToken token)
         {
             lock (owner._lock)
             {
-                if (owner._pendingRead != reading || token != Token)
+                if (owner._pendingRead != readKind || token != Token)
                     return;
                 owner._pendingRead = PendingRead.None;
             }
@@ -413,12 +413,12 @@ public sealed partial class Mailbox<T>
         protected override void OnReleased()
         {
             lock (owner._lock)
-                Busy = false;
+                IsInUse = false;
         }
     }
 
     /// <summary>A writer that is waiting for capacity, with its item.</summary>
-    private sealed class Writer(Mailbox<T> owner) : QueuedWait<Writer, bool>(owner._scheduler)
+    private sealed class WaitingWriter(Mailbox<T> owner) : QueuedWait<WaitingWriter, bool>(owner._scheduler)
     {
         internal T Item { get; set; } = default!; // set before the writer is queued
 
@@ -426,9 +426,9 @@ public sealed partial class Mailbox<T>
         {
             lock (owner._lock)
             {
-                if (!owner._writers.Contains(this) || token != Token)
+                if (!owner._waitingWriters.Contains(this) || token != Token)
                     return;
-                owner._writers.Remove(this);
+                owner._waitingWriters.Remove(this);
             }
 
             Fail(new OperationCanceledException(token));

@@ -16,14 +16,14 @@ public static class NodeWork
     private static readonly AsyncLocal<object?> Marker = new();
 
     [ThreadStatic]
-    private static List<Action>? DeferredRegistrations, SpareRegistrations;
+    private static List<Action>? DeferredRegistrations, CachedRegistrationList;
 
     /// <summary>
     /// While Block is starting an operation on this thread, the list of postponed continuation registrations; otherwise null. Postponing
     /// them prevents an inner async method from resuming while its callers are still attaching their continuations. If a task completes
     /// during that window, the runtime queues the caller's continuation to the thread pool, which may be starved.
     /// </summary>
-    internal static List<Action>? Deferred => DeferredRegistrations;
+    internal static List<Action>? CurrentDeferredRegistrations => DeferredRegistrations;
 
     /// <summary>Whether the calling code is node work.</summary>
     internal static bool IsCurrent => Marker.Value is not null;
@@ -45,12 +45,12 @@ public static class NodeWork
     {
         using var scope = Enter();
         Task<T> task;
-        using (Deferral.Begin())
+        using (DeferralScope.Begin())
         {
-            var started = operation();
-            if (started.IsCompletedSuccessfully)
-                return started.Result;
-            task = started.AsTask();
+            var valueTask = operation();
+            if (valueTask.IsCompletedSuccessfully)
+                return valueTask.Result;
+            task = valueTask.AsTask();
         }
 
         return task.GetAwaiter().GetResult();
@@ -61,7 +61,7 @@ public static class NodeWork
     {
         using var scope = Enter();
         Task task;
-        using (Deferral.Begin())
+        using (DeferralScope.Begin())
             task = operation();
         task.GetAwaiter().GetResult();
     }
@@ -88,13 +88,13 @@ public static class NodeWork
     }
 
     /// <summary>Collects the continuation registrations on this thread, and performs them when it is disposed.</summary>
-    private readonly struct Deferral(List<Action>? outer, List<Action> registrations) : IDisposable
+    private readonly struct DeferralScope(List<Action>? outer, List<Action> registrations) : IDisposable
     {
-        public static Deferral Begin()
+        public static DeferralScope Begin()
         {
-            var (outer, registrations) = (DeferredRegistrations, SpareRegistrations ?? []);
-            (DeferredRegistrations, SpareRegistrations) = (registrations, null);
-            return new Deferral(outer, registrations);
+            var (outer, registrations) = (DeferredRegistrations, CachedRegistrationList ?? []);
+            (DeferredRegistrations, CachedRegistrationList) = (registrations, null);
+            return new DeferralScope(outer, registrations);
         }
 
         public void Dispose()
@@ -102,7 +102,7 @@ public static class NodeWork
             DeferredRegistrations = outer;
             registrations.ForEach(static register => register());
             registrations.Clear();
-            SpareRegistrations = registrations;
+            CachedRegistrationList = registrations;
         }
     }
 }

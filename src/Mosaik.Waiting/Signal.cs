@@ -19,9 +19,9 @@ public sealed class Signal
     private readonly TimeProvider _timeProvider;
     private readonly Waiter _waiter;
     private ITimer? _timer;
-    private bool _set;
-    private bool _waiting;
-    private bool _busy;
+    private bool _isSet;
+    private bool _isWaiting;
+    private bool _isWaiterInUse;
     private bool _hasDeadline;
     private long _waitId;
     private long _startedAt;
@@ -57,10 +57,10 @@ public sealed class Signal
     /// Sets the signal, and lets the waiter resume on the current thread when the caller next awaits (see <see cref="ContinuationChain"/>).
     /// Call this method only shortly before an await.
     /// </summary>
-    internal void SetNext()
+    internal void SetAndRunNext()
     {
         if (TryCompleteWait())
-            _waiter.SucceedNext(true);
+            _waiter.SucceedAndRunNext(true);
     }
 
     /// <summary>Sets the signal and runs the waiter inside this call. The caller must hold no lock, and the waiter must not block.</summary>
@@ -89,24 +89,24 @@ public sealed class Signal
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<bool>(cancellationToken);
-        var infinite = timeout == Timeout.InfiniteTimeSpan;
+        var isInfinite = timeout == Timeout.InfiniteTimeSpan;
         lock (_lock)
         {
-            if (_busy)
+            if (_isWaiterInUse)
                 throw new InvalidOperationException(
                     "Another wait on this signal is already pending. Await it before you start the next wait.");
-            if (_set)
+            if (_isSet)
             {
-                _set = false;
+                _isSet = false;
                 return new ValueTask<bool>(true);
             }
 
-            if (!infinite && timeout <= TimeSpan.Zero)
+            if (!isInfinite && timeout <= TimeSpan.Zero)
                 return new ValueTask<bool>(false);
-            _waiting = _busy = true;
+            _isWaiting = _isWaiterInUse = true;
             _waitId++;
             _waiter.Token = cancellationToken;
-            _hasDeadline = !infinite;
+            _hasDeadline = !isInfinite;
             if (_hasDeadline)
             {
                 _timeout = timeout;
@@ -114,7 +114,7 @@ public sealed class Signal
             }
         }
 
-        if (!infinite)
+        if (!isInfinite)
             StartTimer(timeout);
         _waiter.RegisterCancellation();
         return _waiter.Task;
@@ -124,23 +124,23 @@ public sealed class Signal
     {
         lock (_lock)
         {
-            var wasWaiting = _waiting;
-            (_set, _waiting) = (_set || !wasWaiting, false);
+            var wasWaiting = _isWaiting;
+            (_isSet, _isWaiting) = (_isSet || !wasWaiting, false);
             return wasWaiting;
         }
     }
 
-    private void StartTimer(TimeSpan due)
+    private void StartTimer(TimeSpan dueTime)
     {
-        if (due < MinSystemTimerDelay && ReferenceEquals(_timeProvider, TimeProvider.System))
-            due = MinSystemTimerDelay;
-        else if (due > MaxTimerDelay)
-            due = MaxTimerDelay;
+        if (dueTime < MinSystemTimerDelay && ReferenceEquals(_timeProvider, TimeProvider.System))
+            dueTime = MinSystemTimerDelay;
+        else if (dueTime > MaxTimerDelay)
+            dueTime = MaxTimerDelay;
         if (_timer is null)
             _timer = _timeProvider.StartTimer(
-                static self => ((Signal)self!).OnTimer(), this, due, Timeout.InfiniteTimeSpan);
+                static self => ((Signal)self!).OnTimer(), this, dueTime, Timeout.InfiniteTimeSpan);
         else
-            _timer.Change(due, Timeout.InfiniteTimeSpan);
+            _timer.Change(dueTime, Timeout.InfiniteTimeSpan);
     }
 
     private void OnTimer()
@@ -148,23 +148,23 @@ public sealed class Signal
         while (true)
         {
             long waitId;
-            TimeSpan left;
+            TimeSpan remainingTime;
             lock (_lock)
             {
-                if (!_waiting || !_hasDeadline)
+                if (!_isWaiting || !_hasDeadline)
                     return;
                 waitId = _waitId;
-                left = _timeout - _timeProvider.GetElapsedTime(_startedAt);
-                if (left <= TimeSpan.Zero)
+                remainingTime = _timeout - _timeProvider.GetElapsedTime(_startedAt);
+                if (remainingTime <= TimeSpan.Zero)
                 {
-                    _waiting = false;
+                    _isWaiting = false;
                     break;
                 }
             }
 
             // The timeout has not elapsed yet (the timer may have been set for an earlier wait), so restart the timer. If a new wait starts
             // concurrently, the restart can overwrite the new wait's due time. In that case, loop to set the timer again.
-            StartTimer(left);
+            StartTimer(remainingTime);
             lock (_lock)
             {
                 if (waitId == _waitId)
@@ -182,9 +182,9 @@ public sealed class Signal
         {
             lock (owner._lock)
             {
-                if (!owner._waiting || token != Token)
+                if (!owner._isWaiting || token != Token)
                     return;
-                owner._waiting = false;
+                owner._isWaiting = false;
             }
 
             Fail(new OperationCanceledException(token));
@@ -195,7 +195,7 @@ public sealed class Signal
             if (owner._hasDeadline)
                 owner._timer?.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             lock (owner._lock)
-                owner._busy = false;
+                owner._isWaiterInUse = false;
         }
     }
 }

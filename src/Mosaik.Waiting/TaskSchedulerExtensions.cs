@@ -30,7 +30,7 @@ public static class TaskSchedulerExtensions
     public static Task Start(this TaskScheduler scheduler, Func<Task> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return Launch(GetNodeWorkScheduler(scheduler), MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body).Unwrap();
+        return StartWithoutContext(GetNodeWorkScheduler(scheduler), MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body).Unwrap();
     }
 
     /// <summary>Starts an async method on a scheduler and returns the method's result. Otherwise the same as the non-generic overload.</summary>
@@ -41,7 +41,7 @@ public static class TaskSchedulerExtensions
     public static Task<T> Start<T>(this TaskScheduler scheduler, Func<Task<T>> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return Launch(GetNodeWorkScheduler(scheduler), MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body).Unwrap();
+        return StartWithoutContext(GetNodeWorkScheduler(scheduler), MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body).Unwrap();
     }
 
     /// <summary>
@@ -53,14 +53,14 @@ public static class TaskSchedulerExtensions
     public static void Post(this TaskScheduler scheduler, Func<Task> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        _ = Launch(GetNodeWorkScheduler(scheduler), body);
+        _ = StartWithoutContext(GetNodeWorkScheduler(scheduler), body);
     }
 
     /// <summary>
     /// Starts an async method that runs application code. The method never moves to the standby thread, so thread pool starvation delays
     /// it.
     /// </summary>
-    internal static Task StartApplicationCode(this TaskScheduler scheduler, Func<Task> body) => Launch(scheduler, body).Unwrap();
+    internal static Task StartApplicationCode(this TaskScheduler scheduler, Func<Task> body) => StartWithoutContext(scheduler, body).Unwrap();
 
     private static TaskScheduler GetNodeWorkScheduler(TaskScheduler scheduler) => scheduler == TaskScheduler.Default ? NodeScheduler.Instance : scheduler;
 
@@ -97,7 +97,7 @@ public static class TaskSchedulerExtensions
     private static ConfiguredTaskAwaitable YieldIfOnStandbyThread() =>
         Task.CompletedTask.ConfigureAwait(StandbyThread.IsCurrent ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
-    private static Task<T> Launch<T>(TaskScheduler scheduler, Func<T> body)
+    private static Task<T> StartWithoutContext<T>(TaskScheduler scheduler, Func<T> body)
     {
         Task<T> task;
         using (CallerContext.Leave())

@@ -14,11 +14,11 @@ namespace Mosaik.Waiting;
 /// wait. The awaiter calls GetResult once, which increments the version and makes the source reusable. A cancellation callback can arrive
 /// after the source has been reused. Such a callback is ignored unless the new wait uses the same token.
 /// </remarks>
-internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, IPoolWork
+internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, IChainableContinuation
 {
     private static readonly Action<object?> CompletedSentinel = static _ => throw new InvalidOperationException();
-    private static readonly Action<object?> Resume = static self => ((WaitSource<T>)self!).Execute();
-    private static readonly Action<object?, CancellationToken> OnCancelled =
+    private static readonly Action<object?> ResumeCallback = static self => ((WaitSource<T>)self!).Execute();
+    private static readonly Action<object?, CancellationToken> CancellationCallback =
         static (self, token) => ((WaitSource<T>)self!).TryCancel(token);
     private static readonly ContextCallback ResumeInContext = static self =>
     {
@@ -33,7 +33,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     private CancellationTokenRegistration _registration;
     private Exception? _error;
     private T? _result;
-    private NodeWorkItem? _nodeItem;
+    private NodeWorkSlot? _workSlot;
     private short _version;
     private bool _isNodeWork;
     private volatile bool _completed;
@@ -53,7 +53,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     internal void RegisterCancellation()
     {
         if (Token.CanBeCanceled)
-            _registration = Token.UnsafeRegister(OnCancelled, this);
+            _registration = Token.UnsafeRegister(CancellationCallback, this);
     }
 
     /// <summary>Completes the wait with a result. The owner must complete or <see cref="Fail"/> each wait exactly once.</summary>
@@ -66,9 +66,9 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     /// <summary>
     /// Completes the wait. The awaiter runs on this thread after the current continuation if possible, and is otherwise queued.
     /// </summary>
-    internal void SucceedNext(T result)
+    internal void SucceedAndRunNext(T result)
     {
-        if (SetResult(result) && !(UsesThreadPool && ContinuationChain.TryRunNext(this)))
+        if (SetResult(result) && !(UsesThreadPool && ContinuationChain.TrySetSuccessor(this)))
             Post();
     }
 
@@ -76,7 +76,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     /// Completes the wait. If this thread has called <see cref="ContinuationChain.BeginCollecting"/>, the awaiter may be saved to run later
     /// on this thread. Otherwise the awaiter is queued.
     /// </summary>
-    internal void SucceedCollected(T result)
+    internal void SucceedAndCollect(T result)
     {
         if (SetResult(result) && !(UsesThreadPool && ContinuationChain.TryCollect(this)))
             Post();
@@ -134,15 +134,15 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             _context = ExecutionContext.Capture();
         _state = state;
         _isNodeWork = UsesThreadPool && NodeWork.IsCurrent;
-        if (_isNodeWork && NodeWork.Deferred is { } deferred)
-            Defer(continuation, deferred);
+        if (_isNodeWork && NodeWork.CurrentDeferredRegistrations is { } deferredRegistrations)
+            DeferRegistration(continuation, deferredRegistrations);
         else
-            Register(continuation);
+            RegisterContinuation(continuation);
     }
 
-    private void Defer(Action<object?> continuation, List<Action> deferred) => deferred.Add(() => Register(continuation));
+    private void DeferRegistration(Action<object?> continuation, List<Action> deferredRegistrations) => deferredRegistrations.Add(() => RegisterContinuation(continuation));
 
-    private void Register(Action<object?> continuation)
+    private void RegisterContinuation(Action<object?> continuation)
     {
         var previous = Interlocked.CompareExchange(ref _continuation, continuation, null);
         if (previous is null)
@@ -155,9 +155,9 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
 
     void IThreadPoolWorkItem.Execute() => ContinuationChain.Run(this);
 
-    void IPoolWork.Run() => Execute();
+    void IChainableContinuation.Run() => Execute();
 
-    void IPoolWork.Queue() => Post();
+    void IChainableContinuation.Queue() => Post();
 
     private bool SetResult(T result)
     {
@@ -177,22 +177,22 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         if (UsesThreadPool)
         {
             if (_isNodeWork)
-                (_nodeItem ??= new NodeWorkItem()).Post(this, preferLocal);
+                (_workSlot ??= new NodeWorkSlot()).Post(this, preferLocal);
             else
                 ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal);
             return;
         }
 
-        if (_scheduler is IContinuationScheduler direct)
+        if (_scheduler is IContinuationScheduler continuationScheduler)
         {
-            direct.Post(this);
+            continuationScheduler.Post(this);
             return;
         }
 
         using (CallerContext.Leave()) // the awaiter restores its own execution context
         {
             _ = System.Threading.Tasks.Task.Factory.StartNew(
-                Resume, this, CancellationToken.None, TaskSchedulerExtensions.Options, _scheduler);
+                ResumeCallback, this, CancellationToken.None, TaskSchedulerExtensions.Options, _scheduler);
         }
     }
 

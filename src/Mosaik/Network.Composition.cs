@@ -37,13 +37,13 @@ namespace Mosaik;
 public sealed partial class Network
 {
     private IEnumerable<(EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts)> SeedsWithId =>
-        _options.Peers.Where(static p => !PeerSetting.HasPrefix(p)).Select(EndpointAddress.Split).Where(p => p.Known.Id != Local.Id);
+        _options.Peers.Where(static p => !PeerSetting.HasDnsPrefix(p)).Select(EndpointAddress.ParseWithHosts).Where(p => p.Known.Id != Local.Id);
 
-    private IEnumerable<DnsEndPoint> DnsSeeds => _options.Peers.Select(PeerSetting.HostOf).OfType<DnsEndPoint>().Distinct();
+    private IEnumerable<DnsEndPoint> DnsSeeds => _options.Peers.Select(PeerSetting.ParseDnsHost).OfType<DnsEndPoint>().Distinct();
 
     private bool HasSockets => _options is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
 
-    private static ITransport Bind(NetworkOptions options, SecretKey secretKey, ILoggerFactory? loggers)
+    private static ITransport BindTransport(NetworkOptions options, SecretKey secretKey, ILoggerFactory? loggers)
     {
         var transport = new TransportOptions
         {
@@ -76,34 +76,34 @@ public sealed partial class Network
     }
 
     /// <summary>Creates a node's subsystems in startup order.</summary>
-    private static IEnumerable<ISubsystem> Compose(Network network) => Compose(network, static n => n.CreateGossip());
+    private static IEnumerable<ISubsystem> CreateSubsystems(Network network) => CreateSubsystems(network, static n => n.CreateGossip());
 
     /// <summary>
     /// Creates the subsystems with a custom gossip implementation. If <paramref name="createGossip"/> returns null, gossip is disabled and
     /// peer entries are refreshed by catalog synchronization instead.
     /// </summary>
-    internal static IEnumerable<ISubsystem> Compose(Network network, Func<Network, IGossip?> createGossip) =>
+    internal static IEnumerable<ISubsystem> CreateSubsystems(Network network, Func<Network, IGossip?> createGossip) =>
     [
-        network.AddDiscovery(network._options.Discovery.IsObserver ? null : createGossip(network)), .. network.AddSearches(), network.AddStreams(),
+        network.AddDiscovery(network._options.Discovery.IsObserver ? null : createGossip(network)), .. network.CreatePeerSearches(), network.AddStreams(),
         network.AddGroups(), network.AddProtocols(),
     ];
 
-    private ILogger LoggerOf(string module) =>
+    private ILogger CreateLogger(string module) =>
         (ILogger?)_loggers?.CreateLogger("Mosaik." + module) ?? NullLogger.Instance;
 
     internal GossipDriver CreateGossip()
     {
-        var logger = LoggerOf("Discovery.Gossip");
-        var meter = MosaikDiagnostics.MeterOf(_options.MeterFactory);
-        var driver = new GossipDriver(GossipContext.Of(Local, _options.Discovery.Gossip, _options.Random, meter, logger));
+        var logger = CreateLogger("Discovery.Gossip");
+        var meter = MosaikDiagnostics.GetMeter(_options.MeterFactory);
+        var driver = new GossipDriver(GossipContext.Create(Local, _options.Discovery.Gossip, _options.Random, meter, logger));
         Local.Router.Register(WireProtocol.Announce, driver);
         return driver;
     }
 
     private DiscoveryDriver AddDiscovery(IGossip? gossip)
     {
-        var logger = LoggerOf("Discovery");
-        var meter = MosaikDiagnostics.MeterOf(_options.MeterFactory);
+        var logger = CreateLogger("Discovery");
+        var meter = MosaikDiagnostics.GetMeter(_options.MeterFactory);
         var options = _options.Discovery with
         {
             BootstrapPeers = [.. _options.Discovery.BootstrapPeers, .. SeedsWithId.Select(static p => p.Known)],
@@ -112,9 +112,9 @@ public sealed partial class Network
         _discovery = new NetworkDiscovery(driver);
         ExpectUnconfiguredPeers(driver.InitialSync);
         driver.Seeds.IsSearching = _options.Mdns || _options.DhtNodes.Count > 0;
-        driver.Seeds.IsPortClosed = _options.PortProbe ?? (HasSockets ? static (at, end) => ClosedPortProbe.IsClosedAsync(at, static () => true, end) : null);
+        driver.Seeds.IsPortClosed = _options.PortProbe ?? (HasSockets ? static (endPoint, cancellationToken) => ClosedPortProbe.IsClosedAsync(endPoint, static () => true, cancellationToken) : null);
         foreach (var name in DnsSeeds)
-            driver.Seeds.Expect(name);
+            driver.Seeds.AddName(name);
         return driver;
     }
 
@@ -124,33 +124,33 @@ public sealed partial class Network
     /// </summary>
     private void ExpectUnconfiguredPeers(InitialSyncTracker initialSync)
     {
-        initialSync.LooksForPeers = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
+        initialSync.IsPeerSearchEnabled = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
 
         // For mDNS, wait 2.5 s, because the first query is sent after 0.7 s and may be lost.
         if (_options.Mdns || _options.DhtNodes.Count > 0)
             initialSync.ExpectSearch(_options.DhtNodes.Count > 0 ? InitialSyncTracker.ResponseTimeout : TimeSpan.FromSeconds(2.5));
-        var hasStableId = _options.SecretKey is not null || _data is not null;
-        var hasStableAddress = _options.BindAddresses.Any(static at => at.Port != 0) || _options.Relay.Urls.Count > 0
+        var hasStableId = _options.SecretKey is not null || _dataDirectory is not null;
+        var hasStableAddress = _options.BindAddresses.Any(static endPoint => endPoint.Port != 0) || _options.Relay.Urls.Count > 0
             || _options.TransportFactory is not null;
         if ((hasStableId && hasStableAddress) || DnsSeeds.Any())
             initialSync.ExpectInboundPeers();
     }
 
     /// <summary>Creates the subsystems that search for peers through DNS, mDNS and the DHT, as configured.</summary>
-    private IEnumerable<ISubsystem> AddSearches()
+    private IEnumerable<ISubsystem> CreatePeerSearches()
     {
         (PeerId, DnsEndPoint)[] hosts = [.. SeedsWithId.SelectMany(static p => p.Hosts.Select(host => (p.Known.Id, host))).Distinct()];
         if (hosts.Length > 0)
-            yield return new HostNameSearch(Local, Discovery, hosts, _options.HostLookup, LoggerOf("Discovery"));
+            yield return new HostNameSearch(Local, Discovery, hosts, _options.HostLookup, CreateLogger("Discovery"));
         if (DnsSeeds.Any())
             yield return new DnsPeerSearch(Discovery.Driver, [.. DnsSeeds], _options.HostLookup);
 
         var interfaces = _options.MdnsInterfaces.Count == 0 ? null : _options.MdnsInterfaces;
         if (_options.Mdns)
         {
-            CheckInterfaces(_options.MdnsInterfaces);
+            LogMissingInterfaces(_options.MdnsInterfaces);
             var multicast = new UdpMulticast(interfaces);
-            yield return new MdnsSearch(Local, Discovery.Driver, _options.Random, LoggerOf("Discovery"), multicast);
+            yield return new MdnsSearch(Local, Discovery.Driver, _options.Random, CreateLogger("Discovery"), multicast);
         }
 
         if (_options.DhtNodes.Count == 0)
@@ -164,30 +164,30 @@ public sealed partial class Network
             Random = _options.Random,
         };
         yield return _options.DhtScheme == DhtScheme.SlotChain
-            ? new SlotSearch(Local, Discovery.Driver, dht, LoggerOf("Discovery"))
-            : new SharedRecordSearch(Local, Discovery.Driver, dht, LoggerOf("Discovery"));
+            ? new SlotSearch(Local, Discovery.Driver, dht, CreateLogger("Discovery"))
+            : new SharedRecordSearch(Local, Discovery.Driver, dht, CreateLogger("Discovery"));
     }
 
     /// <summary>Logs the configured network interfaces that do not exist. This is not an error, because an interface may appear later.</summary>
-    private void CheckInterfaces(IReadOnlyList<string> wanted)
+    private void LogMissingInterfaces(IReadOnlyList<string> configuredNames)
     {
-        if (wanted.Count == 0 || LocalInterfaces.Names() is not { Count: > 0 } names)
+        if (configuredNames.Count == 0 || LocalInterfaces.GetNames() is not { Count: > 0 } names)
             return;
-        if (wanted.Except(names, StringComparer.Ordinal).ToArray() is { Length: > 0 } missing)
-            DiscoveryLog.NoSuchInterface(LoggerOf("Discovery"), string.Join(", ", missing), string.Join(", ", names));
+        if (configuredNames.Except(names, StringComparer.Ordinal).ToArray() is { Length: > 0 } missingNames)
+            DiscoveryLog.NoSuchInterface(CreateLogger("Discovery"), string.Join(", ", missingNames), string.Join(", ", names));
     }
 
     private StreamsSubsystem AddStreams()
     {
-        var context = new StreamContext(Discovery, LoggerOf("Streams"))
+        var context = new StreamContext(Discovery, CreateLogger("Streams"))
         {
             Options = _options.Streams,
             IsFormatImplicit = _options.Policy.IsFormatImplicit,
             RejectsUnsafeTickets = _options.Groups.Policy.IsStrict,
             DefaultFormat = _options.Format,
-            Metrics = new StreamMetrics(MosaikDiagnostics.MeterOf(_options.MeterFactory), NetworkId),
-            Failure = () => Local.Failure,
-            Stopping = _termination.Token,
+            Metrics = new StreamMetrics(MosaikDiagnostics.GetMeter(_options.MeterFactory), NetworkId),
+            GetFailure = () => Local.Failure,
+            StoppingToken = _termination.Token,
         };
         var subsystem = new StreamsSubsystem(Local, context);
         _streams = subsystem.Streams;
@@ -196,40 +196,40 @@ public sealed partial class Network
 
     private ProtocolsSubsystem AddProtocols()
     {
-        var subsystem = new ProtocolsSubsystem(Local, Discovery, LoggerOf("Protocols"));
+        var subsystem = new ProtocolsSubsystem(Local, Discovery, CreateLogger("Protocols"));
         _protocols = new NetworkProtocols(subsystem);
         return subsystem;
     }
 
     private GroupsSubsystem AddGroups()
     {
-        var context = new GroupsContext(Discovery, LoggerOf("Groups"))
+        var context = new GroupsContext(Discovery, CreateLogger("Groups"))
         {
             Options = _options.Groups,
             DefaultFormat = _options.Format,
-            Data = _data,
+            Data = _dataDirectory,
             Budget = new NodeBudget(
                 QuotaSetting.Parse(_options.MemoryQuota),
-                _data is null ? null : QuotaSetting.Parse(_options.DiskQuota),
-                _options.Resources ?? (_options.Scheduler is not IContinuationScheduler && _options.Disk.Disk is null ? new SystemProbe() : null)),
+                _dataDirectory is null ? null : QuotaSetting.Parse(_options.DiskQuota),
+                _options.ResourceProbe ?? (_options.Scheduler is not IContinuationScheduler && _options.Disk.Disk is null ? new SystemProbe() : null)),
             Profile = (_options.Zone, _options.SharesStatus ? Local.Name : null),
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
-            VoteHandoverTime = _options.ShutdownTimeout * VoteHandoverShare,
+            VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction,
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
-            Meter = MosaikDiagnostics.MeterOf(_options.MeterFactory),
+            Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
         };
         var subsystem = new GroupsSubsystem(Local, context);
         _groups = subsystem.Groups;
         context.Backup = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) : null;
         var services = new ServiceRegistry(_groups);
-        _collections = new NetworkCollections(services, Streams, LoggerOf("Collections"));
-        _groups.BeforeLeaving = services.BeforeLeavingAsync;
-        context.Budget.LimitDecoded = limit =>
+        _collections = new NetworkCollections(services, Streams, CreateLogger("Collections"));
+        _groups.BeforeLeaving = services.PrepareToLeaveAsync;
+        context.Budget.LimitDecodedValues = limit =>
         {
-            Collections.Decoded.Limit = limit;
-            return Collections.Decoded.Bytes;
+            Collections.DecodedCache.MaxBytes = limit;
+            return Collections.DecodedCache.Bytes;
         };
-        _jobs = new NetworkJobs(services, LoggerOf("Jobs"));
+        _jobs = new NetworkJobs(services, CreateLogger("Jobs"));
         AddMonitor();
         return subsystem;
     }
@@ -237,14 +237,14 @@ public sealed partial class Network
     private void AddMonitor()
     {
         var peerNames = new PeerNameCache(Local);
-        var seeds = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
+        var seedCount = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
             + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
-        var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, seeds);
+        var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, seedCount);
         _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? ClosedPortProbe.IsClosedAsync : null));
-        _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobTime));
+        _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold));
         if (_options.ReportsHealth || _options.PrometheusEndpoint is not null)
         {
-            Local.StartBackgroundTask(new HealthReporter(Local, _monitor.Watch, MosaikDiagnostics.MeterOf(_options.MeterFactory), LoggerOf("Health")).RunAsync);
+            Local.StartBackgroundTask(new HealthReporter(Local, _monitor.CreateWatcher, MosaikDiagnostics.GetMeter(_options.MeterFactory), CreateLogger("Health")).RunAsync);
             if (_options.Replicas > 1)
                 Local.WaitingLogLevel = LogLevel.Information;
         }

@@ -27,7 +27,7 @@ public sealed partial class Network
         var registry = Discovery.Driver.Readiness;
         var node = registry.GetContext();
         var findings = registry.Components.Where(component => component.AffectsReadiness && isIncluded(component))
-            .Select(component => (Part: component, Verdict: component.Check(node)))
+            .Select(component => (Part: component, Verdict: component.CheckReadiness(node)))
             .Where(static finding => finding.Verdict.State != ComponentState.Ready)
             .OrderByDescending(static finding => finding.Verdict.State)
             .Select(static finding => (finding.Verdict.State, finding.Verdict.IsWaitingForPeers, finding.Verdict.AffectsAllReplicas, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
@@ -39,7 +39,7 @@ public sealed partial class Network
         if (findings.Count > MaxReasons)
             reasons.Add($"{findings.Count - MaxReasons} more components are affected.");
         if (!isReady)
-            reasons.AddRange(CausesOf(node, findings.Exists(static finding => finding.IsWaitingForPeers)));
+            reasons.AddRange(GetLikelyCauses(node, findings.Exists(static finding => finding.IsWaitingForPeers)));
         return new NodeReadiness(
             isReady, reasons, [.. findings.Where(static f => f.State == ComponentState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)])
         {
@@ -51,7 +51,7 @@ public sealed partial class Network
     /// Returns the configuration faults that may explain why this node is not ready. Rejected incoming connections are excluded, because
     /// they could come from anyone and do not indicate a local problem.
     /// </summary>
-    private IEnumerable<string> CausesOf(ReadinessContext node, bool isWaitingForPeers)
+    private IEnumerable<string> GetLikelyCauses(ReadinessContext node, bool isWaitingForPeers)
     {
         var faults = Local.Faults.Current
             .Where(static fault => fault.Kind is not (ContactFaultKind.CallerRefused or ContactFaultKind.IdentityCopied or ContactFaultKind.NoAnswer))

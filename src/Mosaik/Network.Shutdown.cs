@@ -11,21 +11,21 @@ public sealed partial class Network
     /// The deadlines of the shutdown phases, as fractions of <see cref="NetworkOptions.ShutdownTimeout"/>. When a deadline passes, the next
     /// phase starts even if the current phase has not finished.
     /// </summary>
-    private const double LingerShare = 0.4, VoteHandoverShare = 0.5, DepartureShare = 0.8, DisposalShare = 0.95;
+    private const double LingerFraction = 0.4, VoteHandoverFraction = 0.5, DepartureFraction = 0.8, DisposalFraction = 0.95;
 
     private void Fail(string component, Exception cause)
     {
-        if (BeginStop(isGraceful: false, cause))
+        if (TryBeginStop(isGraceful: false, cause))
             NetworkLog.SubsystemFailed(_logger, cause, NetworkId, component);
     }
 
-    private bool BeginStop(bool isGraceful, Exception? cause)
+    private bool TryBeginStop(bool isGraceful, Exception? cause)
     {
         lock (_lock)
         {
-            if (_stop is not null)
+            if (_stopTask is not null)
                 return false;
-            _stop = _options.Scheduler.StartApplicationCode(() => StopAsync(isGraceful, cause));
+            _stopTask = _options.Scheduler.StartApplicationCode(() => StopAsync(isGraceful, cause));
             return true;
         }
     }
@@ -33,7 +33,7 @@ public sealed partial class Network
     private Task WhenStoppedAsync()
     {
         lock (_lock)
-            return _stop ?? Task.CompletedTask;
+            return _stopTask ?? Task.CompletedTask;
     }
 
     /// <summary>Notifies peers while the links still work, and then stops the subsystems in reverse startup order.</summary>
@@ -48,8 +48,8 @@ public sealed partial class Network
         {
             // Receivers of a broadcast connect to the sender. Before refusing new connections, give receivers that are still connecting
             // some time to get the messages that were already sent.
-            using var lingering = Until(VoteHandoverShare, _abort.Token);
-            await WaitOrAbandon(RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerShare)), lingering.Token).ConfigureAwait(false);
+            using var lingerDeadline = CreatePhaseDeadline(VoteHandoverFraction, _abort.Token);
+            await WaitOrAbandonAsync(RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerFraction)), lingerDeadline.Token).ConfigureAwait(false);
         }
 
         Local.Router.StopAccepting();
@@ -57,46 +57,46 @@ public sealed partial class Network
         {
             Local.IsGracefulShutdown = true;
             Local.BeginLeaving();
-            using var leaving = Until(DepartureShare, _abort.Token);
+            using var departureDeadline = CreatePhaseDeadline(DepartureFraction, _abort.Token);
 
             // Peers disconnect when they receive the leave notification, so producers must drain their queues first.
             var discovery = _subsystems.OfType<DiscoveryDriver>().ToArray();
-            var total = (_options.ShutdownTimeout * DepartureShare) - _options.TimeProvider.GetElapsedTime(startedAt);
+            var remainingTime = (_options.ShutdownTimeout * DepartureFraction) - _options.TimeProvider.GetElapsedTime(startedAt);
             var window = discovery.Length == 0 ? TimeSpan.Zero : _options.Discovery.GracefulDepartureWindow;
-            var drainTimeout = window < total / 2 ? total - window : total / 2;
-            using (var drained = new Deadline(_options.TimeProvider, drainTimeout, "Draining", null, null, leaving.Token))
-                await LeaveAsync(_subsystems.Except(discovery), drained.Token).ConfigureAwait(false);
-            await LeaveAsync(discovery, leaving.Token).ConfigureAwait(false);
+            var drainTimeout = window < remainingTime / 2 ? remainingTime - window : remainingTime / 2;
+            using (var drainDeadline = new Deadline(_options.TimeProvider, drainTimeout, "Draining", null, null, departureDeadline.Token))
+                await LeaveAsync(_subsystems.Except(discovery), drainDeadline.Token).ConfigureAwait(false);
+            await LeaveAsync(discovery, departureDeadline.Token).ConfigureAwait(false);
         }
 
-        using (var disposal = Until(DisposalShare, CancellationToken.None))
+        using (var disposalDeadline = CreatePhaseDeadline(DisposalFraction, CancellationToken.None))
         {
-            await WaitOrAbandon(RunStep("a callback of Local.Termination", Terminate), disposal.Token).ConfigureAwait(false);
+            await WaitOrAbandonAsync(RunStep("a callback of Local.Termination", Terminate), disposalDeadline.Token).ConfigureAwait(false);
             for (var i = _subsystems.Count - 1; i >= 0; i--)
-                await WaitOrAbandon(RunStep(_subsystems[i].Name, _subsystems[i].DisposeAsync), disposal.Token).ConfigureAwait(false);
+                await WaitOrAbandonAsync(RunStep(_subsystems[i].Name, _subsystems[i].DisposeAsync), disposalDeadline.Token).ConfigureAwait(false);
         }
 
-        using var last = Until(1, CancellationToken.None);
-        await WaitOrAbandon(RunStep("the transport", _transport.DisposeAsync), last.Token).ConfigureAwait(false);
-        await WaitOrAbandon(RunStep("background tasks", WhenAllEndedAsync), last.Token).ConfigureAwait(false);
+        using var finalDeadline = CreatePhaseDeadline(1, CancellationToken.None);
+        await WaitOrAbandonAsync(RunStep("the transport", _transport.DisposeAsync), finalDeadline.Token).ConfigureAwait(false);
+        await WaitOrAbandonAsync(RunStep("background tasks", WaitForBackgroundTasksAsync), finalDeadline.Token).ConfigureAwait(false);
         if (_metricsEndpoint is { } metrics)
-            await WaitOrAbandon(RunStep("the metrics endpoint", metrics.DisposeAsync), last.Token).ConfigureAwait(false);
-        if (Unfinished() is { Length: > 0 } unfinished)
+            await WaitOrAbandonAsync(RunStep("the metrics endpoint", metrics.DisposeAsync), finalDeadline.Token).ConfigureAwait(false);
+        if (FormatRunningSteps() is { Length: > 0 } runningSteps)
         {
-            NetworkLog.LeaveTimedOut(_logger, _options.ShutdownTimeout, unfinished);
+            NetworkLog.LeaveTimedOut(_logger, _options.ShutdownTimeout, runningSteps);
             _transport.Abort();
         }
 
-        _data?.Dispose();
+        _dataDirectory?.Dispose();
         NetworkLog.Stopped(_logger, NetworkId);
         if (cause is null)
             _completion.TrySetResult();
         else
             _completion.TrySetException(cause);
 
-        Deadline Until(double share, CancellationToken token) => new(
+        Deadline CreatePhaseDeadline(double fraction, CancellationToken token) => new(
             _options.TimeProvider,
-            (_options.ShutdownTimeout * share) - _options.TimeProvider.GetElapsedTime(startedAt),
+            (_options.ShutdownTimeout * fraction) - _options.TimeProvider.GetElapsedTime(startedAt),
             "Leaving",
             null,
             null,
@@ -110,11 +110,11 @@ public sealed partial class Network
     }
 
     private ValueTask LeaveAsync(IEnumerable<ISubsystem> subsystems, CancellationToken cancellationToken) =>
-        WaitOrAbandon(Task.WhenAll(subsystems.Select(s => RunStep(s.Name, () => s.LeaveAsync(cancellationToken)))), cancellationToken);
+        WaitOrAbandonAsync(Task.WhenAll(subsystems.Select(s => RunStep(s.Name, () => s.LeaveAsync(cancellationToken)))), cancellationToken);
 
-    private async ValueTask WhenAllEndedAsync()
+    private async ValueTask WaitForBackgroundTasksAsync()
     {
-        await Local.WhenEndedAsync().ConfigureAwait(false);
+        await Local.WaitForBackgroundTasksAsync().ConfigureAwait(false);
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
@@ -143,13 +143,13 @@ public sealed partial class Network
         });
     }
 
-    private string Unfinished()
+    private string FormatRunningSteps()
     {
         lock (_lock)
             return string.Join(", ", _runningSteps.Distinct(StringComparer.Ordinal));
     }
 
-    private static async ValueTask WaitOrAbandon(Task step, CancellationToken cancellationToken)
+    private static async ValueTask WaitOrAbandonAsync(Task step, CancellationToken cancellationToken)
     {
         try
         {

@@ -43,7 +43,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly List<ISubsystem> _subsystems = [];
     private readonly List<string> _runningSteps = [];
     private readonly ITransport _transport;
-    private readonly DataFolder? _data;
+    private readonly DataFolder? _dataDirectory;
     private readonly long _boundAt;
     private readonly MetricsEndpoint.Registration? _metricsEndpoint;
     private NetworkDiscovery? _discovery;
@@ -53,22 +53,22 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private NetworkCollections? _collections;
     private NetworkJobs? _jobs;
     private NetworkMonitor? _monitor;
-    private Task? _stop;
+    private Task? _stopTask;
 
-    private Network(NetworkId networkId, NetworkOptions options, MetricsEndpoint.Registration? metricsEndpoint, DataFolder? data)
+    private Network(NetworkId networkId, NetworkOptions options, MetricsEndpoint.Registration? metricsEndpoint, DataFolder? dataDirectory)
     {
-        (_options, _data) = (options, data);
+        (_options, _dataDirectory) = (options, dataDirectory);
         _metricsEndpoint = metricsEndpoint;
         _loggers = options.LoggerFactory is { } loggers ? new GuardedLoggerFactory(loggers) : null;
-        _logger = LoggerOf("Networking");
+        _logger = CreateLogger("Networking");
         _completion = new Completion(options.Scheduler);
         _tasks = new TaskSet(options.Scheduler);
         NetworkId = networkId;
 
-        var metrics = new NetworkMetrics(MosaikDiagnostics.MeterOf(options.MeterFactory), networkId);
-        var secretKey = data?.Key ?? options.SecretKey ?? SecretKey.Random(options.Random);
+        var metrics = new NetworkMetrics(MosaikDiagnostics.GetMeter(options.MeterFactory), networkId);
+        var secretKey = dataDirectory?.Key ?? options.SecretKey ?? SecretKey.Random(options.Random);
         using (CallerContext.Leave()) // the transport's threads and address monitor outlive this call
-            _transport = Bind(options, secretKey, _loggers);
+            _transport = BindTransport(options, secretKey, _loggers);
         _boundAt = options.TimeProvider.GetTimestamp();
         var links = new LinkContext(options.TimeProvider, options.Scheduler, metrics, _logger, _termination.Token);
         var key = options.Key is null ? null : new NetworkKey(options.Key, options.PreviousKey);
@@ -168,12 +168,12 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// </example>
     public static ValueTask<Network> StartAsync(
         NetworkId networkId, NetworkOptions? options = null, CancellationToken cancellationToken = default) =>
-        StartAsync(networkId, options, Compose, cancellationToken);
+        StartAsync(networkId, options, CreateSubsystems, cancellationToken);
 
     internal static async ValueTask<Network> StartAsync(
         NetworkId networkId,
         NetworkOptions? options,
-        Func<Network, IEnumerable<ISubsystem>> compose,
+        Func<Network, IEnumerable<ISubsystem>> createSubsystems,
         CancellationToken cancellationToken)
     {
         options ??= new NetworkOptions();
@@ -186,7 +186,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         var network = await CreateAsync(networkId, options).ConfigureAwait(false);
         try
         {
-            await network.StartAsync(compose, cancellationToken).ConfigureAwait(false);
+            await network.StartAsync(createSubsystems, cancellationToken).ConfigureAwait(false);
             return network;
         }
         catch
@@ -206,15 +206,15 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         var metrics = options.PrometheusEndpoint is { } endPoint
             ? MetricsEndpoint.Open(endPoint, networkId, options.WaitForPrometheusEndpoint)
             : null;
-        DataFolder? data = null;
+        DataFolder? dataDirectory = null;
         try
         {
-            data = DataFolder.Open(options.DataDirectory, options.Disk, networkId, options.SecretKey, options.Random, options.Scheduler);
-            return new Network(networkId, options, metrics, data);
+            dataDirectory = DataFolder.Open(options.DataDirectory, options.Disk, networkId, options.SecretKey, options.Random, options.Scheduler);
+            return new Network(networkId, options, metrics, dataDirectory);
         }
         catch
         {
-            data?.Dispose();
+            dataDirectory?.Dispose();
             if (metrics is not null)
                 await metrics.DisposeAsync().ConfigureAwait(false);
             throw;
@@ -238,7 +238,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     public void Abort()
     {
         _abort.Cancel(); // also interrupts a graceful shutdown that is in progress
-        BeginStop(isGraceful: false, cause: null);
+        TryBeginStop(isGraceful: false, cause: null);
     }
 
     /// <summary>
@@ -248,7 +248,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// <returns>A task that completes when the node has stopped.</returns>
     public async ValueTask DisposeAsync()
     {
-        BeginStop(isGraceful: true, cause: null);
+        TryBeginStop(isGraceful: true, cause: null);
         await WhenStoppedAsync().ConfigureAwait(false);
     }
 
@@ -256,25 +256,25 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     /// <summary>Starts the subsystems in order, starts to accept connections, and waits until the node is online.</summary>
-    private async ValueTask StartAsync(Func<Network, IEnumerable<ISubsystem>> compose, CancellationToken cancellationToken)
+    private async ValueTask StartAsync(Func<Network, IEnumerable<ISubsystem>> createSubsystems, CancellationToken cancellationToken)
     {
-        using var start = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _termination.Token);
+        using var startCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _termination.Token);
         try
         {
-            foreach (var subsystem in compose(this))
+            foreach (var subsystem in createSubsystems(this))
             {
                 _subsystems.Add(subsystem);
-                await subsystem.StartAsync(start.Token).ConfigureAwait(false);
+                await subsystem.StartAsync(startCancellation.Token).ConfigureAwait(false);
             }
 
             // A custom transport does not support relays.
             var hasRelays = _options.Relay.Urls.Count > 0 && _options.TransportFactory is null;
             if (hasRelays)
-                Local.WaitForRelay();
+                Local.StartWaitingForRelay();
             Local.Router.Register(WireProtocol.Address, new ObservedAddressHandler());
             Local.Router.Start();
-            Local.OnInstalled();
-            await WaitUntilOnlineAsync(start.Token).ConfigureAwait(false);
+            Local.OnProtocolsRegistered();
+            await WaitUntilOnlineAsync(startCancellation.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
@@ -321,8 +321,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
                 Fail("announcing", e);
             }
         });
-        var left = _options.OnlineTimeout - _options.TimeProvider.GetElapsedTime(_boundAt);
-        using var deadline = new Deadline(_options.TimeProvider, left, "Waiting to come online", null, null, cancellationToken);
+        var remainingTime = _options.OnlineTimeout - _options.TimeProvider.GetElapsedTime(_boundAt);
+        using var deadline = new Deadline(_options.TimeProvider, remainingTime, "Waiting to come online", null, null, cancellationToken);
         try
         {
             await online.WaitAsync(deadline.Token).ConfigureAwait(false);
@@ -332,10 +332,10 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         {
             // A zero timeout means that the application chose not to wait for a relay, so no warning is needed. The relay client logs its
             // own failures.
-            var awaitedRelay = Local.StopWaitingForRelay();
-            if (awaitedRelay && _options.OnlineTimeout == TimeSpan.Zero)
+            var wasWaitingForRelay = Local.StopWaitingForRelay();
+            if (wasWaitingForRelay && _options.OnlineTimeout == TimeSpan.Zero)
                 return;
-            if (awaitedRelay)
+            if (wasWaitingForRelay)
                 NetworkLog.NoRelay(_logger, _options.OnlineTimeout, string.Join(", ", _options.Relay.Urls));
             if (!Local.IsOnline)
                 NetworkLog.NotOnline(_logger, _options.OnlineTimeout);

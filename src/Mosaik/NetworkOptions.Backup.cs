@@ -46,20 +46,20 @@ public sealed partial record NetworkOptions
     {
         var (backup, source) = (ParseLocation(Backup, nameof(Backup)), ParseLocation(RestoreFrom, nameof(RestoreFrom)));
         if (backup?.Time is not null)
-            throw Invalid(nameof(Backup), $"must not contain a time, which belongs in {nameof(RestoreFrom)}");
+            throw CreateOptionException(nameof(Backup), $"must not contain a time, which belongs in {nameof(RestoreFrom)}");
 
         // A number without a unit means seconds in the configuration, so "30" must not delete a month of restore points.
         if (BackupRetention < TimeSpan.FromHours(1))
-            throw Invalid(nameof(BackupRetention), "must be at least 1 hour; write 30 days as 30d");
-        CheckBackupKey(BackupKey, nameof(BackupKey));
-        CheckBackupKey(PreviousBackupKey, nameof(PreviousBackupKey));
+            throw CreateOptionException(nameof(BackupRetention), "must be at least 1 hour; write 30 days as 30d");
+        ValidateBackupKey(BackupKey, nameof(BackupKey));
+        ValidateBackupKey(PreviousBackupKey, nameof(PreviousBackupKey));
         return (backup ?? source) is null ? null : AdjustBackup(new BackupSettings(backup, source, new ObjectCodec(BackupKey, PreviousBackupKey), BackupRetention, new BackupLimits()));
     }
 
-    private static void CheckBackupKey(string? key, string property)
+    private static void ValidateBackupKey(string? key, string property)
     {
         if (key is not null && SettingText.Trim(key).Length < MinBackupKeyLength)
-            throw Invalid(property, "must have at least 32 characters; generate a key with 'openssl rand -hex 32'");
+            throw CreateOptionException(property, "must have at least 32 characters; generate a key with 'openssl rand -hex 32'");
     }
 
     private static BackupLocation? ParseLocation(string? text, string property)
@@ -70,7 +70,7 @@ public sealed partial record NetworkOptions
         }
         catch (FormatException error)
         {
-            throw Invalid(property, $"cannot be used: {error.Message}");
+            throw CreateOptionException(property, $"cannot be used: {error.Message}");
         }
     }
 }

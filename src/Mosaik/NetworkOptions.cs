@@ -300,13 +300,13 @@ public sealed partial record NetworkOptions
     internal bool ReportsHealth { get; init; }
 
     /// <summary>How long a job may run before the status reports it. Tests shorten this time.</summary>
-    internal TimeSpan HungJobTime { get; init; } = TimeSpan.FromHours(1);
+    internal TimeSpan HungJobThreshold { get; init; } = TimeSpan.FromHours(1);
 
     /// <summary>The disk and its limits. Tests use in-memory disks and small limits.</summary>
     internal DiskSetup Disk { get; init; } = new();
 
     /// <summary>Replaces the measurement of memory and disk usage, for tests.</summary>
-    internal IResourceProbe? Resources { get; init; }
+    internal IResourceProbe? ResourceProbe { get; init; }
 
     /// <summary>
     /// A function that creates the node's transport. Null (the default) uses QUIC (<see cref="QuicTransport"/>).
@@ -339,100 +339,100 @@ public sealed partial record NetworkOptions
     /// </exception>
     public void Validate()
     {
-        OptionCheck.Name(Name, $"{nameof(NetworkOptions)}.{nameof(Name)}");
+        OptionCheck.RequireValidName(Name, $"{nameof(NetworkOptions)}.{nameof(Name)}");
         if (DataDirectory is { } path && (string.IsNullOrWhiteSpace(path) || path.Contains('\0', StringComparison.Ordinal)))
-            throw Invalid(nameof(DataDirectory), "must be a valid path, or null to keep all state in memory");
-        NotNull(Relay, nameof(Relay));
-        NotNull(BindAddresses, nameof(BindAddresses));
-        NotNull(Discovery, nameof(Discovery));
-        NotNull(Peers, nameof(Peers));
+            throw CreateOptionException(nameof(DataDirectory), "must be a valid path, or null to keep all state in memory");
+        ThrowIfNull(Relay, nameof(Relay));
+        ThrowIfNull(BindAddresses, nameof(BindAddresses));
+        ThrowIfNull(Discovery, nameof(Discovery));
+        ThrowIfNull(Peers, nameof(Peers));
         foreach (var peer in Peers)
         {
-            NotNull(peer, nameof(Peers));
+            ThrowIfNull(peer, nameof(Peers));
             if (PeerSetting.Validate(peer) is { } problem)
-                throw Invalid(nameof(Peers), $"must contain only ID@HOST:PORT or dns:HOST:PORT: {problem}");
-            if (RelayOnly && PeerSetting.HostOf(peer) is not null)
-                throw Invalid(nameof(RelayOnly),
+                throw CreateOptionException(nameof(Peers), $"must contain only ID@HOST:PORT or dns:HOST:PORT: {problem}");
+            if (RelayOnly && PeerSetting.ParseDnsHost(peer) is not null)
+                throw CreateOptionException(nameof(RelayOnly),
                     $"is set, but {nameof(Peers)} contains a dns: entry; a relay can find a peer only by its id");
         }
 
         ParseBackupSettings();
-        CheckKey(Key, nameof(Key));
-        CheckKey(PreviousKey, nameof(PreviousKey));
+        ValidateKey(Key, nameof(Key));
+        ValidateKey(PreviousKey, nameof(PreviousKey));
         if (PreviousKey is not null && Key is null)
-            throw Invalid(nameof(PreviousKey), $"is set, but {nameof(Key)} is not");
-        NotNull(Format, nameof(Format));
+            throw CreateOptionException(nameof(PreviousKey), $"is set, but {nameof(Key)} is not");
+        ThrowIfNull(Format, nameof(Format));
         if (Replicas < 1)
-            throw Invalid(nameof(Replicas), "must be at least 1");
+            throw CreateOptionException(nameof(Replicas), "must be at least 1");
         if (Zone is not null && !RecentNames.IsValidName(Zone))
-            throw Invalid(nameof(Zone), $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
+            throw CreateOptionException(nameof(Zone), $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
         if (MemoryQuota is not null && QuotaSetting.Parse(MemoryQuota) is null)
-            throw Invalid(nameof(MemoryQuota), QuotaSetting.Requirement);
+            throw CreateOptionException(nameof(MemoryQuota), QuotaSetting.FormatRequirement);
         if (DiskQuota is not null && QuotaSetting.Parse(DiskQuota) is null)
-            throw Invalid(nameof(DiskQuota), QuotaSetting.Requirement);
+            throw CreateOptionException(nameof(DiskQuota), QuotaSetting.FormatRequirement);
         if (ClusterId is not null && !Guid.TryParse(ClusterId, out _))
-            throw Invalid(nameof(ClusterId), "must be the UUID that 'mosaik status' shows, or null for the first deployment");
+            throw CreateOptionException(nameof(ClusterId), "must be the UUID that 'mosaik status' shows, or null for the first deployment");
 
-        NotNull(MdnsInterfaces, nameof(MdnsInterfaces));
+        ThrowIfNull(MdnsInterfaces, nameof(MdnsInterfaces));
         foreach (var name in MdnsInterfaces)
-            NotNull(name, nameof(MdnsInterfaces));
-        NotNull(DhtNodes, nameof(DhtNodes));
+            ThrowIfNull(name, nameof(MdnsInterfaces));
+        ThrowIfNull(DhtNodes, nameof(DhtNodes));
         foreach (var node in DhtNodes)
         {
             if (!DhtOptions.IsHostAndPort(node))
-                throw Invalid(nameof(DhtNodes), $"contains \"{node}\", which is not host:port with a name or an IPv4 address");
+                throw CreateOptionException(nameof(DhtNodes), $"contains \"{node}\", which is not host:port with a name or an IPv4 address");
         }
 
         if (!Enum.IsDefined(DhtScheme))
-            throw Invalid(nameof(DhtScheme), $"must be a defined enum value, but is {DhtScheme:D}");
-        NotNull(TimeProvider, nameof(TimeProvider));
-        NotNull(Scheduler, nameof(Scheduler));
-        NotNull(Random, nameof(Random));
-        NotNull(Streams, nameof(Streams));
+            throw CreateOptionException(nameof(DhtScheme), $"must be a defined enum value, but is {DhtScheme:D}");
+        ThrowIfNull(TimeProvider, nameof(TimeProvider));
+        ThrowIfNull(Scheduler, nameof(Scheduler));
+        ThrowIfNull(Random, nameof(Random));
+        ThrowIfNull(Streams, nameof(Streams));
         Streams.Validate();
-        NotNull(Groups, nameof(Groups));
+        ThrowIfNull(Groups, nameof(Groups));
         Groups.Validate();
         if (Relay is RelayMode.CustomRelays { Urls: var urls })
         {
             if (urls is null or { Count: 0 })
-                throw Invalid(nameof(Relay), "must contain at least one relay URL");
+                throw CreateOptionException(nameof(Relay), "must contain at least one relay URL");
             foreach (var url in urls)
             {
                 if (url is null || !RelayUrl.IsCanonical(url))
                 {
-                    throw Invalid(
+                    throw CreateOptionException(
                         nameof(Relay), $"contains \"{url}\", which is not a relay URL such as https://relay.example.org or http://10.0.0.1:3340");
                 }
             }
         }
 
         if (RelayToken?.Trim().All(static c => c is >= ' ' and < '\x7f') == false)
-            throw Invalid(nameof(RelayToken), "must contain only printable ASCII characters, because it is sent in an HTTP header");
+            throw CreateOptionException(nameof(RelayToken), "must contain only printable ASCII characters, because it is sent in an HTTP header");
         if (RelayOnly && Relay.Urls.Count == 0)
-            throw Invalid(nameof(RelayOnly), $"is set, but {nameof(Relay)} has no relays");
+            throw CreateOptionException(nameof(RelayOnly), $"is set, but {nameof(Relay)} has no relays");
         if (RelayOnly && BindAddresses.Count > 0)
-            throw Invalid(nameof(RelayOnly), $"is set, so no UDP port is opened and {nameof(BindAddresses)} must be empty");
+            throw CreateOptionException(nameof(RelayOnly), $"is set, so no UDP port is opened and {nameof(BindAddresses)} must be empty");
 
         for (var i = 0; i < BindAddresses.Count; i++)
         {
             var address = BindAddresses[i];
-            NotNull(address, nameof(BindAddresses));
+            ThrowIfNull(address, nameof(BindAddresses));
             if (address.Port != 0 && BindAddresses.Take(i).Contains(address))
-                throw Invalid(nameof(BindAddresses), $"contains {address} twice");
+                throw CreateOptionException(nameof(BindAddresses), $"contains {address} twice");
         }
 
         Discovery.Validate();
         if (OnlineTimeout < TimeSpan.Zero)
-            throw Invalid(nameof(OnlineTimeout), "must not be negative");
+            throw CreateOptionException(nameof(OnlineTimeout), "must not be negative");
         if (ShutdownTimeout <= TimeSpan.Zero)
-            throw Invalid(nameof(ShutdownTimeout), "must be longer than zero");
+            throw CreateOptionException(nameof(ShutdownTimeout), "must be longer than zero");
         if (BusyPolling < TimeSpan.Zero || BusyPolling > QuicOptions.LongestBusyPolling)
-            throw Invalid(nameof(BusyPolling), $"must be between zero and {QuicOptions.LongestBusyPolling.TotalSeconds} s");
+            throw CreateOptionException(nameof(BusyPolling), $"must be between zero and {QuicOptions.LongestBusyPolling.TotalSeconds} s");
         if (!Enum.IsDefined(CongestionControl))
-            throw Invalid(nameof(CongestionControl), $"must be Cubic or Bbr, but is {CongestionControl}");
+            throw CreateOptionException(nameof(CongestionControl), $"must be Cubic or Bbr, but is {CongestionControl}");
         if (MaxDatagramSize is < QuicOptions.SmallestMaxDatagramSize or > QuicOptions.LargestMaxDatagramSize)
         {
-            throw Invalid(
+            throw CreateOptionException(
                 nameof(MaxDatagramSize),
                 $"must be between {QuicOptions.SmallestMaxDatagramSize} and {QuicOptions.LargestMaxDatagramSize}");
         }
@@ -443,25 +443,25 @@ public sealed partial record NetworkOptions
     public override string ToString() =>
         $"{nameof(NetworkOptions)} {{ {nameof(BindAddresses)} = {string.Join(", ", BindAddresses ?? [])}, {nameof(Relay)} = {string.Join(", ", Relay?.Urls ?? [])} }}";
 
-    private static MosaikConfigurationException Invalid(string property, string problem) =>
+    private static MosaikConfigurationException CreateOptionException(string property, string problem) =>
         new($"{nameof(NetworkOptions)}.{property}", problem);
 
-    private static void CheckKey(string? key, string property)
+    private static void ValidateKey(string? key, string property)
     {
         try
         {
             if (key is not null)
-                NetworkKey.Read(key);
+                NetworkKey.Parse(key);
         }
         catch (FormatException e)
         {
-            throw Invalid(property, $"cannot be used: {e.Message.TrimEnd('.')}");
+            throw CreateOptionException(property, $"cannot be used: {e.Message.TrimEnd('.')}");
         }
     }
 
-    private static void NotNull(object? value, string property)
+    private static void ThrowIfNull(object? value, string property)
     {
         if (value is null)
-            throw Invalid(property, "must not be null or contain null");
+            throw CreateOptionException(property, "must not be null or contain null");
     }
 }

@@ -58,7 +58,7 @@ internal static class Modules
         ["Crypto"] = [],
         ["Tls"] = ["Crypto"],
         ["Congestion"] = [],
-        ["Turns"] = [],
+        ["Scheduling"] = [],
         ["Recovery"] = ["Wire", "Congestion"],
         ["Paths"] = ["Wire", "Recovery", "Congestion"],
         ["Streams"] = ["Wire", "Recovery"],

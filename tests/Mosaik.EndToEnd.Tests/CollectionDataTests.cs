@@ -74,7 +74,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
         Assert.Equal(Rows, (await SucceedAsync("table", "export", "target", "-", "--prefix", "x")).Output);
         Assert.Equal("[1]\n", await PrintAsync("table", "get", "target", """{"Site":"x","Shelf":10}"""));
         var (browser, state, _) = Assert.NotNull(Node.Collections.Browse("target"));
-        Assert.Equal("[3]", Assert.Single(browser.Read(state, 0, "-2").Rows).Cells[1]);
+        Assert.Equal("[3]", Assert.Single(browser.ReadPage(state, 0, "-2").Rows).Cells[1]);
 
         Assert.Equal(0, (await ToolCall.RunAsync("group", "backup", "source", PathOf("backup"), "--data", PathOf("data"))).ExitCode);
         Assert.Equal(0, (await ToolCall.RunAsync("group", "restore", PathOf("backup"), "--data", PathOf("restored"))).ExitCode);

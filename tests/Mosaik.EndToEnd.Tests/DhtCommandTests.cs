@@ -93,7 +93,7 @@ public sealed class DhtCommandTests
 
     private static DhtNode OpenServer() => new(new DhtOptions
     {
-        Bind = new IPEndPoint(IPAddress.Loopback, 0),
+        BindEndPoint = new IPEndPoint(IPAddress.Loopback, 0),
         Settings = new DhtSettings { IsServer = true },
     });
 }

@@ -121,10 +121,10 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         var stuck = await StatusAsync(static call => call.Errors.Contains(why, StringComparison.Ordinal));
         Assert.Equal(1, stuck.ExitCode);
         Assert.Contains($"cannot accept writes: {why}", stuck.Output, StringComparison.Ordinal);
-        await using (var live = _running[1].Monitor.Watch(new() { Interval = TimeSpan.FromMilliseconds(100) }))
+        await using (var live = _running[1].Monitor.CreateWatcher(new() { Interval = TimeSpan.FromMilliseconds(100) }))
         {
-            await BusyMachine.UntilAsync(() => Screen.Lines(live.Overview, 80, 24).Any(static line => line.Contains("2 of 3 voters have restarted", StringComparison.Ordinal))
-                && OverviewJson.Of(live.Overview).Contains($"\"cannotWrite\":\"{why}", StringComparison.Ordinal));
+            await BusyMachine.UntilAsync(() => OverviewRenderer.RenderLines(live.Overview, 80, 24).Any(static line => line.Contains("2 of 3 voters have restarted", StringComparison.Ordinal))
+                && OverviewJson.Format(live.Overview).Contains($"\"cannotWrite\":\"{why}", StringComparison.Ordinal));
         }
 
         await FailAsync("in use by a running node", "group", "recover", Name, "--data", data, "--yes");

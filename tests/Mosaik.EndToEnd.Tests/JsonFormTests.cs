@@ -79,11 +79,11 @@ public sealed class JsonFormTests
         Check('"', "\"\\\"\"");
         Check<byte[]>([255], "\"/w==\"");
         Check(new Dictionary<string, List<bool?>> { ["k"] = [true, null] }, """{"k":[true,null]}""");
-        Assert.Same(JsonForm.Opaque, JsonForm.Of(WireNames.Of<List<Order>>(), "value", null));
+        Assert.Same(JsonTranscoder.Opaque, JsonTranscoder.Create(WireNames.Of<List<Order>>(), "value", null));
 
         static void Check<T>(T value, string json)
         {
-            var (form, bytes) = (JsonForm.Of(WireNames.Of<T>(), "value", null), PostcardSerializer.Default.Encode(value));
+            var (form, bytes) = (JsonTranscoder.Create(WireNames.Of<T>(), "value", null), PostcardSerializer.Default.Encode(value));
             Assert.Equal(json, form.ToJson(bytes));
             Assert.Equal(bytes, Encode(form, json));
         }
@@ -103,14 +103,14 @@ public sealed class JsonFormTests
         Assert.Equal("""{"A":1,"B":3}""", FormOf<Longer>().ToJson(old));
         Assert.Null(FormOf<Short>().ToJson(next));
 
-        var remembering = JsonForm.Of("", "value", LayoutOf<Short>().Merge(LayoutOf<Longer>()));
+        var remembering = JsonTranscoder.Create("", "value", LayoutOf<Short>().Merge(LayoutOf<Longer>()));
         Assert.Equal(("""{"A":1}""", """{"A":1,"B":9}"""), (remembering.ToJson(old), remembering.ToJson(next)));
     }
 
     [Fact]
     public void Damaged_bytes_are_shown_without_loss_in_one_form_or_the_other()
     {
-        var (type, original) = (new RawType("Order") { Form = FormOf<Order>() }, PostcardSerializer.Default.Encode(Sample));
+        var (type, original) = (new RawType("Order") { Codec = FormOf<Order>() }, PostcardSerializer.Default.Encode(Sample));
         HashSet<string> fields = [];
         for (var i = 0; i < 8 * original.Length; i++)
         {
@@ -129,10 +129,10 @@ public sealed class JsonFormTests
     public void An_infinitely_recursive_layout_does_not_hang()
     {
         LayoutNode roles = new(NodeKind.Roles, "", [new("value", 1)]), empty = new(NodeKind.Record, "Empty", []);
-        var endless = JsonForm.Of("", "value", new Layout([roles, new(NodeKind.Record, "Self", [new("Next", 1)])]));
+        var endless = JsonTranscoder.Create("", "value", new Layout([roles, new(NodeKind.Record, "Self", [new("Next", 1)])]));
         Assert.Null(endless.ToJson(default));
-        Assert.Null(JsonForm.Of("", "value", new Layout([roles, new(NodeKind.Array, "", [new("", 2)], int.MaxValue), empty])).ToJson(default));
-        Assert.Throws<FormatException>(() => Encode(JsonForm.Of("", "value", new Layout([roles, new(NodeKind.Option, "", [new("", 1)])])), "1"));
+        Assert.Null(JsonTranscoder.Create("", "value", new Layout([roles, new(NodeKind.Array, "", [new("", 2)], int.MaxValue), empty])).ToJson(default));
+        Assert.Throws<FormatException>(() => Encode(JsonTranscoder.Create("", "value", new Layout([roles, new(NodeKind.Option, "", [new("", 1)])])), "1"));
     }
 
     [Fact]
@@ -142,18 +142,18 @@ public sealed class JsonFormTests
         using (var bar = new ProgressBar(errors, 1000) { IsVisible = true })
         {
             for (var done = 1; done <= 1000; done++)
-                bar.Show(done);
+                bar.Report(done);
         }
 
         var drawn = errors.ToString().Split('\r', StringSplitOptions.RemoveEmptyEntries);
         Assert.Equal((102, "[############             ]  50%  500 of 1000", ""), (drawn.Length, drawn[50], drawn[^1].Trim()));
     }
 
-    private static Layout LayoutOf<T>() => Layout.Of(("value", LayoutUse.Value, PostcardSerializer.Default.GetConverter<T>()));
+    private static Layout LayoutOf<T>() => Layout.Create(("value", LayoutUse.Value, PostcardSerializer.Default.GetConverter<T>()));
 
-    private static JsonForm FormOf<T>() => JsonForm.Of(WireNames.Of<T>(), "value", LayoutOf<T>());
+    private static JsonTranscoder FormOf<T>() => JsonTranscoder.Create(WireNames.Of<T>(), "value", LayoutOf<T>());
 
-    private static byte[] Encode(JsonForm form, string json) => form.FromJson(JsonElement.Parse(json));
+    private static byte[] Encode(JsonTranscoder form, string json) => form.FromJson(JsonElement.Parse(json));
 
     private sealed record Order(
         Guid Id, decimal Total, State State, Rights Rights, DateTimeOffset At, List<string?> Notes, Dictionary<string, int> Stock,

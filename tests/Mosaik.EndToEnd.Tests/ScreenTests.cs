@@ -22,13 +22,13 @@ public sealed class ScreenTests
     private static readonly NetworkOverview WithoutHealth = new("n", Now)
     {
         Nodes = Nodes,
-        NameOf = static id => Nodes.Single(node => node.Id == id).Name,
-        Streams = [.. Enumerable.Range(0, 12).Select(static i => new StreamView($"{i}", $"stream{i}") { Type = "Datum", Sent = i * 1000.5, Bytes = 1e9 })],
+        GetNodeName = static id => Nodes.Single(node => node.Id == id).Name,
+        Streams = [.. Enumerable.Range(0, 12).Select(static i => new StreamView($"{i}", $"stream{i}") { Type = "Datum", SendRate = i * 1000.5, BytesPerSecond = 1e9 })],
         Groups =
         [
             .. Enumerable.Range(0, 9).Select(static i => new GroupView($"{i}", $"group{i}")
             {
-                Type = "Machine", Items = i % 3 == 0 ? i : null, Members = [.. Nodes.Skip(i == 4 ? 10 : 0).Take(3).Select(static node => new MemberView(node.Id, "follower"))],
+                Type = "Machine", ItemCount = i % 3 == 0 ? i : null, Members = [.. Nodes.Skip(i == 4 ? 10 : 0).Take(3).Select(static node => new MemberView(node.Id, "follower"))],
             }),
         ],
     };
@@ -42,26 +42,26 @@ public sealed class ScreenTests
         {
             for (var height = 1; height < 120; height += 13)
             {
-                var lines = Screen.Lines(Example, width, height);
+                var lines = OverviewRenderer.RenderLines(Example, width, height);
                 Assert.InRange(lines.Count, 1, height);
-                Assert.All(lines, line => Assert.InRange(TextWidth.Of(line), 0, width));
+                Assert.All(lines, line => Assert.InRange(TextWidth.Measure(line), 0, width));
             }
         }
 
-        Assert.Equal((6, "倉"), (TextWidth.Of("倉庫🍎"), TextWidth.Truncate("倉庫🍎", 3)));
+        Assert.Equal((6, "倉"), (TextWidth.Measure("倉庫🍎"), TextWidth.Truncate("倉庫🍎", 3)));
     }
 
     [Fact]
     public void A_narrow_terminal_keeps_the_main_columns_and_a_short_one_counts_the_omitted_rows()
     {
-        var narrow = string.Join('\n', Screen.Lines(Example, 32));
+        var narrow = string.Join('\n', OverviewRenderer.RenderLines(Example, 32));
         Assert.StartsWith("web-7 does not answer.\nCause  web-7: its port is\n       closed, so", narrow, StringComparison.Ordinal);
         Assert.Contains("ROLE", narrow, StringComparison.Ordinal);
         Assert.DoesNotContain("TYPE", narrow, StringComparison.Ordinal);
-        var low = string.Join('\n', Screen.Lines(Example, 200, 40));
+        var low = string.Join('\n', OverviewRenderer.RenderLines(Example, 200, 40));
         Assert.Contains("NODES (and ", low, StringComparison.Ordinal);
         Assert.Contains("STREAMS", low, StringComparison.Ordinal);
-        Assert.DoesNotContain(" more)", string.Join('\n', Screen.Lines(Example)), StringComparison.Ordinal);
+        Assert.DoesNotContain(" more)", string.Join('\n', OverviewRenderer.RenderLines(Example)), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -74,7 +74,7 @@ public sealed class ScreenTests
     [InlineData("/web-3\r\e", "! web-7 ", "web-0 ")]
     public void Keys_sort_and_search(string keys, string first, string second)
     {
-        var rows = Screen.Lines(Example, screen: After(keys)).SkipWhile(static line => line != "NODES").Skip(2).ToList();
+        var rows = OverviewRenderer.RenderLines(Example, screen: After(keys)).SkipWhile(static line => line != "NODES").Skip(2).ToList();
         Assert.StartsWith(first, rows[0], StringComparison.Ordinal);
         Assert.StartsWith(second, rows[1], StringComparison.Ordinal);
     }
@@ -82,7 +82,7 @@ public sealed class ScreenTests
     [Fact]
     public void Keys_show_events_and_quit()
     {
-        Assert.Contains("EVENTS", Screen.Lines(Example, screen: After("e")));
+        Assert.Contains("EVENTS", OverviewRenderer.RenderLines(Example, screen: After("e")));
         Assert.Equal((null, null), (After("q"), After("\e")));
     }
 

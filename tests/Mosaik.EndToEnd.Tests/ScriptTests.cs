@@ -30,7 +30,7 @@ public sealed class ScriptTests
     [Fact]
     public void An_event_has_the_current_and_the_released_json_fields()
     {
-        var json = EventsCommand.JsonOf(new EventView(1, DateTimeOffset.UnixEpoch, new NodeEvent(NodeEventKind.TakenBack), []));
+        var json = EventsCommand.FormatJson(new EventView(1, DateTimeOffset.UnixEpoch, new NodeEvent(NodeEventKind.TakenBack), []));
         Assert.Contains("\"kind\":\"takenBack\",\"level\":\"well\"", json, StringComparison.Ordinal);
         Assert.Contains("\"type\":\"rolledBack\",\"health\":\"healthy\"", json, StringComparison.Ordinal);
     }
@@ -42,7 +42,7 @@ public sealed class ScriptTests
     [InlineData(17, "identityConflict", "identityShared"), InlineData(18, "identityConflictResolved", "identityFree")]
     public void An_event_has_its_current_and_its_former_name(int kind, string current, string former)
     {
-        var json = EventsCommand.JsonOf(new EventView(1, DateTimeOffset.UnixEpoch, new NodeEvent((NodeEventKind)kind), []));
+        var json = EventsCommand.FormatJson(new EventView(1, DateTimeOffset.UnixEpoch, new NodeEvent((NodeEventKind)kind), []));
         Assert.EndsWith($$""","reportedBy":[],"toldBy":[],"type":"{{former}}","health":"healthy","event":"{{current}}"}""", json, StringComparison.Ordinal);
     }
 
@@ -109,8 +109,8 @@ public sealed class ScriptTests
     [Fact]
     public void A_line_of_invalid_utf8_keeps_its_bytes_in_JSON()
     {
-        Assert.Equal("""{"line":"Büro"}""", SubCommand.JsonOf([.. "Büro"u8]));
-        Assert.EndsWith(""","base64":"Qvxybw=="}""", SubCommand.JsonOf(Encoding.Latin1.GetBytes("Büro")), StringComparison.Ordinal);
+        Assert.Equal("""{"line":"Büro"}""", SubCommand.FormatJson([.. "Büro"u8]));
+        Assert.EndsWith(""","base64":"Qvxybw=="}""", SubCommand.FormatJson(Encoding.Latin1.GetBytes("Büro")), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -119,7 +119,7 @@ public sealed class ScriptTests
         await using var node = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
         await using var other = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
         await node.SyncWithAsync(other.Local.Address);
-        var (changes, peers) = (new Cli.PeerChanges(), node.Discovery.Catalog.Peers);
+        var (changes, peers) = (new Cli.PeerChangeTracker(), node.Discovery.Catalog.Peers);
         Assert.True(Assert.Single(changes.Update(peers, static _ => "relayed")).IsNew);
         Assert.Empty(changes.Update(peers, static _ => "relayed"));
         Assert.Empty(changes.Update(peers, static _ => null));

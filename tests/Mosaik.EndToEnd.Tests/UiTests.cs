@@ -50,7 +50,7 @@ public sealed class UiTests
         var pages = new List<HttpResponseMessage>();
         for (var i = 0; i < 64; i++)
             pages.Add(await client.GetAsync(url + "events", HttpCompletionOption.ResponseHeadersRead, limit.Token));
-        Assert.Equal(Monitoring.Driver.DashboardPage.MaxOpen - 1, pages.Count(static p => p.IsSuccessStatusCode));
+        Assert.Equal(Monitoring.Driver.DashboardPage.MaxConnectedDashboards - 1, pages.Count(static p => p.IsSuccessStatusCode));
         Assert.StartsWith("{", await client.GetStringAsync(url + "state.json", limit.Token), StringComparison.Ordinal);
         pages.ForEach(static p => p.Dispose());
     }

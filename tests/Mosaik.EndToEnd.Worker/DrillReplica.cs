@@ -25,7 +25,7 @@ internal sealed class DrillReplica(string release)
         builder.Services.AddMosaik("drill", options => options with
         {
             TimeProvider = builder.Configuration.GetValue<bool>("ShiftsClock") ? _clock : options.TimeProvider,
-            HungJobTime = release == "hanging-handler" ? TimeSpan.FromSeconds(6) : options.HungJobTime,
+            HungJobThreshold = release == "hanging-handler" ? TimeSpan.FromSeconds(6) : options.HungJobThreshold,
         });
         using var host = builder.Build();
         await host.StartAsync();

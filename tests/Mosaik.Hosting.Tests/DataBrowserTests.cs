@@ -41,13 +41,13 @@ public sealed class DataBrowserTests
         await using var app = await StartAsync();
         var people = app.Services.GetRequiredService<Map<int, Person>>();
         await people.SetManyAsync(
-            Enumerable.Range(0, ItemTable.MaxScannedItems + 10).Select(static i => KeyValuePair.Create(i, new Person($"Name{i}.", i))), TestContext.Current.CancellationToken);
+            Enumerable.Range(0, ItemRenderer.MaxScannedItems + 10).Select(static i => KeyValuePair.Create(i, new Person($"Name{i}.", i))), TestContext.Current.CancellationToken);
         var (top, last) = (people.First().Value, people.Last().Value.Name);
 
         var first = await GetAsync(app, "");
         var searched = await GetAsync(app, $"search={last.ToUpperInvariant()}");
 
-        Assert.Equal(ItemTable.PageRows, first.Rows.Length);
+        Assert.Equal(ItemRenderer.RowsPerPage, first.Rows.Length);
         Assert.Equal($$"""{"Name":"{{top.Name}}","Points":{{top.Points}}}""", first.Rows[0].Cells[1]);
         Assert.Equal(50, first.Next);
         Assert.Equal(50, (await GetAsync(app, "from=50")).Rows[0].Position);
@@ -60,7 +60,7 @@ public sealed class DataBrowserTests
     public async Task A_long_value_is_shortened_but_searched_completely()
     {
         await using var app = await StartAsync();
-        var person = new Person(new string('y', ItemTable.MaxCellLength) + "end", 1);
+        var person = new Person(new string('y', ItemRenderer.MaxCellLength) + "end", 1);
         await app.Services.GetRequiredService<Map<string, Person>>().SetAsync("key", person, TestContext.Current.CancellationToken);
 
         Assert.EndsWith("yyy…", Assert.Single((await GetAsync(app, "search=end", "json")).Rows).Cells[1], StringComparison.Ordinal);

@@ -32,7 +32,7 @@ public sealed class FormatTests
         await host.StartAsync();
         var stock = host.Services.GetRequiredService<Register<Stock>>();
         await stock.WriteAsync(new Stock(3));
-        Assert.Equal(stored, Encoding.UTF8.GetString(stock.State.Items[0].Part(0)));
+        Assert.Equal(stored, Encoding.UTF8.GetString(stock.State.Items[0].GetPart(0)));
         await Hosts.StopAsync(host);
     }
 

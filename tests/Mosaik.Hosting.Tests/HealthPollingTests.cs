@@ -18,7 +18,7 @@ public sealed class HealthPollingTests
             {
                 var node = await world.StartAsync("shop");
                 node.Collections.Map<int, int>("stock");
-                watchers.Add(node.Monitor.Watch(new WatchSettings { PollsOnlyMembers = true, ProbesPeers = false, MaxPolledNodes = 2 }));
+                watchers.Add(node.Monitor.CreateWatcher(new WatchSettings { PollsOnlyMembers = true, ProbesPeers = false, MaxPolledNodes = 2 }));
                 await world.DelayAsync(TimeSpan.FromSeconds(4));
             }
 

@@ -183,7 +183,7 @@ public sealed class SafeDefaultsTests : ClusterHosts
 
     private sealed class CustomClock : TimeProvider;
 
-    private sealed class UnsafeValidator : ITicketValidator, ITicketWarning
+    private sealed class UnsafeValidator : ITicketValidator, ITicketWarningSource
     {
         public TicketClass Class => TicketClass.From("copied");
 

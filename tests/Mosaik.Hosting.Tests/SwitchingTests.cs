@@ -28,7 +28,7 @@ public sealed class SwitchingTests : ClusterHosts
         Assert.False(IsHalted());
 
         void Add(MosaikBuilder mosaik) => _ = kind == "cache" ? mosaik.AddCache<string, Sale>("sales") : mosaik.AddProducer<Sale>().AddConsumer<Sale>();
-        bool HasMismatch() => node.Local.Findings.Read().Any(static finding => finding.Code == "format-mismatch");
+        bool HasMismatch() => node.Local.Findings.GetFindings().Any(static finding => finding.Code == "format-mismatch");
         bool IsHalted() => node.CheckReadiness() is { IsReady: false } result && result.Reasons.Any(static reason => reason.Contains("Mosaik:Format", StringComparison.Ordinal));
     }
 

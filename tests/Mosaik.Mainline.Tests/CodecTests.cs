@@ -49,7 +49,7 @@ public sealed class CodecTests
     public void Parsed_messages_have_the_expected_fields()
     {
         var value = KrpcMessage.Read(Vectors.Krpc("get-response-value").Hex())!;
-        Assert.Equal(IPEndPoint.Parse("127.0.0.1:6881"), DhtContact.ReadEndPoint(value.Requester));
+        Assert.Equal(IPEndPoint.Parse("127.0.0.1:6881"), DhtContact.ReadEndPoint(value.RequesterEndPoint));
         Assert.Single(DhtContact.ReadAll(value.Body!.GetBytes("nodes")!.Value));
         Assert.Equal(1700000000000000, value.Body.GetInteger("seq"));
         var error = KrpcMessage.Read(Vectors.All.GetProperty("krpc").EnumerateArray()
@@ -73,7 +73,7 @@ public sealed class CodecTests
         foreach (var vector in Vectors.All.GetProperty("bep42").EnumerateArray())
         {
             var address = IPAddress.Parse(vector.Text("ip"));
-            var prefix = NodeId.PrefixOf(address, vector.GetProperty("r").GetByte());
+            var prefix = NodeId.ComputeSecurePrefix(address, vector.GetProperty("r").GetByte());
             Assert.Equal(vector.Text("crc32c"), prefix.ToString("x8", null));
             var id = NodeId.CreateSecure(address, Quic.RandomSource.Cryptographic);
             Assert.True(id.IsSecureFor(address));
@@ -82,7 +82,7 @@ public sealed class CodecTests
 
         Assert.True(default(NodeId).IsSecureFor(IPAddress.Loopback));
         var check = Vectors.All.GetProperty("crc32c_check");
-        Assert.Equal(check.Text("value"), NodeId.Crc32C(Encoding.ASCII.GetBytes(check.Text("text"))).ToString("x8", null));
+        Assert.Equal(check.Text("value"), NodeId.ComputeCrc32C(Encoding.ASCII.GetBytes(check.Text("text"))).ToString("x8", null));
         var token = Vectors.All.GetProperty("token");
         Assert.Equal(token.Hex("token"), ItemStore.ComputeToken(IPAddress.Parse(token.Text("ip")), token.Hex("secret")));
     }

@@ -34,15 +34,15 @@ public sealed class DhtCoreTests
             Assert.True(table.Add(FarContact(i), default));
         var newcomer = FarContact(99);
         Assert.False(table.Add(newcomer, TimeSpan.FromMinutes(14)));
-        Assert.True(table.Add(newcomer, RoutingTable.StaleAfter));
+        Assert.True(table.Add(newcomer, RoutingTable.StaleTimeout));
         Assert.Equal(RoutingTable.BucketSize, table.Count);
-        Assert.Equal(newcomer, Assert.Single(table.Prune(RoutingTable.StaleAfter + TimeSpan.FromSeconds(11), TimeSpan.FromSeconds(10))));
+        Assert.Equal(newcomer, Assert.Single(table.Prune(RoutingTable.StaleTimeout + TimeSpan.FromSeconds(11), TimeSpan.FromSeconds(10))));
     }
 
     [Fact]
     public void A_response_is_accepted_only_from_the_queried_address()
     {
-        var core = new DhtCore(new DhtSettings(), _random, default) { Bootstrap = [Peer] };
+        var core = new DhtCore(new DhtSettings(), _random, default) { BootstrapNodes = [Peer] };
         Lookup? ended = null;
         core.StartLookup(new Lookup(NodeId.CreateRandom(_random)) { OnCompleted = (l, _) => ended = l }, default);
         var query = KrpcMessage.Read(core.Outgoing.Dequeue().Datagram)!;
@@ -64,7 +64,7 @@ public sealed class DhtCoreTests
     public void Private_addresses_from_a_public_node_are_not_queried()
     {
         var start = new IPEndPoint(Public, 6881);
-        var core = new DhtCore(new DhtSettings(), _random, default) { Bootstrap = [start] };
+        var core = new DhtCore(new DhtSettings(), _random, default) { BootstrapNodes = [start] };
         core.StartLookup(new Lookup(NodeId.CreateRandom(_random)), default);
         var query = KrpcMessage.Read(core.Outgoing.Dequeue().Datagram)!;
         IPEndPoint[] named = [.. new[] { "127.0.0.1:22", "192.168.1.1:53", "10.0.0.1:80", "198.51.100.7:6881" }.Select(IPEndPoint.Parse)];
@@ -107,11 +107,11 @@ public sealed class DhtCoreTests
     public void A_store_has_a_bound_and_its_tokens_expire()
     {
         var store = new ItemStore(_random);
-        var token = store.TokenFor(Public, TimeSpan.FromMinutes(5));
+        var token = store.IssueToken(Public, TimeSpan.FromMinutes(5));
         Assert.True(store.IsValidToken(token, Public, TimeSpan.FromMinutes(14)));
         Assert.False(store.IsValidToken(token, Peer.Address, TimeSpan.FromMinutes(14)));
         Assert.False(store.IsValidToken(token, Public, TimeSpan.FromMinutes(15)));
-        var beforeIdle = store.TokenFor(Public, TimeSpan.FromMinutes(20));
+        var beforeIdle = store.IssueToken(Public, TimeSpan.FromMinutes(20));
         Assert.False(store.IsValidToken(beforeIdle, Public, TimeSpan.FromMinutes(30)));
         Assert.Equal(KrpcError.TooLarge, store.Put(Item(1, 1001), null));
         Assert.Equal(KrpcError.BadSignature, store.Put(Item(1, 1) with { Sequence = 2 }, null));

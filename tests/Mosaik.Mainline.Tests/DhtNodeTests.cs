@@ -27,7 +27,7 @@ public sealed class DhtNodeTests
             Assert.Equal(PutResult.CasMismatch, await one.PutAsync(Item(3, "third"), cas: 1));
             Assert.Equal(PutResult.NotMostRecent, await one.PutAsync(Item(1, "late"), cas: null));
             AssertSame(next, await one.GetMostRecentAsync(item.PublicKey));
-            Assert.All(net.Nodes, static n => Assert.True(n.KnownNodes < 50)); // routing tables hold only servers, never clients
+            Assert.All(net.Nodes, static n => Assert.True(n.KnownNodeCount < 50)); // routing tables hold only servers, never clients
         });
     }
 
@@ -117,8 +117,8 @@ public sealed class DhtNodeTests
     public async Task Put_and_get_work_over_real_sockets()
     {
         var bind = new IPEndPoint(IPAddress.Loopback, 0);
-        await using var server = new DhtNode(new DhtOptions { Bind = bind, Settings = new DhtSettings { IsServer = true } });
-        var options = new DhtOptions { Bind = bind, BootstrapNodes = [server.LocalEndPoint.ToString()] };
+        await using var server = new DhtNode(new DhtOptions { BindEndPoint = bind, Settings = new DhtSettings { IsServer = true } });
+        var options = new DhtOptions { BindEndPoint = bind, BootstrapNodes = [server.LocalEndPoint.ToString()] };
         await using var client = new DhtNode(options with { Settings = new DhtSettings { RequestTimeout = BusyMachine.Timeout } });
         var item = Item(1, "first");
         Assert.Equal(PutResult.Stored, await client.PutAsync(item, null));

@@ -28,7 +28,7 @@ public sealed class DhtSearchTests
             await UntilAsync(net, () => nodes.TrueForAll(n => n.Discovery.Catalog.SignedPeersCount == count - 1), seconds);
 
             var there = scheme == DhtScheme.SlotChain ? await ReadSlotsAsync(net) : await ReadAsync(net);
-            Assert.InRange(there.Count, 1, Math.Min(count, scheme == DhtScheme.SlotChain ? SlotRecord.Count : SharedRecord.MaxEntries));
+            Assert.InRange(there.Count, 1, Math.Min(count, scheme == DhtScheme.SlotChain ? SlotRecord.SlotCount : SharedRecord.MaxEntries));
             Assert.Subset(nodes.Select(static n => n.Local.Id).ToHashSet(), there.ToHashSet());
             Assert.Distinct(there);
             foreach (var node in nodes)
@@ -84,7 +84,7 @@ public sealed class DhtSearchTests
             await net.AddServersAsync(5);
             await using var client = net.AddClient();
             var where = TransportAddress.Parse("10.99.0.1:1");
-            foreach (var (i, slot) in SlotRecord.Of(Name).Index())
+            foreach (var (i, slot) in SlotRecord.CreateAll(Name).Index())
             {
                 var dead = new EndpointAddress(SecretKey.FromText($"dead {i}").PeerId, where);
                 var item = MutableItem.Sign(slot.Key.ExportSeed(), slot.Write(dead), 1);
@@ -93,7 +93,7 @@ public sealed class DhtSearchTests
 
             await using Network one = await StartAsync(net, 1, DhtScheme.SlotChain), other = await StartAsync(net, 2, DhtScheme.SlotChain);
             await UntilAsync(net, () => one.Discovery.Catalog.SignedPeersCount == 1, 60);
-            Assert.Equal(SlotRecord.Count, (await ReadSlotsAsync(net)).Count);
+            Assert.Equal(SlotRecord.SlotCount, (await ReadSlotsAsync(net)).Count);
         });
     }
 
@@ -132,7 +132,7 @@ public sealed class DhtSearchTests
     {
         await using var client = net.AddClient();
         var found = new List<PeerId>();
-        foreach (var slot in SlotRecord.Of(Name))
+        foreach (var slot in SlotRecord.CreateAll(Name))
         {
             if (await client.GetMostRecentAsync(slot.Key.PeerId.ToByteArray()) is { } item && slot.Read(item.Value.Span) is { } node)
                 found.Add(node.Id);

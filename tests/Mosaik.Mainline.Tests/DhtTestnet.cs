@@ -69,7 +69,7 @@ internal sealed class DhtTestnet : IDisposable
         return new DhtNode(new DhtOptions
         {
             BootstrapNodes = Bootstrap,
-            Bind = new IPEndPoint(host.Address, 0),
+            BindEndPoint = new IPEndPoint(host.Address, 0),
             Settings = new DhtSettings { IsServer = isServer },
             SocketFactory = host.OpenSocket,
             TimeProvider = Scheduler.TimeProvider,

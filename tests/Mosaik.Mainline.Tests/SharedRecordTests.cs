@@ -33,7 +33,7 @@ public sealed class SharedRecordTests
     public void The_key_is_derived_from_the_network_name()
     {
         Assert.Equal(Vector.Hex("public"), _record.Key.PeerId.ToByteArray());
-        Assert.Equal(Vector.Hex("target"), MutableItem.TargetOf(_record.Key.PeerId.AsSpan()).ToArray());
+        Assert.Equal(Vector.Hex("target"), MutableItem.ComputeTarget(_record.Key.PeerId.AsSpan()).ToArray());
     }
 
     [Theory, MemberData(nameof(Names))]
@@ -45,7 +45,7 @@ public sealed class SharedRecordTests
         Assert.Equal(expected.Select(static e => e.Text("peer")), entries.Select(static e => e.Peer.ToString()));
         Assert.Equal(expected.Select(static e => e.GetProperty("ttl").GetUInt32()), entries.Select(static e => e.TimeToLive));
         Assert.Equal(
-            expected.Select(static e => string.Join(' ', e.GetProperty("strings").EnumerateArray())), entries.Select(static e => string.Join(' ', e.Texts)));
+            expected.Select(static e => string.Join(' ', e.GetProperty("strings").EnumerateArray())), entries.Select(static e => string.Join(' ', e.TxtStrings)));
         var message = _record.Write(entries);
         Assert.Equal(vector.Text("dns"), Convert.ToHexStringLower(message));
         var item = MutableItem.Sign(_record.Key.ExportSeed(), message, long.Parse(vector.Text("timestamp"), null));
@@ -58,8 +58,8 @@ public sealed class SharedRecordTests
         foreach (var vector in Vector.GetProperty("address_attributes").EnumerateArray())
         {
             var address = TransportAddress.Parse(vector.Text("address"));
-            Assert.Equal(vector.Text("text"), AddressText.Write(address));
-            Assert.Equal(address, Assert.Single(AddressText.Read([vector.Text("text"), "4=x", "4=ywBxChFRAA", "6=ywBxChFR", "r=nonsense", "x=y"])));
+            Assert.Equal(vector.Text("text"), DhtAddressCodec.Write(address));
+            Assert.Equal(address, Assert.Single(DhtAddressCodec.Read([vector.Text("text"), "4=x", "4=ywBxChFRAA", "6=ywBxChFR", "r=nonsense", "x=y"])));
         }
     }
 
@@ -67,7 +67,7 @@ public sealed class SharedRecordTests
     public void A_node_adds_its_entry_and_keeps_the_others()
     {
         var second = Find("second");
-        var others = SharedRecord.Age(_record.Read(Find("first").Hex("dns"))!, default, 300_000_000, 0);
+        var others = SharedRecord.ReduceTimeToLive(_record.Read(Find("first").Hex("dns"))!, default, 300_000_000, 0);
         var mine = _record.Read(second.Hex("dns"))![0];
         var merged = _record.Add(others, _ => mine, 1, _random, out var evicted);
         Assert.Empty(evicted);
@@ -83,19 +83,19 @@ public sealed class SharedRecordTests
         Assert.True(_record.IsFull(full));
         var after = _record.Read(vector.Hex("dns"))!;
         var mine = Assert.Single(after, e => full.All(f => f.Peer != e.Peer));
-        var others = SharedRecord.Age(full, mine.Peer, 60_000_000, 0);
+        var others = SharedRecord.ReduceTimeToLive(full, mine.Peer, 60_000_000, 0);
         var merged = _record.Add(others, _ => mine, 1, _random, out var evicted);
         Assert.Equal(vector.Text("dns"), Convert.ToHexStringLower(_record.Write(merged)));
-        Assert.Equal(full.Min(static e => e.Peers), Assert.Single(evicted).Peers);
+        Assert.Equal(full.Min(static e => e.PeerCount), Assert.Single(evicted).PeerCount);
     }
 
     [Fact]
     public void Entries_expire_and_age_by_at_most_ten_minutes_per_write()
     {
         var entries = _record.Read(Find("second").Hex("dns"))!;
-        Assert.Equal([300u], SharedRecord.Age(entries, default, long.MaxValue, 0).Select(static e => e.TimeToLive)); // TTL 600 has expired
-        Assert.Equal(2, SharedRecord.Age(entries, default, long.MinValue, long.MaxValue).Count);
-        Assert.Single(SharedRecord.Age(entries, entries[0].Peer, 0, 0));
+        Assert.Equal([300u], SharedRecord.ReduceTimeToLive(entries, default, long.MaxValue, 0).Select(static e => e.TimeToLive)); // TTL 600 has expired
+        Assert.Equal(2, SharedRecord.ReduceTimeToLive(entries, default, long.MinValue, long.MaxValue).Count);
+        Assert.Single(SharedRecord.ReduceTimeToLive(entries, entries[0].Peer, 0, 0));
     }
 
     [Fact]
@@ -112,7 +112,7 @@ public sealed class SharedRecordTests
     [Fact]
     public void Mutated_records_are_handled_safely()
     {
-        var mine = RecordEntry.Of(SecretKey.FromText("x").PeerId, 900, 1, []);
+        var mine = RecordEntry.Create(SecretKey.FromText("x").PeerId, 900, 1, []);
         byte[][] seeds = [.. Vector.GetProperty("records").EnumerateArray().Select(static r => r.Hex("dns"))];
         for (var i = 0; i < 100_000; i++)
         {
@@ -121,7 +121,7 @@ public sealed class SharedRecordTests
                 message[_random.NextBelow(message.Length)] = (byte)_random.NextBelow(256);
             if (_record.Read(message.AsSpan(0, message.Length - (i % 3 == 0 ? _random.NextBelow(message.Length) : 0))) is not { } entries || i % 20 != 0)
                 continue; // writing takes much longer than reading
-            var others = SharedRecord.Age(entries, default, 0, 0);
+            var others = SharedRecord.ReduceTimeToLive(entries, default, 0, 0);
             var merged = _record.Add(others, _ => mine, 1, _random, out _);
             Assert.InRange(_record.Write(merged).Length, 0, SharedRecord.MaxLength);
         }
@@ -130,5 +130,5 @@ public sealed class SharedRecordTests
     private static JsonElement Find(string name) => Vector.GetProperty("records").EnumerateArray().Single(r => r.Text("name") == name);
 
     private static IEnumerable<string> Chosen(params string[] addresses) =>
-        AddressText.Choose(new EndpointAddress(SecretKey.FromText("x").PeerId, addresses.Select(TransportAddress.Parse))).Select(static a => a.ToString());
+        DhtAddressCodec.SelectForPublishing(new EndpointAddress(SecretKey.FromText("x").PeerId, addresses.Select(TransportAddress.Parse))).Select(static a => a.ToString());
 }

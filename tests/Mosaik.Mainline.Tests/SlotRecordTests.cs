@@ -7,7 +7,7 @@ namespace Mosaik.Mainline.Tests;
 
 public sealed class SlotRecordTests
 {
-    private static readonly SlotRecord[] Slots = SlotRecord.Of(NetworkId.From(Vectors.All.GetProperty("network").Text("text")));
+    private static readonly SlotRecord[] Slots = SlotRecord.CreateAll(NetworkId.From(Vectors.All.GetProperty("network").Text("text")));
 
     private readonly System.Text.Json.JsonElement _record = Vectors.All.GetProperty("slots").GetProperty("record");
 
@@ -19,7 +19,7 @@ public sealed class SlotRecordTests
             var key = Slots[vector.GetProperty("slot").GetInt32()].Key;
             Assert.Equal(vector.Hex("public"), key.PeerId.ToByteArray());
             Assert.Equal(vector.Text("z32"), ZBase32.Encode(key.PeerId.AsSpan()));
-            Assert.Equal(vector.Hex("target"), MutableItem.TargetOf(key.PeerId.AsSpan()).ToArray());
+            Assert.Equal(vector.Hex("target"), MutableItem.ComputeTarget(key.PeerId.AsSpan()).ToArray());
         }
     }
 

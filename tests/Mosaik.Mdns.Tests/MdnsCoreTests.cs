@@ -53,9 +53,9 @@ public sealed class MdnsCoreTests
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero) { HasIpv4 = true };
         var now = TimeSpan.FromMinutes(5);
-        Assert.True(core.TakeDue(now, isIsolated: false)!.Value.IsQuery);
+        Assert.True(core.TakeDueMessage(now, isIsolated: false)!.Value.IsQuery);
         now = core.NextTimeout;
-        Assert.False(core.TakeDue(now, isIsolated: false)!.Value.IsQuery);
+        Assert.False(core.TakeDueMessage(now, isIsolated: false)!.Value.IsQuery);
         Assert.InRange(core.NextTimeout - now, TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(11));
         core.BoostQueryRate(now);
         Assert.InRange(core.NextTimeout - now, TimeSpan.FromSeconds(0.7), TimeSpan.FromSeconds(0.8));
@@ -67,8 +67,8 @@ public sealed class MdnsCoreTests
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero) { HasIpv4 = true };
         core.OnQuery(overIpv6: true, TimeSpan.Zero);
         core.OnQuery(overIpv6: false, TimeSpan.Zero); // ignored: a response to the first query is pending
-        Assert.Equal(new MdnsSendRequest(IsQuery: false, OverIpv6: true), core.TakeDue(core.NextTimeout, isIsolated: true));
-        Assert.Equal(new MdnsSendRequest(IsQuery: true, OverIpv6: false), core.TakeDue(core.NextTimeout, isIsolated: true));
+        Assert.Equal(new MdnsSendRequest(IsQuery: false, OverIpv6: true), core.TakeDueMessage(core.NextTimeout, isIsolated: true));
+        Assert.Equal(new MdnsSendRequest(IsQuery: true, OverIpv6: false), core.TakeDueMessage(core.NextTimeout, isIsolated: true));
     }
 
     [Fact]
@@ -81,7 +81,7 @@ public sealed class MdnsCoreTests
         Assert.False(core.OnResponse(Announcement("a", 1), TimeSpan.Zero)); // nor is the node's own response
         Assert.InRange(core.NextTimeout, TimeSpan.Zero, TimeSpan.FromSeconds(0.2));
         core.OnResponse(Announcement("c", 1), TimeSpan.Zero);
-        Assert.True(core.TakeDue(core.NextTimeout, isIsolated: true)!.Value.IsQuery);
+        Assert.True(core.TakeDueMessage(core.NextTimeout, isIsolated: true)!.Value.IsQuery);
     }
 
     [Fact]
@@ -91,9 +91,9 @@ public sealed class MdnsCoreTests
         Assert.True(core.OnResponse(Announcement("b", 1), TimeSpan.Zero));
         Assert.False(core.OnResponse(Announcement("b", 1), TimeSpan.Zero));
         Assert.True(core.OnResponse(Announcement("b", 2), TimeSpan.Zero));
-        var later = core.LifetimeAt(TimeSpan.Zero);
+        var later = core.GetAnnouncementLifetime(TimeSpan.Zero);
         Assert.Equal(TimeSpan.FromSeconds(30), later);
-        core.TakeDue(later, isIsolated: true);
+        core.TakeDueMessage(later, isIsolated: true);
         Assert.True(core.OnResponse(Announcement("b", 2), later));
     }
 
@@ -104,7 +104,7 @@ public sealed class MdnsCoreTests
         for (var i = 0; i < KnownNodes.Capacity + 100; i++)
             core.OnResponse(Announcement($"{i}", 1), TimeSpan.Zero);
         Assert.Equal(KnownNodes.Capacity, core.NodeCount);
-        Assert.Equal(TimeSpan.FromMinutes(5), core.LifetimeAt(TimeSpan.Zero));
+        Assert.Equal(TimeSpan.FromMinutes(5), core.GetAnnouncementLifetime(TimeSpan.Zero));
     }
 
     private static MdnsAnnouncement Announcement(string name, int port) => new(name, [new IPEndPoint(IPAddress.Parse("10.0.0.1"), port)], []);
@@ -134,7 +134,7 @@ public sealed class MdnsCoreTests
             while (Nodes.MinBy(static n => n.Core.NextTimeout) is { } next && next.Core.NextTimeout <= end)
             {
                 _now = next.Core.NextTimeout;
-                if (next.Core.TakeDue(_now, IsIsolated) is not { } sending)
+                if (next.Core.TakeDueMessage(_now, IsIsolated) is not { } sending)
                     throw new InvalidOperationException("Nothing was due.");
                 _ = sending.IsQuery ? Queries++ : Answers++;
                 foreach (var other in Nodes)

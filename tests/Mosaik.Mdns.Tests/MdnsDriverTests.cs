@@ -41,7 +41,7 @@ public sealed class MdnsDriverTests
         {
             driver.Start();
             await networks.NextJoinAsync();
-            networks.Present = [new MulticastNetwork(3, HasIpv4: false), new MulticastNetwork(4, HasIpv4: true)];
+            networks.Present = [new MulticastInterface(3, HasIpv4: false), new MulticastInterface(4, HasIpv4: true)];
             networks.Changed();
             await networks.NextJoinAsync(time);
             var sent = new HashSet<(int, bool)>();
@@ -108,29 +108,29 @@ public sealed class MdnsDriverTests
     }
 
     /// <summary>Fake multicast networks that the test controls.</summary>
-    private sealed class MemoryNetworks : IMulticast
+    private sealed class MemoryNetworks : IMulticastTransport
     {
         private readonly Mailbox<bool> _joins = new(1000);
         private readonly Mailbox<(int, bool)> _sent = new(1000);
         private Action _changed = static () => { };
 
-        public IReadOnlyList<MulticastNetwork> Present { get; set; } = [];
+        public IReadOnlyList<MulticastInterface> Present { get; set; } = [];
 
         public SocketException? Problem { get; set; }
 
         public bool IsDisposed { get; private set; }
 
-        public void Start(Action<MulticastDatagram> received, Action changed) => _changed = changed;
+        public void Start(Action<MulticastDatagram> onReceived, Action onInterfacesChanged) => _changed = onInterfacesChanged;
 
         public void Changed() => _changed();
 
-        public IReadOnlyList<MulticastNetwork> Join()
+        public IReadOnlyList<MulticastInterface> JoinGroups()
         {
             _joins.TryPost(true);
             return Problem is null ? Present : throw Problem;
         }
 
-        public void Send(int network, bool overIpv6, ReadOnlySpan<byte> message) => _sent.TryPost((network, overIpv6));
+        public void Send(int networkInterface, bool overIpv6, ReadOnlySpan<byte> message) => _sent.TryPost((networkInterface, overIpv6));
 
         public Task<bool> NextJoinAsync(FakeTimeProvider? time = null) => AdvanceUntilReadAsync(_joins, time);
 

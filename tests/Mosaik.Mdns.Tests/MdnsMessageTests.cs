@@ -34,8 +34,8 @@ public sealed class MdnsMessageTests
             Assert.False(isQuery);
             Assert.Equal(own.Instance, heard.Instance);
             Assert.Equal(own.EndPoints.ToHashSet(), [.. heard.EndPoints]);
-            Assert.Equal(own.Texts.Order(), heard.Texts);
-            Assert.Equal(vector.Text("relay"), heard.Texts.ValueOf("relay"));
+            Assert.Equal(own.TxtStrings.Order(), heard.TxtStrings);
+            Assert.Equal(vector.Text("relay"), heard.TxtStrings.FindValue("relay"));
         }
     }
 

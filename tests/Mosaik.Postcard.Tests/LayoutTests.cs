@@ -159,7 +159,7 @@ public sealed class LayoutTests
     }
 
     private static Layout Of<T>(LayoutUse use = LayoutUse.Value) =>
-        Layout.Decode(Layout.Of(("value", use, Serializer.GetConverter<T>())).Encoded.Span)!;
+        Layout.Decode(Layout.Create(("value", use, Serializer.GetConverter<T>())).Encoded.Span)!;
 
     /// <summary>Returns the layout that is recorded after these releases have run in order.</summary>
     private static Layout History(params Layout[] releases) => releases.Aggregate(static (recorded, next) =>

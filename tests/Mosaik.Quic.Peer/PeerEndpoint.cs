@@ -32,7 +32,7 @@ internal sealed class PeerEndpoint : IAsyncDisposable
             AllowKeyLogFromEnvironment = true,
             SocketFactory = OpenSocket,
             InitialVersion = options.Version,
-            AdjustConnections = settings => Adjust(settings, onClosed),
+            ConfigureConnectionSettings = settings => Adjust(settings, onClosed),
         };
         if (options.MaxData is { } maxData)
             quic = quic with { ConnectionReceiveWindow = maxData };
@@ -95,12 +95,12 @@ internal sealed class PeerEndpoint : IAsyncDisposable
 
     private ConnectionSettings Adjust(ConnectionSettings settings, Action<QuicCloseInfo> onClosed) => settings with
     {
-        Trace = _ =>
+        TraceFactory = _ =>
         {
             var number = Interlocked.Increment(ref _lastNumber);
             return _traces[number] = new PeerTrace(number, _options.Verbose, onClosed);
         },
-        Knobs = settings.Knobs with
+        TestOptions = settings.TestOptions with
         {
             KeyUpdateAfterPackets = _options.KeyUpdateCount == 0
                 ? 0

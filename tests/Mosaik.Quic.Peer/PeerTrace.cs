@@ -13,7 +13,7 @@ internal sealed class PeerTrace(long number, bool verbose, Action<QuicCloseInfo>
     /// <summary>The key generation of the latest key update that this side initiated.</summary>
     public ulong LocalUpdates { get; private set; }
 
-    public override void KeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation)
+    public override void OnKeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation)
     {
         if (generation == 0 || level != EncryptionLevel.OneRtt)
             return;
@@ -27,26 +27,26 @@ internal sealed class PeerTrace(long number, bool verbose, Action<QuicCloseInfo>
         JsonLine.Event("key_update", number).With("by", write ? "local" : "remote").With("count", generation).Print();
     }
 
-    public override void PacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
+    public override void OnPacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
         Log(now, $"sent {level} {packetNumber}, {size} bytes{(ackEliciting ? "" : ", not ack-eliciting")}");
 
-    public override void PacketReceived(
+    public override void OnPacketReceived(
         TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
         Log(now, $"received {level} {packetNumber}, {size} bytes");
 
-    public override void PacketDropped(TimeSpan now, PacketDropReason reason, int size) =>
+    public override void OnPacketDropped(TimeSpan now, PacketDropReason reason, int size) =>
         Log(now, $"dropped {size} bytes: {reason}");
 
-    public override void PacketsLost(TimeSpan now, EncryptionLevel level, int count) => Log(now, $"lost {count} {level}");
+    public override void OnPacketsLost(TimeSpan now, EncryptionLevel level, int count) => Log(now, $"lost {count} {level}");
 
-    public override void MetricsUpdated(TimeSpan now, TimeSpan smoothedRtt, long congestionWindow, long bytesInFlight) =>
+    public override void OnMetricsUpdated(TimeSpan now, TimeSpan smoothedRtt, long congestionWindow, long bytesInFlight) =>
         Log(now, $"rtt {smoothedRtt.TotalMilliseconds:f3} ms, window {congestionWindow}, in flight {bytesInFlight}");
 
-    public override void PathChanged(TimeSpan now, in PathAddress path, bool validated) =>
+    public override void OnPathChanged(TimeSpan now, in PathAddress path, bool validated) =>
         JsonLine.Event("path", number)
             .With("remote", path.Remote.ToString()).With("result", validated ? "validated" : "failed").Print();
 
-    public override void StateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close)
+    public override void OnStateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close)
     {
         if (close is null || _closed)
             return;

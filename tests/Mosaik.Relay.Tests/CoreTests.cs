@@ -14,7 +14,7 @@ public sealed class CoreTests
         relay.Run(TimeSpan.FromHours(1));
         Assert.Single(one.Attempts);
         Assert.Single(other.Attempts);
-        Assert.Equal(2, relay.Core.Nodes);
+        Assert.Equal(2, relay.Core.NodeCount);
         // The node pings every 15 s. The relay treats that as a heartbeat and sends no pings itself.
         Assert.Equal(Enumerable.Repeat(RelayFrameType.Pong, 1 + (3600 / 15)), one.Received.Select(static r => r.Type));
     }
@@ -32,7 +32,7 @@ public sealed class CoreTests
         Assert.Contains((RelayFrameType.RelayToClientDatagram, 8), one.Received);
         Assert.Equal(one.Id, other.Source);
         Assert.Equal(other.Id, one.Source);
-        Assert.Equal((2, 1), (relay.Core.Counters.Frames, relay.Core.Counters.UnknownDestination));
+        Assert.Equal((2, 1), (relay.Core.Counters.ForwardedFrames, relay.Core.Counters.UnknownDestinationDrops));
     }
 
     [Fact]
@@ -120,7 +120,7 @@ public sealed class CoreTests
         silent.Writes = false;
         relay.IsUp = false;
         relay.Run(TimeSpan.FromSeconds(30));
-        Assert.Equal(1, relay.Core.Nodes);
+        Assert.Equal(1, relay.Core.NodeCount);
         Assert.Empty(other.Aborted);
     }
 
@@ -163,7 +163,7 @@ public sealed class CoreTests
         var expectedFrame = supportsStatus ? RelayFrameType.Status : RelayFrameType.Health;
         var relay = new VirtualRelay(8);
         VirtualNode other = relay.Add(2), first = relay.Add(1, supportsStatus), second = relay.Add(1), third = relay.Add(1);
-        Assert.Equal((4, 2), (relay.Core.Connections, relay.Core.Nodes));
+        Assert.Equal((4, 2), (relay.Core.ConnectionCount, relay.Core.NodeCount));
         Assert.Contains(first.Received, r => r.Type == expectedFrame);
         AssertReceives(third);
         second.Core.Close(relay.Now); // neither the oldest nor the newest
@@ -176,7 +176,7 @@ public sealed class CoreTests
         Assert.Contains((RelayFrameType.RelayToClientDatagram, 5), other.Received);
         first.Core.Close(relay.Now);
         relay.Run(TimeSpan.FromSeconds(2));
-        Assert.Equal((1, 1), (relay.Core.Connections, relay.Core.Nodes));
+        Assert.Equal((1, 1), (relay.Core.ConnectionCount, relay.Core.NodeCount));
 
         void AssertReceives(VirtualNode expected)
         {
@@ -200,7 +200,7 @@ public sealed class CoreTests
             relay.Run(TimeSpan.Zero);
         }
 
-        Assert.Equal(1000 - 512, relay.Core.Counters.Overflowed);
+        Assert.Equal(1000 - 512, relay.Core.Counters.QueueFullDrops);
         slow.Reads = true;
         slow.Received.Clear();
         relay.Run(TimeSpan.Zero);
@@ -215,7 +215,7 @@ public sealed class CoreTests
         stuck.Reads = false;
         Assert.True(one.Send(stuck, 1));
         relay.Run(TimeSpan.Zero);
-        Assert.True(RelayServerCore.TryTake(stuck.Client!, relay.Now, out var message)); // starts a write that never completes
+        Assert.True(RelayServerCore.TryDequeue(stuck.Client!, relay.Now, out var message)); // starts a write that never completes
         message.Release();
         relay.Run(TimeSpan.FromSeconds(4));
         Assert.Equal(["it has not accepted any data for 2 s"], stuck.Aborted);
@@ -238,7 +238,7 @@ public sealed class CoreTests
         while (node.Core.State is not RelayClientState.Connected)
             relay.Run(TimeSpan.FromMilliseconds(100));
         Assert.DoesNotContain(node.Received, static r => r is (RelayFrameType.RelayToClientDatagram, 1));
-        Assert.True(node.Core.Dropped >= 46);
+        Assert.True(node.Core.DroppedCount >= 46);
     }
 
     [Fact]
@@ -252,7 +252,7 @@ public sealed class CoreTests
         Assert.True(relay.Nodes[0].Core.IsRestarting(relay.Now));
         var start = relay.Now;
         relay.Run(TimeSpan.FromSeconds(2.1));
-        Assert.Equal(50, relay.Core.Nodes);
+        Assert.Equal(50, relay.Core.NodeCount);
         var returns = relay.Nodes.Select(n => (n.Attempts[^1] - start).TotalSeconds).ToList();
         Assert.All(returns, static r => Assert.InRange(r, 1, 2));
         Assert.True(returns.Max() - returns.Min() > 0.5);
@@ -270,14 +270,14 @@ public sealed class CoreTests
         for (var i = 0; i < 1000; i++)
         {
             foreach (var node in relay.Nodes.Skip(1).Take(20))
-                Assert.True(flood.Core.TrySend(RelayMessage.OfDatagrams(node.Id, Ecn.NotEct, 1200, batch), 1, relay.Now));
+                Assert.True(flood.Core.TrySend(RelayMessage.FromDatagrams(node.Id, Ecn.NotEct, 1200, batch), 1, relay.Now));
             relay.Run(TimeSpan.Zero);
         }
 
         Assert.InRange(relay.Core.QueuedBytes, Max / 2, Max);
         relay.Nodes.ForEach(n => n.Core.Close(relay.Now));
         relay.Run(TimeSpan.FromSeconds(2));
-        Assert.Equal((0, 0), (relay.Core.QueuedBytes, relay.Core.Connections));
+        Assert.Equal((0, 0), (relay.Core.QueuedBytes, relay.Core.ConnectionCount));
     }
 
     [Fact]
@@ -288,12 +288,12 @@ public sealed class CoreTests
         for (var i = 0; i < 17; i++)
         {
             Assert.Empty(node.Aborted);
-            relay.Core.Receive(node.Client!, RelayMessage.Of([4, 1, 2]), relay.Now); // connected
-            relay.Core.Receive(node.Client!, RelayMessage.Of([63]), relay.Now); // ignored: newer nodes may know it
+            relay.Core.Receive(node.Client!, RelayMessage.CopyFrom([4, 1, 2]), relay.Now); // connected
+            relay.Core.Receive(node.Client!, RelayMessage.CopyFrom([63]), relay.Now); // ignored: newer nodes may know it
         }
 
         Assert.Single(node.Aborted);
-        Assert.Equal(17, relay.Core.Counters.Malformed);
+        Assert.Equal(17, relay.Core.Counters.MalformedFrames);
     }
 
     [Fact]
@@ -303,24 +303,24 @@ public sealed class CoreTests
         var node = relay.Add(1, supportsStatus: true);
         var pause = TimeSpan.Zero;
         for (var i = 0; i < 15; i++)
-            pause = relay.Core.Receive(node.Client!, RelayMessage.OfDatagrams(node.Id, Ecn.NotEct, 0, new byte[10_000]), relay.Now); // connected
+            pause = relay.Core.Receive(node.Client!, RelayMessage.FromDatagrams(node.Id, Ecn.NotEct, 0, new byte[10_000]), relay.Now); // connected
         Assert.InRange(pause, TimeSpan.FromSeconds(0.5), TimeSpan.FromSeconds(0.51));
         relay.Run(TimeSpan.Zero);
         Assert.Single(node.Received, static r => r == (RelayFrameType.Status, (int)RelayStatus.RateLimited));
         relay.Run(TimeSpan.FromSeconds(10));
-        Assert.Equal(TimeSpan.Zero, relay.Core.Receive(node.Client!, RelayMessage.Of(RelayFrameWriter.Ping(new byte[8])), relay.Now));
+        Assert.Equal(TimeSpan.Zero, relay.Core.Receive(node.Client!, RelayMessage.CopyFrom(RelayFrameWriter.EncodePing(new byte[8])), relay.Now));
     }
 
     [Fact]
     public void One_address_cannot_take_all_connections()
     {
-        var admission = new RelayAdmission(max: 6, maxPerAddress: 2);
+        var admission = new RelayAdmission(maxConnections: 6, maxPerAddress: 2);
         System.Net.IPAddress one = new([10, 0, 0, 1]), v6 = System.Net.IPAddress.Parse("fd00::1"), neighbor = System.Net.IPAddress.Parse("fd00::2");
-        Assert.Equal([true, true, false], [admission.TryEnter(one), admission.TryEnter(one), admission.TryEnter(one)]);
-        Assert.Equal([true, true, false], [admission.TryEnter(v6), admission.TryEnter(neighbor), admission.TryEnter(v6)]);
-        admission.Leave(neighbor);
-        Assert.True(admission.TryEnter(v6));
-        Assert.Equal([true, true, false], Enumerable.Range(0, 3).Select(_ => admission.TryEnter(System.Net.IPAddress.Loopback)));
-        Assert.Equal(6, admission.Count);
+        Assert.Equal([true, true, false], [admission.TryAdmit(one), admission.TryAdmit(one), admission.TryAdmit(one)]);
+        Assert.Equal([true, true, false], [admission.TryAdmit(v6), admission.TryAdmit(neighbor), admission.TryAdmit(v6)]);
+        admission.Release(neighbor);
+        Assert.True(admission.TryAdmit(v6));
+        Assert.Equal([true, true, false], Enumerable.Range(0, 3).Select(_ => admission.TryAdmit(System.Net.IPAddress.Loopback)));
+        Assert.Equal(6, admission.ConnectionCount);
     }
 }

@@ -21,17 +21,17 @@ public sealed class FrameTests
     public void Written_frames_match_the_vectors()
     {
         var data = Seed[..8];
-        AssertWritten("092a2a2a2a2a2a2a2a", RelayFrameWriter.Ping(data));
-        AssertWritten("0a2a2a2a2a2a2a2a2a", RelayFrameWriter.Pong(data));
-        AssertWritten("08" + K, RelayFrameWriter.EndpointGone(Id));
-        AssertWritten("0b48656c6c6f3f20596573207468697320697320646f672e", RelayFrameWriter.Health("Hello? Yes this is dog."));
-        AssertWritten("0c0000000a00000014", RelayFrameWriter.Restarting(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(20)));
-        AssertWritten("0d01", RelayFrameWriter.Status(RelayStatus.SameIdElsewhere));
-        AssertWritten("02", RelayFrameWriter.ConfirmsAuth());
-        AssertWritten("03117369676e617475726520696e76616c6964", RelayFrameWriter.DeniesAuth("signature invalid"));
-        AssertWritten("00" + Challenge, RelayFrameWriter.Challenge(Convert.FromHexString(Challenge)));
-        AssertWritten("04" + K + "0348656c6c6f20576f726c6421", RelayMessage.OfDatagrams(Id, Ecn.Ce, 0, "Hello World!"u8).Span);
-        AssertWritten("05" + K + "03000648656c6c6f20576f726c6421", RelayMessage.OfDatagrams(Id, Ecn.Ce, 6, "Hello World!"u8).Span);
+        AssertWritten("092a2a2a2a2a2a2a2a", RelayFrameWriter.EncodePing(data));
+        AssertWritten("0a2a2a2a2a2a2a2a2a", RelayFrameWriter.EncodePong(data));
+        AssertWritten("08" + K, RelayFrameWriter.EncodeEndpointGone(Id));
+        AssertWritten("0b48656c6c6f3f20596573207468697320697320646f672e", RelayFrameWriter.EncodeHealth("Hello? Yes this is dog."));
+        AssertWritten("0c0000000a00000014", RelayFrameWriter.EncodeRestarting(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(20)));
+        AssertWritten("0d01", RelayFrameWriter.EncodeStatus(RelayStatus.SameIdElsewhere));
+        AssertWritten("02", RelayFrameWriter.EncodeAuthConfirmation());
+        AssertWritten("03117369676e617475726520696e76616c6964", RelayFrameWriter.EncodeAuthDenial("signature invalid"));
+        AssertWritten("00" + Challenge, RelayFrameWriter.EncodeChallenge(Convert.FromHexString(Challenge)));
+        AssertWritten("04" + K + "0348656c6c6f20576f726c6421", RelayMessage.FromDatagrams(Id, Ecn.Ce, 0, "Hello World!"u8).Span);
+        AssertWritten("05" + K + "03000648656c6c6f20576f726c6421", RelayMessage.FromDatagrams(Id, Ecn.Ce, 6, "Hello World!"u8).Span);
     }
 
     [Theory, InlineData("06", "", 0), InlineData("07", "0006", 6)]
@@ -50,8 +50,8 @@ public sealed class FrameTests
         Assert.Equal("signature invalid", Read("03117369676e617475726520696e76616c6964").Text);
         Assert.Equal("\uFFFD[2J\uFFFD", Read("0b1b5b324ae280ae").Text); // escape and bidi characters are replaced
         Assert.Equal("Hello? Yes this is dog.", Read("0b48656c6c6f3f20596573207468697320697320646f672e").Text);
-        Assert.Equal(TimeSpan.FromMilliseconds(10), Read("0c0000000a00000014").ReconnectIn);
-        Assert.Equal(TimeSpan.FromMilliseconds(20), Read("0c0000000a00000014").TryFor);
+        Assert.Equal(TimeSpan.FromMilliseconds(10), Read("0c0000000a00000014").ReconnectDelay);
+        Assert.Equal(TimeSpan.FromMilliseconds(20), Read("0c0000000a00000014").RetryDuration);
         Assert.Equal(Id, Read("08" + K).Id);
         Assert.Equal(RelayFrameType.Status, Read("0d07").Type); // an unknown status code
         Assert.Equal(RelayFrameType.Ping, Read("40092a2a2a2a2a2a2a2a").Type); // a longer form of the same type
@@ -68,11 +68,11 @@ public sealed class FrameTests
     [Fact]
     public void A_frame_has_at_most_64_KiB()
     {
-        var frame = new byte[1 + RelayFrame.MaxPayload + 1];
+        var frame = new byte[1 + RelayFrame.MaxPayloadLength + 1];
         frame[0] = (byte)RelayFrameType.RelayToClientDatagram;
-        Assert.True(RelayFrame.TryRead(frame.AsSpan(0, 1 + RelayFrame.MaxPayload), out _));
+        Assert.True(RelayFrame.TryRead(frame.AsSpan(0, 1 + RelayFrame.MaxPayloadLength), out _));
         Assert.False(RelayFrame.TryRead(frame, out _));
-        var longest = RelayMessage.OfDatagrams(Id, Ecn.NotEct, 1200, new byte[RelayFrame.MaxDatagramBytes]);
+        var longest = RelayMessage.FromDatagrams(Id, Ecn.NotEct, 1200, new byte[RelayFrame.MaxDatagramBytes]);
         Assert.True(RelayFrame.TryRead(longest.Span, out var read));
         Assert.Equal(RelayFrame.MaxDatagramBytes, read.Payload.Length);
     }
@@ -115,7 +115,7 @@ public sealed class FrameTests
                         break;
                     case RelayFrameType.ClientToRelayDatagram or RelayFrameType.ClientToRelayDatagramBatch:
                         Assert.True(isFromClient);
-                        Assert.Equal(bytes, RelayMessage.OfDatagrams(frame.Id, frame.Ecn, frame.SegmentSize, frame.Payload).Span);
+                        Assert.Equal(bytes, RelayMessage.FromDatagrams(frame.Id, frame.Ecn, frame.SegmentSize, frame.Payload).Span);
                         datagrams++;
                         break;
                 }
@@ -133,14 +133,14 @@ public sealed class FrameTests
         var clients = connections.ConvertAll(static c =>
         {
             Assert.True(RelayFrame.TryRead(c.First(static f => f.IsFromClient).Frame, out var auth));
-            return RelayId.Of(auth.Id);
+            return RelayId.FromBytes(auth.Id);
         });
         var passed = 0;
         for (var from = 0; from < connections.Count; from++)
         {
             var received = connections[1 - from].Where(static f => !f.IsFromClient).Select(static f => Convert.ToHexString(f.Frame)).ToHashSet();
             foreach (var (_, frame) in connections[from].Where(static f => f.IsFromClient && f.Frame[0] is 4 or 5))
-                passed += received.Contains(Convert.ToHexString(RelayMessage.Of(frame).RewriteForForwarding(clients[from]).Span)) ? 1 : 0;
+                passed += received.Contains(Convert.ToHexString(RelayMessage.CopyFrom(frame).RewriteForForwarding(clients[from]).Span)) ? 1 : 0;
         }
 
         // Compare with the frames that were forwarded, because the recording ended before the last ones were.
@@ -163,7 +163,7 @@ public sealed class FrameTests
                 Assert.True(read.Payload.Length + read.Id.Length < frame.Length);
                 _ = read.Text;
                 if (read.Type == RelayFrameType.Restarting)
-                    Assert.True(read.ReconnectIn + read.TryFor >= TimeSpan.Zero);
+                    Assert.True(read.ReconnectDelay + read.RetryDuration >= TimeSpan.Zero);
             },
             iterations: 100_000);
     }

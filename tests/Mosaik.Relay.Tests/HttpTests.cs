@@ -76,7 +76,7 @@ public sealed class HttpTests
                 byte[] changed = [.. request];
                 foreach (var (at, value) in changes)
                     changed[at] = value;
-                var end = RelayHttpRequest.FindEnd(changed);
+                var end = RelayHttpRequest.FindHeadEnd(changed);
                 if (end > 0 && RelayHttpRequest.Read(changed.AsSpan(0, end)) is { } read)
                     Assert.StartsWith("HTTP/1.1 ", Encoding.ASCII.GetString(Service.Handle(read).Write(read.ClosesConnection, hasBody: true)), StringComparison.Ordinal);
             },
@@ -192,7 +192,7 @@ public sealed class HttpTests
     private static RelayHttpRequest Read(string request)
     {
         var bytes = Encoding.ASCII.GetBytes(request);
-        Assert.Equal(bytes.Length, RelayHttpRequest.FindEnd(bytes));
+        Assert.Equal(bytes.Length, RelayHttpRequest.FindHeadEnd(bytes));
         return RelayHttpRequest.Read(bytes) ?? throw new InvalidOperationException("It is no request.");
     }
 

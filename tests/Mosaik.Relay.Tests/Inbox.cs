@@ -27,10 +27,10 @@ internal sealed class Inbox : IRelayReceiver
         return (T)await reached.WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout);
     }
 
-    public void Received(RelayClient from, ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams) =>
+    public void OnReceived(RelayClient client, ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams) =>
         _received.TryPost(new Datagrams(Convert.ToHexStringLower(source), ecn, segmentSize, datagrams.ToArray()));
 
-    public void StateChanged(RelayClient client, RelayClientState state)
+    public void OnStateChanged(RelayClient client, RelayClientState state)
     {
         States.Enqueue(state);
         foreach (var (wanted, reached) in _waits)

@@ -59,9 +59,9 @@ public sealed class LimitTests
         await socket.SendAsync("a text"u8.ToArray(), WebSocketMessageType.Text, true, CancellationToken.None);
         await SendAsync([]);
         await SendAsync(new byte[200_000]);
-        await SendAsync(RelayFrameWriter.Ping("12345678"u8));
+        await SendAsync(RelayFrameWriter.EncodePing("12345678"u8));
         var pong = await socket.ReceiveAsync(buffer, CancellationToken.None).WaitAsync(BusyMachine.Timeout);
-        Assert.Equal(RelayFrameWriter.Pong("12345678"u8), buffer[..pong.Count]);
+        Assert.Equal(RelayFrameWriter.EncodePong("12345678"u8), buffer[..pong.Count]);
         try
         {
             await SendAsync(new byte[2 << 20]);

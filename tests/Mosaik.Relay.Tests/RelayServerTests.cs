@@ -212,12 +212,12 @@ public sealed class RelayServerTests
         await using var relay = await RelayServer.StartAsync(Options with { AddressPort = 0 });
         var ping = await RelayProbe.PingAsync(UrlOf(relay));
         Assert.True(ping.Latency > TimeSpan.Zero, ping.Failure);
-        Assert.Equal(relay.AddressPort, ping.AddressPort);
+        Assert.Equal(relay.AddressPort, ping.StunPort);
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
         socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         byte[] transaction = RandomNumberGenerator.GetBytes(12), request = new byte[StunBinding.RequestLength], response = new byte[100];
         StunBinding.WriteRequest(request, transaction);
-        var service = new IPEndPoint(IPAddress.Loopback, ping.AddressPort!.Value); // asserted above
+        var service = new IPEndPoint(IPAddress.Loopback, ping.StunPort!.Value); // asserted above
         await socket.SendToAsync("no request"u8.ToArray(), service);
         await socket.SendToAsync(request, service);
         var length = await socket.ReceiveAsync(response).WaitAsync(BusyMachine.Timeout);

@@ -49,7 +49,7 @@ public sealed class StunBindingTests
     public void Unknown_comprehension_required_attributes_cause_error_420(string request, string expectedPrefix)
     {
         var response = new byte[StunBinding.MaxResponseLength];
-        var length = StunBinding.Answer(response, Convert.FromHexString(request), IPEndPoint.Parse("1.2.3.4:5"));
+        var length = StunBinding.HandleRequest(response, Convert.FromHexString(request), IPEndPoint.Parse("1.2.3.4:5"));
         Assert.StartsWith(expectedPrefix, Convert.ToHexStringLower(response), StringComparison.Ordinal);
         Assert.True(StunBinding.IsMessage(response.AsSpan(0, length)));
         if (expectedPrefix[1] == '1' && expectedPrefix[2] == '1')

@@ -110,7 +110,7 @@ internal sealed class VirtualNode : IRelayConnection
     public List<string> Aborted { get; } = [];
 
     public bool Send(VirtualNode to, byte datagram) =>
-        Core.TrySend(RelayMessage.OfDatagrams(to.Id, Ecn.NotEct, 0, [datagram]), 1, _relay.Now);
+        Core.TrySend(RelayMessage.FromDatagrams(to.Id, Ecn.NotEct, 0, [datagram]), 1, _relay.Now);
 
     /// <summary>Connects if an attempt is due, or transfers at most one message in each direction.</summary>
     /// <returns>Whether any work was done.</returns>
@@ -148,18 +148,18 @@ internal sealed class VirtualNode : IRelayConnection
         }
 
         var (relay, node) = (_relay.Accept(), new RelayClientHandshake(_key));
-        var refusal = relay.Receive(node.Receive(relay.Challenge));
-        if (relay.Client is not { } id)
+        var refusal = relay.Receive(node.Receive(relay.ChallengeFrame));
+        if (relay.ClientId is not { } id)
         {
             node.Receive(refusal);
-            Core.OnRefused(node.Problem!, _relay.Now); // set by the refusal
+            Core.OnRefused(node.FailureReason!, _relay.Now); // set by the refusal
             return;
         }
 
-        Assert.Equal(RelayId.Of(Id), id);
+        Assert.Equal(RelayId.FromBytes(Id), id);
         _server = _relay.Core;
         Client = _server.Add(id, _supportsStatus, this, _relay.Now);
-        Assert.True(RelayServerCore.TryTake(Client, _relay.Now, out var first));
+        Assert.True(RelayServerCore.TryDequeue(Client, _relay.Now, out var first));
         RelayServerCore.OnWritten(Client);
         node.Receive(first.Span);
         first.Release();
@@ -169,7 +169,7 @@ internal sealed class VirtualNode : IRelayConnection
 
     private bool SendNext(RelayServerClient client)
     {
-        if (!Core.TryTake(_relay.Now, out var message))
+        if (!Core.TryDequeue(_relay.Now, out var message))
             return false;
         Core.OnWritten();
         if (Writes)
@@ -181,7 +181,7 @@ internal sealed class VirtualNode : IRelayConnection
 
     private bool ReceiveNext(RelayServerClient client)
     {
-        if (!Reads || !RelayServerCore.TryTake(client, _relay.Now, out var message))
+        if (!Reads || !RelayServerCore.TryDequeue(client, _relay.Now, out var message))
         {
             if (Reads && client.IsClosing)
                 Core.OnConnectionLost("closed", _relay.Now);

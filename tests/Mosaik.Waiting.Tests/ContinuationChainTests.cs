@@ -99,7 +99,7 @@ public sealed class ContinuationChainTests
         async Task LoopAsync()
         {
             Assert.True(output.TryPostLast(await input.ReadAsync().ConfigureAwait(false)));
-            ContinuationChain.QueueNext();
+            ContinuationChain.QueueSuccessor();
             Assert.True(SpinWait.SpinUntil(() => reading.IsCompleted, BusyMachine.Timeout));
         }
     }

@@ -45,13 +45,13 @@ public sealed class NodeWorkTests
         var deferred = NodeWork.Block(() =>
         {
             var inner = WaitAsync();
-            var count = NodeWork.Deferred?.Count;
+            var count = NodeWork.CurrentDeferredRegistrations?.Count;
             signal.Set();
             return ThenAsync(inner, count);
         });
 
         Assert.Equal(1, deferred);
-        Assert.Null(NodeWork.Deferred);
+        Assert.Null(NodeWork.CurrentDeferredRegistrations);
 
         async Task WaitAsync() => await signal.WaitAsync().ConfigureAwait(false);
 
@@ -83,7 +83,7 @@ public sealed class NodeWorkTests
 
         await done.Task.WaitAsync(TestTimeout);
         Assert.Equal(Enumerable.Range(0, 1000).Where(static i => i % 3 != 0), fired.Order());
-        Assert.Equal(fired.Select(i => entries[i].Due).Order(), fired.Select(i => entries[i].Due));
+        Assert.Equal(fired.Select(i => entries[i].DueTime).Order(), fired.Select(i => entries[i].DueTime));
     }
 
     [Fact]

@@ -23,13 +23,13 @@ internal static class CacheText
     }
 
     /// <summary>Returns the string if it is well-formed and fits in <paramref name="maxBytes"/> of UTF-8, or else its digest.</summary>
-    public static string Bounded(string text, int maxBytes) =>
+    public static string HashIfInvalid(string text, int maxBytes) =>
         text.Length <= maxBytes && IsWellFormed(text) && (text.Length <= maxBytes / 3 || Encoding.UTF8.GetByteCount(text) <= maxBytes)
             ? text
             : "\0sha256:" + Convert.ToHexStringLower(SHA256.HashData(MemoryMarshal.AsBytes(text.AsSpan())));
 
     /// <summary>Returns a 64-bit digest that is the same in every process.</summary>
-    public static ulong Digest(string text)
+    public static ulong ComputeDigest(string text)
     {
         Span<byte> hash = stackalloc byte[SHA256.HashSizeInBytes];
         SHA256.HashData(MemoryMarshal.AsBytes(text.AsSpan()), hash);

@@ -35,22 +35,22 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
 
     private readonly Broadcast<string> _broadcast;
     private readonly ILogger _logger;
-    private readonly Signal _gap, _pause;
+    private readonly Signal _gapDetected, _shardDelay;
     private readonly CancellationTokenSource _stopping = new();
     private Func<string, ValueTask> _evictLocally = static _ => default;
     private Task _loops = Task.CompletedTask;
-    private int _shardsLeft;
+    private int _remainingShardCount;
 
     /// <summary>Joins the broadcast.</summary>
     /// <param name="provider">The host's services.</param>
-    /// <param name="method">The name of the registration method, for error messages.</param>
-    /// <param name="channel">The name of the broadcast.</param>
-    public EvictionBroadcaster(IServiceProvider provider, string method, string channel)
+    /// <param name="registrationMethod">The name of the registration method, for error messages.</param>
+    /// <param name="broadcastName">The name of the broadcast.</param>
+    public EvictionBroadcaster(IServiceProvider provider, string registrationMethod, string broadcastName)
     {
         var time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
         _logger = provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
-        (_gap, _pause) = (new Signal(), new Signal(timeProvider: time));
-        _broadcast = provider.RequireNode(method).Streams.Broadcast<string>(channel, new BroadcastOptions { Format = DatumFormat.Postcard });
+        (_gapDetected, _shardDelay) = (new Signal(), new Signal(timeProvider: time));
+        _broadcast = provider.RequireNode(registrationMethod).Streams.Broadcast<string>(broadcastName, new BroadcastOptions { Format = DatumFormat.Postcard });
     }
 
     public EvictionTracker Tracker { get; } = new();
@@ -59,8 +59,8 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     public static string[] WithShardTag(string? key, IEnumerable<string>? tags)
     {
         var hash = 0u;
-        foreach (var letter in key.AsSpan())
-            hash = BitOperations.Crc32C(hash, letter);
+        foreach (var character in key.AsSpan())
+            hash = BitOperations.Crc32C(hash, character);
         var shard = ShardTags[hash % ShardTags.Length];
         return tags is null ? shard : [.. tags, shard[0]];
     }
@@ -106,7 +106,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         }
         catch (ChannelClosedException)
         {
-            NotSent(_logger, _broadcast.Name);
+            EvictionNotSent(_logger, _broadcast.Name);
         }
     }
 
@@ -123,9 +123,9 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
                 }
 
                 // An unknown message from a later release may also be an eviction, so it is treated as a gap.
-                if (Interlocked.Exchange(ref _shardsLeft, ShardTags.Length) <= 0)
+                if (Interlocked.Exchange(ref _remainingShardCount, ShardTags.Length) <= 0)
                     MissedInvalidations(_logger, _broadcast.Name, message.From, InvalidationSpread);
-                _gap.Set();
+                _gapDetected.Set();
             }
         }
         catch (ChannelClosedException)
@@ -142,12 +142,12 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     {
         try
         {
-            for (var shard = 0; await _gap.WaitAsync(_stopping.Token).ConfigureAwait(false);)
+            for (var shard = 0; await _gapDetected.WaitAsync(_stopping.Token).ConfigureAwait(false);)
             {
-                for (; Interlocked.Decrement(ref _shardsLeft) >= 0; shard = (shard + 1) % ShardTags.Length)
+                for (; Interlocked.Decrement(ref _remainingShardCount) >= 0; shard = (shard + 1) % ShardTags.Length)
                 {
                     await ApplyEvictionAsync(ShardTags[shard][0]).ConfigureAwait(false);
-                    await _pause.WaitAsync(InvalidationSpread / ShardTags.Length, _stopping.Token).ConfigureAwait(false);
+                    await _shardDelay.WaitAsync(InvalidationSpread / ShardTags.Length, _stopping.Token).ConfigureAwait(false);
                 }
             }
         }
@@ -168,7 +168,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         catch (Exception e)
         {
             if (!_stopping.IsCancellationRequested)
-                Failed(_logger, e, _broadcast.Name);
+                EvictionFailed(_logger, e, _broadcast.Name);
         }
     }
 
@@ -178,10 +178,10 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     private static partial void MissedInvalidations(ILogger logger, string cache, Primitives.PeerId peer, TimeSpan time);
 
     [LoggerMessage(7202, LogLevel.Warning,
-        "{Cache} failed to apply an invalidation from another server. Its store may hold a stale response.")]
-    private static partial void Failed(ILogger logger, Exception error, string cache);
+        "{Cache} failed to apply an invalidation from another server. Its store may hold a stale response.", EventName = "Failed")]
+    private static partial void EvictionFailed(ILogger logger, Exception error, string cache);
 
     [LoggerMessage(7207, LogLevel.Warning,
-        "{Cache} could not send an eviction, because the node has stopped. Other servers may serve the old response until it expires.")]
-    private static partial void NotSent(ILogger logger, string cache);
+        "{Cache} could not send an eviction, because the node has stopped. Other servers may serve the old response until it expires.", EventName = "NotSent")]
+    private static partial void EvictionNotSent(ILogger logger, string cache);
 }

@@ -6,25 +6,25 @@ namespace Mosaik.AspNetCore.Caching;
 /// </summary>
 internal sealed class EvictionTracker
 {
-    private const int Slots = 1 << 15;
+    private const int SlotCount = 1 << 15;
 
     private readonly Lock _lock = new();
-    private readonly long[] _lastEviction = new long[Slots];
-    private long _count;
+    private readonly long[] _lastEvictionVersions = new long[SlotCount];
+    private long _version;
 
     /// <summary>The number of evictions so far, used as a logical clock.</summary>
-    public long Version => Volatile.Read(ref _count);
+    public long Version => Volatile.Read(ref _version);
 
     public void Record(string tag)
     {
         lock (_lock)
         {
-            Volatile.Write(ref SlotOf(tag), _count + 1);
-            Volatile.Write(ref _count, _count + 1);
+            Volatile.Write(ref GetSlot(tag), _version + 1);
+            Volatile.Write(ref _version, _version + 1);
         }
     }
 
-    public bool IsEvictedSince(long version, string[] tags) => Version != version && tags.Any(tag => Volatile.Read(ref SlotOf(tag)) > version);
+    public bool IsEvictedSince(long version, string[] tags) => Version != version && tags.Any(tag => Volatile.Read(ref GetSlot(tag)) > version);
 
-    private ref long SlotOf(string tag) => ref _lastEviction[tag.GetHashCode(StringComparison.Ordinal) & (Slots - 1)];
+    private ref long GetSlot(string tag) => ref _lastEvictionVersions[tag.GetHashCode(StringComparison.Ordinal) & (SlotCount - 1)];
 }

@@ -7,7 +7,7 @@ namespace Mosaik.AspNetCore.Caching;
 
 /// <summary>Implements <see cref="IDistributedCache"/> on a replicated Mosaik cache.</summary>
 /// <remarks>The synchronous methods give the same guarantees as the asynchronous methods, so they may block.</remarks>
-internal sealed class MosaikDistributedCache(NetworkCollections collections, string name, CacheOptions settings, TimeProvider time, bool expectsTags)
+internal sealed class MosaikDistributedCache(NetworkCollections collections, string name, CacheOptions settings, TimeProvider time, bool usesFusionCache)
     : IBufferDistributedCache, IAsyncDisposable, IDisposable
 {
     private readonly Cache<string, byte[]> _cache = collections.Cache<string, byte[]>(name, settings);
@@ -20,16 +20,16 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     /// If FusionCache is registered, this cache is opened at startup. If it were opened on first use, idle replicas would not replicate the
     /// records, and a rolling update could lose them.
     /// </remarks>
-    private readonly Lazy<Cache<string, byte[]>> _tags = expectsTags
+    private readonly Lazy<Cache<string, byte[]>> _tagRecords = usesFusionCache
         ? new(collections.Cache<string, byte[]>($"{name}/tags", settings))
         : new(() => collections.Cache<string, byte[]>($"{name}/tags", settings with { AffectsReadiness = false }));
 
-    public byte[]? Get(string key) => NodeWork.Block(() => ReadAsync(KeyOf(key), CancellationToken.None));
+    public byte[]? Get(string key) => NodeWork.Block(() => ReadAsync(NormalizeKey(key), CancellationToken.None));
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
         token.ThrowIfCancellationRequested();
-        return await ReadAsync(KeyOf(key), token).ConfigureAwait(false);
+        return await ReadAsync(NormalizeKey(key), token).ConfigureAwait(false);
     }
 
     public bool TryGet(string key, IBufferWriter<byte> destination) => NodeWork.Block(() => TryGetAsync(key, destination));
@@ -38,9 +38,9 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     {
         ArgumentNullException.ThrowIfNull(destination);
         token.ThrowIfCancellationRequested();
-        var found = await ReadAsync(KeyOf(key), token).ConfigureAwait(false);
-        destination.Write(found);
-        return found is not null;
+        var value = await ReadAsync(NormalizeKey(key), token).ConfigureAwait(false);
+        destination.Write(value);
+        return value is not null;
     }
 
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => NodeWork.Block(() => SetAsync(key, value, options));
@@ -58,7 +58,7 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
             lifetime = untilExpiration;
 
         // A value that has already expired must still replace the previous value.
-        return lifetime <= TimeSpan.Zero ? RemoveAsync(key, token) : WriteAsync(KeyOf(key), (cache, k) => cache.SetAsync(k, value, lifetime, options.SlidingExpiration, token));
+        return lifetime <= TimeSpan.Zero ? RemoveAsync(key, token) : WriteAsync(NormalizeKey(key), (cache, k) => cache.SetAsync(k, value, lifetime, options.SlidingExpiration, token));
     }
 
     public ValueTask SetAsync(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options, CancellationToken token = default) =>
@@ -71,25 +71,25 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     public void Remove(string key) => NodeWork.Block(() => RemoveAsync(key));
 
     public Task RemoveAsync(string key, CancellationToken token = default) =>
-        token.IsCancellationRequested ? Task.FromCanceled(token) : WriteAsync(KeyOf(key), (cache, k) => cache.RemoveAsync(k, token));
+        token.IsCancellationRequested ? Task.FromCanceled(token) : WriteAsync(NormalizeKey(key), (cache, k) => cache.RemoveAsync(k, token));
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    public ValueTask DisposeAsync() => new(Task.WhenAll(_cache.DisposeAsync().AsTask(), _tags.IsValueCreated ? _tags.Value.DisposeAsync().AsTask() : Task.CompletedTask));
+    public ValueTask DisposeAsync() => new(Task.WhenAll(_cache.DisposeAsync().AsTask(), _tagRecords.IsValueCreated ? _tagRecords.Value.DisposeAsync().AsTask() : Task.CompletedTask));
 
     private static bool IsTagRecord(string key) => key.Contains("__fc:t:", StringComparison.Ordinal);
 
     private async ValueTask<byte[]?> ReadAsync(string key, CancellationToken token) => (await _cache.GetAsync(key, token).ConfigureAwait(false)).Value
-        ?? (IsTagRecord(key) ? (await _tags.Value.GetAsync(key, token).ConfigureAwait(false)).Value : null);
+        ?? (IsTagRecord(key) ? (await _tagRecords.Value.GetAsync(key, token).ConfigureAwait(false)).Value : null);
 
     private Task WriteAsync(string key, Func<Cache<string, byte[]>, string, ValueTask> write) =>
-        IsTagRecord(key) ? Task.WhenAll(write(_cache, key).AsTask(), write(_tags.Value, key).AsTask()) : write(_cache, key).AsTask();
+        IsTagRecord(key) ? Task.WhenAll(write(_cache, key).AsTask(), write(_tagRecords.Value, key).AsTask()) : write(_cache, key).AsTask();
 
     /// <summary>Replaces a key that the Mosaik cache would reject with its digest, because callers may use any string.</summary>
-    private static string KeyOf(string key)
+    private static string NormalizeKey(string key)
     {
         const int MaxKeyBytes = (16 * 1024) - 2; // an encoded key starts with its length
         ArgumentNullException.ThrowIfNull(key);
-        return CacheText.Bounded(key, MaxKeyBytes);
+        return CacheText.HashIfInvalid(key, MaxKeyBytes);
     }
 }

@@ -25,32 +25,32 @@ internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter
         evictions.Start(tag => inner.EvictByTagAsync(tag, CancellationToken.None));
     }
 
-    public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.Use(rest => async context =>
+    public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.Use(nextMiddleware => async context =>
     {
         _requestStartVersion.Value = _evictions.Tracker.Version;
-        await rest(context).ConfigureAwait(false);
+        await nextMiddleware(context).ConfigureAwait(false);
     }));
 
     public ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken) => _inner.GetAsync(key, cancellationToken);
 
     public async ValueTask SetAsync(string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
     {
-        var (since, allTags) = (_requestStartVersion.Value ?? _evictions.Tracker.Version, EvictionBroadcaster.WithShardTag(key, tags?.Select(static tag => CacheText.Bounded(tag, MaxTagBytes))));
-        if (_evictions.Tracker.IsEvictedSince(since, allTags))
+        var (startVersion, allTags) = (_requestStartVersion.Value ?? _evictions.Tracker.Version, EvictionBroadcaster.WithShardTag(key, tags?.Select(static tag => CacheText.HashIfInvalid(tag, MaxTagBytes))));
+        if (_evictions.Tracker.IsEvictedSince(startVersion, allTags))
             return;
         await _inner.SetAsync(key, value, allTags, validFor, cancellationToken).ConfigureAwait(false);
 
         // An eviction that ran between the check and the write did not remove this entry. A store can remove entries only by tag, so evict
         // the entry's shard tag, which WithShardTag appended last.
-        if (_evictions.Tracker.IsEvictedSince(since, allTags))
+        if (_evictions.Tracker.IsEvictedSince(startVersion, allTags))
             await _inner.EvictByTagAsync(allTags[^1], CancellationToken.None).ConfigureAwait(false);
     }
 
     public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(tag);
-        var bounded = CacheText.Bounded(tag, MaxTagBytes);
-        return _evictions.EvictAsync(bounded, () => _inner.EvictByTagAsync(bounded, cancellationToken));
+        var normalizedTag = CacheText.HashIfInvalid(tag, MaxTagBytes);
+        return _evictions.EvictAsync(normalizedTag, () => _inner.EvictByTagAsync(normalizedTag, cancellationToken));
     }
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());

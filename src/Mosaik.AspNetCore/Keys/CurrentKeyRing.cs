@@ -8,24 +8,24 @@ namespace Mosaik.AspNetCore.Keys;
 /// revoked keys. A new provider, in contrast, blocks its callers until the ring is loaded. This class therefore creates a new provider
 /// after each change.
 /// </remarks>
-internal sealed class CurrentKeyRing(Func<IKeyRingProvider> createProvider, KeyRepository keys) : IKeyRingProvider
+internal sealed class CurrentKeyRing(Func<IKeyRingProvider> createProvider, KeyRepository repository) : IKeyRingProvider
 {
     private readonly Lock _lock = new();
-    private volatile Generation? _current;
+    private volatile VersionedProvider? _current;
 
     public IKeyRing GetCurrentKeyRing()
     {
-        if (_current is not { } current || current.Version != keys.Version)
+        if (_current is not { } current || current.Version != repository.Version)
         {
             lock (_lock)
             {
-                var version = keys.Version;
-                current = _current = _current is { } latest && latest.Version == version ? latest : new Generation(version, createProvider());
+                var version = repository.Version;
+                current = _current = _current is { } latest && latest.Version == version ? latest : new VersionedProvider(version, createProvider());
             }
         }
 
         return current.Provider.GetCurrentKeyRing();
     }
 
-    private sealed record Generation((CancellationToken, Collections.Revision) Version, IKeyRingProvider Provider);
+    private sealed record VersionedProvider((CancellationToken, Collections.Revision) Version, IKeyRingProvider Provider);
 }

@@ -36,21 +36,21 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private readonly ILogger _logger = provider.Logger;
     private volatile Map<string, string>? _map;
     private volatile MapSnapshot<string, string>? _lastEntries;
-    private CancellationTokenSource _changed = new();
-    private Task _watching = Task.CompletedTask;
-    private Task _importing = Task.CompletedTask;
+    private CancellationTokenSource _changeSource = new();
+    private Task _watchTask = Task.CompletedTask;
+    private Task _importTask = Task.CompletedTask;
     private TimeSpan _timeout;
     private volatile bool _wasEmpty;
-    private bool _hasAdopted;
+    private bool _hasLoggedAdoption;
 
     /// <summary>A token that is cancelled when the keys next change.</summary>
-    public CancellationToken Changed => Volatile.Read(ref _changed).Token;
+    public CancellationToken ChangeToken => Volatile.Read(ref _changeSource).Token;
 
     /// <summary>Changes with the keys. Includes the map's revision, because the token is replaced later, on the thread pool.</summary>
-    public (CancellationToken, Revision) Version => (Changed, _map?.Revision ?? default);
+    public (CancellationToken, Revision) Version => (ChangeToken, _map?.Revision ?? default);
 
     /// <summary>The application's previously configured repository that this repository overrides, if any.</summary>
-    public IXmlRepository? Replaced { get; set; }
+    public IXmlRepository? ReplacedRepository { get; set; }
 
     /// <summary>Opened lazily, because opening reads the Data Protection options, which refer to this repository.</summary>
     private Map<string, string> Map
@@ -77,9 +77,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             {
                 return Map.Snapshot();
             }
-            catch (MosaikException error) when (error is CollectionClosedException or CollectionOfflineException && _lastEntries is { Count: > 0 } last)
+            catch (MosaikException error) when (error is CollectionClosedException or CollectionOfflineException && _lastEntries is { Count: > 0 } lastEntries)
             {
-                return last;
+                return lastEntries;
             }
         }
     }
@@ -98,20 +98,20 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
         catch (KeysUnavailableException)
         {
-            if (AdoptReplacedKeys() is { } early)
-                return early;
+            if (AdoptReplacedKeys() is { } fallbackKeys)
+                return fallbackKeys;
             throw;
         }
 
         var entries = Entries;
-        if (entries.Count == 0 && AdoptReplacedKeys() is { } adopted)
-            return adopted;
+        if (entries.Count == 0 && AdoptReplacedKeys() is { } adoptedKeys)
+            return adoptedKeys;
         _wasEmpty = entries.Count == 0;
-        return [.. Read(entries).Select(static e => e.Element)];
+        return [.. ParseElements(entries).Select(static e => e.Element)];
     }
 
     /// <summary>The elements that this server has, without waiting for the map.</summary>
-    public IEnumerable<XElement> GetLocalElements() => HasKeys ? Read(Entries).Select(static e => e.Element) : [];
+    public IEnumerable<XElement> GetLocalElements() => HasKeys ? ParseElements(Entries).Select(static e => e.Element) : [];
 
     /// <summary>Copies the elements that the map lacks, in the background and as soon as the map is online.</summary>
     /// <param name="elements">The elements.</param>
@@ -129,12 +129,12 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// Logs a warning in the background if the map has no keys. The check is queued with the imports, so it runs before Data Protection's
     /// newly created key is added to the map.
     /// </summary>
-    public void WarnIfNothingWasImported(IXmlRepository previous) => EnqueueAfterImports(async () =>
+    public void WarnIfNothingWasImported(IXmlRepository previousRepository) => EnqueueAfterImports(async () =>
     {
         try
         {
             if (!await TryWaitForKeysAsync().ConfigureAwait(false))
-                NothingToImport(_logger, Describe(previous), name);
+                NothingToImport(_logger, Describe(previousRepository), name);
         }
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {
@@ -142,8 +142,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     });
 
-    /// <summary>Cancels <see cref="Changed"/>. The old token source is not disposed: key rings hold its token, and it has no timer.</summary>
-    public void NotifyChanged() => Interlocked.Exchange(ref _changed, new CancellationTokenSource()).Cancel();
+    /// <summary>Cancels <see cref="ChangeToken"/>. The old token source is not disposed: key rings hold its token, and it has no timer.</summary>
+    public void NotifyChanged() => Interlocked.Exchange(ref _changeSource, new CancellationTokenSource()).Cancel();
 
     public void StoreElement(XElement element, string friendlyName)
     {
@@ -158,12 +158,12 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     {
         ArgumentNullException.ThrowIfNull(chooseElements);
         var entries = Entries;
-        var elements = Read(entries);
+        var elements = ParseElements(entries);
         chooseElements(elements);
 
         // One atomic removal satisfies any requested deletion order.
-        var chosen = elements.Where(static e => e.DeletionOrder is not null).Select(static e => e.Text).ToHashSet(StringComparer.Ordinal);
-        NodeWork.Block(() => Map.RemoveManyAsync(entries.Where(e => chosen.Contains(e.Value)).Select(static e => e.Key)).AsTask());
+        var textsToDelete = elements.Where(static e => e.DeletionOrder is not null).Select(static e => e.Text).ToHashSet(StringComparer.Ordinal);
+        NodeWork.Block(() => Map.RemoveManyAsync(entries.Where(e => textsToDelete.Contains(e.Value)).Select(static e => e.Key)).AsTask());
         NotifyChanged();
         return true;
     }
@@ -174,8 +174,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         _ = Map;
-        if (ManagementOptions.XmlRepository is { } used and not (KeyRepository or MigratingKeyRepository))
-            Overridden(_logger, Describe(used), name);
+        if (ManagementOptions.XmlRepository is { } activeRepository and not (KeyRepository or MigratingKeyRepository))
+            Overridden(_logger, Describe(activeRepository), name);
         return Task.CompletedTask;
     }
 
@@ -195,75 +195,75 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     {
         if (_map is not null)
             await _map.DisposeAsync().ConfigureAwait(false);
-        await _importing.ConfigureAwait(false);
-        await _watching.ConfigureAwait(false);
+        await _importTask.ConfigureAwait(false);
+        await _watchTask.ConfigureAwait(false);
     }
 
     private Map<string, string> Open()
     {
         var network = provider.RequireNode(nameof(MosaikDataProtectionExtensions.PersistKeysToMosaik));
         var starter = provider.GetRequiredKeyedService<NodeStarter>(MosaikBuilder.RootSection);
-        var options = MosaikBuilder.OptionsOf(starter, name, configure);
+        var options = MosaikBuilder.ReadCollectionOptions(starter, name, configure);
         if (starter.Options?.DataDirectory is null && options.IsStored != false && !provider.IsDesignTime)
         {
-            throw starter.Section.Invalid("DataDirectory", "is missing. Data Protection keys must be persisted, or a restart of all servers signs out "
+            throw starter.Section.CreateException("DataDirectory", "is missing. Data Protection keys must be persisted, or a restart of all servers signs out "
                 + $"all users. Set a data directory or, if that is acceptable, set Mosaik:Collections:{name}:Stored to false");
         }
 
         if (starter.Options?.Key is null && options is { Secret: null, Tickets.Count: 0 } && ManagementOptions.XmlEncryptor is null)
         {
-            throw starter.Section.Invalid("Key", "is missing. Anyone who knows the network name could read the Data Protection keys and forge "
+            throw starter.Section.CreateException("Key", "is missing. Anyone who knows the network name could read the Data Protection keys and forge "
                 + $"cookies. Set a network key, set Mosaik:Collections:{name}:Secret, or call ProtectKeysWithCertificate");
         }
 
         var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
-        map.Shared.Group.ExcludeFromRollback(); // data outside the cluster may be protected with the newest key
+        map.SharedInstance.Group.ExcludeFromRollback(); // data outside the cluster may be protected with the newest key
         _timeout = options.WriteTimeout;
-        _watching = TaskScheduler.Default.StartApplicationCode(() => WatchAsync(map));
+        _watchTask = TaskScheduler.Default.StartApplicationCode(() => WatchAsync(map));
         return map;
     }
 
     /// <summary>
-    /// Initializes an empty map with the keys of the <see cref="Replaced"/> repository, so that users stay signed in even if the
+    /// Initializes an empty map with the keys of the <see cref="ReplacedRepository"/> repository, so that users stay signed in even if the
     /// application did not call ImportExistingKeys. The replaced repository is never written, and is no longer read once the map has keys.
     /// </summary>
     private IReadOnlyCollection<XElement>? AdoptReplacedKeys()
     {
-        if (Replaced is not { } previous || ManagementOptions.XmlRepository != this)
+        if (ReplacedRepository is not { } previousRepository || ManagementOptions.XmlRepository != this)
             return null;
         try
         {
-            var elements = previous.GetAllElements();
+            var elements = previousRepository.GetAllElements();
             if (!elements.Any(static element => element.Name == "key"))
                 return null;
-            if (!Interlocked.Exchange(ref _hasAdopted, true))
-                Adopted(_logger, Describe(previous), name);
+            if (!Interlocked.Exchange(ref _hasLoggedAdoption, true))
+                Adopted(_logger, Describe(previousRepository), name);
             Import(elements, areNew: false);
             return elements;
         }
         catch (Exception error)
         {
-            NotAdopted(_logger, error, Describe(previous), name);
+            NotAdopted(_logger, error, Describe(previousRepository), name);
             return null;
         }
     }
 
     private async Task WaitForKeysAsync()
     {
-        var (map, start) = (Map, TimeProvider.System.GetTimestamp());
+        var (map, startedAt) = (Map, TimeProvider.System.GetTimestamp());
         while (!HasKeys && !map.When.Online().IsMet)
         {
             // Fail fast during a rollout. Waiting for more replicas would block the host's startup, and afterwards one thread per request.
-            if (NodeHealth.IsAwaitingReplicas(map))
+            if (NodeHealthCheck.IsAwaitingReplicas(map))
                 throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
-            if (TimeProvider.System.GetElapsedTime(start) >= _timeout)
+            if (TimeProvider.System.GetElapsedTime(startedAt) >= _timeout)
                 throw new TimeoutException($"The map \"{name}\" contains no Data Protection keys and has had no leader for {_timeout}. {map.MissingVoters}".TrimEnd());
-            using var pause = new CancellationTokenSource(PollInterval, TimeProvider.System);
+            using var pollTimeout = new CancellationTokenSource(PollInterval, TimeProvider.System);
             try
             {
-                await map.When.Online().WaitAsync(pause.Token).ConfigureAwait(false);
+                await map.When.Online().WaitAsync(pollTimeout.Token).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (pause.IsCancellationRequested)
+            catch (OperationCanceledException) when (pollTimeout.IsCancellationRequested)
             {
                 // The map is still offline, but it may have loaded keys from the disk.
             }
@@ -291,10 +291,10 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     {
         lock (_lock)
         {
-            var earlier = _importing;
-            _importing = TaskScheduler.Default.StartApplicationCode(async () =>
+            var previousImport = _importTask;
+            _importTask = TaskScheduler.Default.StartApplicationCode(async () =>
             {
-                await earlier.ConfigureAwait(false);
+                await previousImport.ConfigureAwait(false);
                 await step().ConfigureAwait(false);
             });
         }
@@ -303,17 +303,17 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private async Task StoreAsync(string text, bool isFirst)
     {
         if (!isFirst || await Map.TryCompareExchangeAsync(FirstKeyEntry, default, text).ConfigureAwait(false))
-            await Map.SetAsync(HashOf(text), text).ConfigureAwait(false);
+            await Map.SetAsync(ComputeHash(text), text).ConfigureAwait(false);
     }
 
-    private List<Entry> Read(MapSnapshot<string, string> entries)
+    private List<DeletableElement> ParseElements(MapSnapshot<string, string> entries)
     {
-        var elements = new List<Entry>();
+        var elements = new List<DeletableElement>();
         foreach (var (key, text) in entries.DistinctBy(static e => e.Value, StringComparer.Ordinal))
         {
             try
             {
-                elements.Add(new Entry(text, XElement.Parse(text)));
+                elements.Add(new DeletableElement(text, XElement.Parse(text)));
             }
             catch (XmlException e)
             {
@@ -348,15 +348,15 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             try
             {
                 await map.When.Online().WaitAsync().ConfigureAwait(false);
-                var missing = elements.ExceptBy(GetLocalElements().Select(MigratingKeyRepository.IdentityOf), MigratingKeyRepository.IdentityOf, StringComparer.Ordinal)
+                var missingTexts = elements.ExceptBy(GetLocalElements().Select(MigratingKeyRepository.GetIdentity), MigratingKeyRepository.GetIdentity, StringComparer.Ordinal)
                     .Select(static element => element.ToString(SaveOptions.DisableFormatting)).ToList();
-                if (missing.Count == 0)
+                if (missingTexts.Count == 0)
                     return;
 
                 // Write all elements atomically, so that no server sees a revoked key without its revocation.
-                await map.SetManyAsync(missing.Select(static text => KeyValuePair.Create(HashOf(text), text))).ConfigureAwait(false);
+                await map.SetManyAsync(missingTexts.Select(static text => KeyValuePair.Create(ComputeHash(text), text))).ConfigureAwait(false);
                 if (!areNew)
-                    Imported(_logger, missing.Count, name);
+                    Imported(_logger, missingTexts.Count, name);
                 return;
             }
             catch (Exception error) when (error is NetworkClosedException or ObjectDisposedException)
@@ -376,7 +376,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private static string Describe(IXmlRepository repository) =>
         repository is FileSystemXmlRepository files ? $"the directory {files.Directory.FullName}" : repository.GetType().Name;
 
-    private static string HashOf(string text) => Convert.ToHexStringLower(Primitives.UniqueId.Hash(Encoding.UTF8.GetBytes(text)).AsSpan());
+    private static string ComputeHash(string text) => Convert.ToHexStringLower(Primitives.UniqueId.Hash(Encoding.UTF8.GetBytes(text)).AsSpan());
 
     [LoggerMessage(7303, LogLevel.Information, "Copied {Count} Data Protection keys and revocations from the previous repository to the map \"{Map}\".")]
     private static partial void Imported(ILogger logger, int count, string map);
@@ -412,7 +412,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         + "It is excluded from the Data Protection key ring.", EventName = "NoXml")]
     private static partial void InvalidXml(ILogger logger, string map, string key, int position);
 
-    private sealed class Entry(string text, XElement element) : IDeletableElement
+    private sealed class DeletableElement(string text, XElement element) : IDeletableElement
     {
         public string Text => text;
 

@@ -11,7 +11,7 @@ namespace Mosaik.AspNetCore.Keys;
 /// New elements are written to both stores, because the application's previous release reads only the previous repository. That release
 /// still runs during a rolling update and after a rollback.
 /// </remarks>
-internal sealed partial class MigratingKeyRepository(IXmlRepository previous, KeyRepository keys, ILogger logger) : IXmlRepository
+internal sealed partial class MigratingKeyRepository(IXmlRepository previousRepository, KeyRepository replicatedRepository, ILogger logger) : IXmlRepository
 {
     private int _hasRead;
 
@@ -20,32 +20,32 @@ internal sealed partial class MigratingKeyRepository(IXmlRepository previous, Ke
         IReadOnlyCollection<XElement> elements;
         try
         {
-            elements = previous.GetAllElements();
+            elements = previousRepository.GetAllElements();
         }
         catch (Exception error)
         {
-            var own = keys.GetAllElements();
-            if (own.Count == 0)
+            var replicatedElements = replicatedRepository.GetAllElements();
+            if (replicatedElements.Count == 0)
                 throw; // an empty ring would sign out all users
             PreviousFailed(logger, error);
-            return own;
+            return replicatedElements;
         }
 
         if (Interlocked.Exchange(ref _hasRead, 1) == 0 && !elements.Any(static element => element.Name == "key"))
-            keys.WarnIfNothingWasImported(previous);
-        keys.Import(elements, areNew: false);
-        return [.. elements.Concat(keys.GetLocalElements()).DistinctBy(IdentityOf, StringComparer.Ordinal)];
+            replicatedRepository.WarnIfNothingWasImported(previousRepository);
+        replicatedRepository.Import(elements, areNew: false);
+        return [.. elements.Concat(replicatedRepository.GetLocalElements()).DistinctBy(GetIdentity, StringComparer.Ordinal)];
     }
 
     public void StoreElement(XElement element, string friendlyName)
     {
-        previous.StoreElement(element, friendlyName);
-        keys.Import([element], areNew: true);
-        keys.NotifyChanged();
+        previousRepository.StoreElement(element, friendlyName);
+        replicatedRepository.Import([element], areNew: true);
+        replicatedRepository.NotifyChanged();
     }
 
     /// <summary>Identifies duplicates. Data Protection rejects a key ring that has the same key id twice.</summary>
-    internal static string IdentityOf(XElement element) =>
+    internal static string GetIdentity(XElement element) =>
         element.Name == "key" && element.Attribute("id") is { } id ? id.Value : element.ToString(SaveOptions.DisableFormatting);
 
     [LoggerMessage(7302, LogLevel.Warning,

@@ -6,12 +6,12 @@ namespace Mosaik.AspNetCore.Keys;
 /// Reloads the key ring whenever the keys change on any server. By default, Data Protection reloads once a day, and until then it would
 /// miss a new key or accept a revoked key.
 /// </summary>
-internal sealed class ReloadingKeyManager(IKeyManager inner, KeyRepository keys) : IDeletableKeyManager
+internal sealed class ReloadingKeyManager(IKeyManager inner, KeyRepository repository) : IDeletableKeyManager
 {
     /// <summary><see cref="XmlKeyManager"/> can delete keys, but does not implement <see cref="IDeletableKeyManager"/>.</summary>
     public bool CanDeleteKeys => inner is XmlKeyManager { CanDeleteKeys: true } or IDeletableKeyManager { CanDeleteKeys: true };
 
-    public CancellationToken GetCacheExpirationToken() => keys.Changed;
+    public CancellationToken GetCacheExpirationToken() => repository.ChangeToken;
 
     public IReadOnlyCollection<IKey> GetAllKeys() => inner.GetAllKeys();
 

@@ -16,21 +16,21 @@ namespace Mosaik.AspNetCore.RateLimits;
 internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> group, TimeSpan responseTimeout, TimeProvider time, ILogger logger)
     : SessionDriver<Take, int>(group.Node)
 {
-    private const int MaxBatch = 65_536;
+    private const int MaxBatchSize = 65_536;
 
-    private readonly LogLimiter _warnings = new(time, TimeSpan.FromMinutes(1));
-    private Batch? _next;
-    private List<Take> _sent = [];
+    private readonly LogLimiter _logLimiter = new(time, TimeSpan.FromMinutes(1));
+    private Batch? _nextBatch;
+    private List<Take> _sentRequests = [];
     private volatile bool _lastBatchFailed;
 
     public TimeProvider Time => time;
 
-    protected override TimeSpan NextBatchAt => _next is null ? TimeSpan.MaxValue : TimeSpan.Zero;
+    protected override TimeSpan NextBatchAt => _nextBatch is null ? TimeSpan.MaxValue : TimeSpan.Zero;
 
     protected override bool CanSend => true; // ExecuteManyAsync itself waits for a leader
 
     // The state machine does not deduplicate requests.
-    private CallOptions AtMostOnce => field ??= UntilApplied with { Retry = RetryPolicy.IfNotExecuted, Timeout = responseTimeout };
+    private CallOptions AtMostOnceOptions => field ??= RetryUntilAppliedOptions with { Retry = RetryPolicy.IfNotExecuted, Timeout = responseTimeout };
 
     /// <summary>
     /// Returns the group's decision, or null if there is no leader or it did not respond in time. The permits may have been consumed even
@@ -55,7 +55,7 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
         }
         catch (OperationCanceledException)
         {
-            lock (Gate)
+            lock (SyncRoot)
                 batch.Requests[index] = request with { Permits = 0 };
             throw;
         }
@@ -65,18 +65,18 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
     /// Schedules the send loop behind all pending thread pool work, so that more requests can join the batch. Sending one message costs as
     /// much as adding a hundred requests.
     /// </summary>
-    public override void Wake() => Signal.SetDeferred();
+    public override void Wake() => WakeSignal.SetDeferred();
 
     protected override async ValueTask SendAsync()
     {
         Batch batch;
-        lock (Gate)
-            (batch, _sent, _next) = (_next!, _next!.Requests, null); // SendAsync is called only if _next is set
+        lock (SyncRoot)
+            (batch, _sentRequests, _nextBatch) = (_nextBatch!, _nextBatch!.Requests, null); // SendAsync is called only if _next is set
         IReadOnlyList<ReplyAt<Decision>>? decisions = null;
         try
         {
             using var timeout = new CancellationTokenSource(TimeMath.Max(batch.Deadline - Context.Now, TimeSpan.Zero), Context.TimeProvider);
-            decisions = await group.ExecuteManyAsync(_sent, AtMostOnce, timeout.Token).ConfigureAwait(false);
+            decisions = await group.ExecuteManyAsync(_sentRequests, AtMostOnceOptions, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
         {
@@ -89,13 +89,13 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
         }
     }
 
-    protected override Take[] Rebuild()
+    protected override Take[] RebuildBatch()
     {
-        lock (Gate)
-            return [.. _sent];
+        lock (SyncRoot)
+            return [.. _sentRequests];
     }
 
-    protected override void OnClosed() => _next?.Decisions.TrySetResult(null);
+    protected override void OnClosed() => _nextBatch?.Decisions.TrySetResult(null);
 
     [LoggerMessage(7551, LogLevel.Warning,
         "This server is enforcing rate limits locally, so each server may grant the full limit. Reason: {Reason}", EventName = "DecidesAlone")]
@@ -103,21 +103,21 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
 
     private (Batch, int)? TryAdd(Take request)
     {
-        lock (Gate)
+        lock (SyncRoot)
         {
-            if (IsClosed || (_lastBatchFailed && !group.IsOnline) || _next?.Requests.Count == MaxBatch)
+            if (IsClosed || (_lastBatchFailed && !group.IsOnline) || _nextBatch?.Requests.Count == MaxBatchSize)
                 return null;
-            if (_next is null && !IsSending)
+            if (_nextBatch is null && !IsSending)
                 Wake();
-            _next ??= new Batch(Context.Now + responseTimeout, [], new(Context.Scheduler));
-            _next.Requests.Add(request);
-            return (_next, _next.Requests.Count - 1);
+            _nextBatch ??= new Batch(Context.Now + responseTimeout, [], new(Context.Scheduler));
+            _nextBatch.Requests.Add(request);
+            return (_nextBatch, _nextBatch.Requests.Count - 1);
         }
     }
 
     private void WarnLocalFallback(string reason)
     {
-        if (_warnings.TryPass(nameof(EnforcingLocally), out _))
+        if (_logLimiter.ShouldLog(nameof(EnforcingLocally), out _))
             EnforcingLocally(logger, reason);
     }
 

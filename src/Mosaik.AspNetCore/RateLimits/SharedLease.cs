@@ -8,7 +8,7 @@ internal sealed class SharedLease(bool isAcquired, TimeSpan? retryAfter) : RateL
     public static SharedLease Acquired { get; } = new(isAcquired: true, null);
 
     /// <summary>A rejection whose retry delay is unknown.</summary>
-    public static SharedLease Refused { get; } = new(isAcquired: false, null);
+    public static SharedLease Rejected { get; } = new(isAcquired: false, null);
 
     public TimeSpan? RetryAfter => retryAfter;
 

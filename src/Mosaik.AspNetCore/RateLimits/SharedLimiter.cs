@@ -22,18 +22,18 @@ internal sealed class SharedLimiter : RateLimiter
     private readonly LinkedList<Signal> _queue = [];
     private Decision _lastDecision;
     private long _decidedAt;
-    private long _usedAt;
+    private long _lastUsedAt;
     private bool _isLocalDecision;
-    private int _running;
+    private int _activeCallCount;
     private long _queuedPermits;
-    private (long Granted, long Refused) _leases;
+    private (long Granted, long Refused) _leaseCounts;
     private volatile bool _isDisposed;
 
     public SharedLimiter(PermitBatcher batcher, BucketKey key, Limit limit, int queueLimit)
     {
         (_batcher, _time, _key, _limit, _queueLimit) = (batcher, batcher.Time, key, limit, queueLimit);
         _lastDecision = new Decision(default, _time.GetUtcNow().UtcTicks, 0);
-        _usedAt = _decidedAt = _time.GetTimestamp();
+        _lastUsedAt = _decidedAt = _time.GetTimestamp();
     }
 
     /// <summary>
@@ -45,7 +45,7 @@ internal sealed class SharedLimiter : RateLimiter
         get
         {
             lock (_lock)
-                return _running > 0 || (_isLocalDecision && _lastDecision.Bucket.End > Now) ? null : _time.GetElapsedTime(_usedAt);
+                return _activeCallCount > 0 || (_isLocalDecision && _lastDecision.Bucket.End > Now) ? null : _time.GetElapsedTime(_lastUsedAt);
         }
     }
 
@@ -58,10 +58,10 @@ internal sealed class SharedLimiter : RateLimiter
         {
             return new RateLimiterStatistics
             {
-                CurrentAvailablePermits = _limit.AvailablePermits(_lastDecision.Bucket, Now),
+                CurrentAvailablePermits = _limit.GetAvailablePermits(_lastDecision.Bucket, Now),
                 CurrentQueuedCount = _queuedPermits,
-                TotalSuccessfulLeases = _leases.Granted,
-                TotalFailedLeases = _leases.Refused,
+                TotalSuccessfulLeases = _leaseCounts.Granted,
+                TotalFailedLeases = _leaseCounts.Refused,
             };
         }
     }
@@ -69,14 +69,14 @@ internal sealed class SharedLimiter : RateLimiter
     /// <summary>Always fails, because a grant requires a round trip to the group. ASP.NET Core then retries asynchronously.</summary>
     protected override RateLimitLease AttemptAcquireCore(int permitCount)
     {
-        Check(permitCount);
-        return SharedLease.Refused;
+        ValidateRequest(permitCount);
+        return SharedLease.Rejected;
     }
 
     protected override ValueTask<RateLimitLease> AcquireAsyncCore(int permitCount, CancellationToken cancellationToken)
     {
-        Check(permitCount);
-        return AcquireOrRefuseAsync(permitCount, cancellationToken);
+        ValidateRequest(permitCount);
+        return AcquireOrRejectAsync(permitCount, cancellationToken);
     }
 
     public bool IsDisposed => _isDisposed;
@@ -90,7 +90,7 @@ internal sealed class SharedLimiter : RateLimiter
         base.Dispose(disposing);
     }
 
-    private void Check(int permits)
+    private void ValidateRequest(int permits)
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         if (permits > _limit.Permits)
@@ -99,45 +99,45 @@ internal sealed class SharedLimiter : RateLimiter
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<RateLimitLease> AcquireOrRefuseAsync(int permits, CancellationToken cancellationToken)
+    private async ValueTask<RateLimitLease> AcquireOrRejectAsync(int permits, CancellationToken cancellationToken)
     {
-        long? wait = null;
+        long? waitTicks = null;
         bool mustQueue;
         lock (_lock)
-            (mustQueue, _running) = (_queue.Count > 0, _running + 1);
+            (mustQueue, _activeCallCount) = (_queue.Count > 0, _activeCallCount + 1);
         try
         {
             if (!mustQueue)
-                wait = await TakeAsync(permits, cancellationToken).ConfigureAwait(false);
-            if (wait != 0 && TryEnqueue(permits) is { } waiter)
-                wait = await TakeQueuedAsync(waiter, permits, cancellationToken).ConfigureAwait(false);
-            return wait == 0 ? SharedLease.Acquired : new SharedLease(isAcquired: false, TimeSpan.FromTicks(wait ?? EstimateRetryDelay(permits)));
+                waitTicks = await RequestPermitsAsync(permits, cancellationToken).ConfigureAwait(false);
+            if (waitTicks != 0 && TryEnqueue(permits) is { } waiter)
+                waitTicks = await AcquireQueuedAsync(waiter, permits, cancellationToken).ConfigureAwait(false);
+            return waitTicks == 0 ? SharedLease.Acquired : new SharedLease(isAcquired: false, TimeSpan.FromTicks(waitTicks ?? EstimateRetryDelay(permits)));
         }
         finally
         {
             lock (_lock)
             {
-                (_usedAt, _running) = (_time.GetTimestamp(), _running - 1);
-                _leases = wait == 0 ? (_leases.Granted + 1, _leases.Refused) : (_leases.Granted, _leases.Refused + 1);
+                (_lastUsedAt, _activeCallCount) = (_time.GetTimestamp(), _activeCallCount - 1);
+                _leaseCounts = waitTicks == 0 ? (_leaseCounts.Granted + 1, _leaseCounts.Refused) : (_leaseCounts.Granted, _leaseCounts.Refused + 1);
             }
         }
     }
 
     /// <summary>Returns 0 if the permits were granted, and otherwise the ticks to wait.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<long> TakeAsync(int permits, CancellationToken cancellationToken)
+    private async ValueTask<long> RequestPermitsAsync(int permits, CancellationToken cancellationToken)
     {
         lock (_lock)
         {
-            if (_limit.Take(_lastDecision.Bucket, permits, Now).Wait is > 0 and var wait)
-                return wait;
+            if (_limit.Acquire(_lastDecision.Bucket, permits, Now).Wait is > 0 and var waitTicks)
+                return waitTicks;
         }
 
-        var agreed = await _batcher.TryDecideAsync(new Take(_key, _limit, permits), cancellationToken).ConfigureAwait(false);
+        var groupDecision = await _batcher.TryDecideAsync(new Take(_key, _limit, permits), cancellationToken).ConfigureAwait(false);
         lock (_lock)
         {
-            _lastDecision = agreed ?? _limit.Take(_lastDecision.Bucket, permits, Now);
-            (_decidedAt, _isLocalDecision) = (_time.GetTimestamp(), agreed is null);
+            _lastDecision = groupDecision ?? _limit.Acquire(_lastDecision.Bucket, permits, Now);
+            (_decidedAt, _isLocalDecision) = (_time.GetTimestamp(), groupDecision is null);
             return _lastDecision.Wait;
         }
     }
@@ -157,17 +157,17 @@ internal sealed class SharedLimiter : RateLimiter
     }
 
     /// <summary>Waits in the queue for the permits. Returns 0, or null if the limiter was disposed first.</summary>
-    private async Task<long?> TakeQueuedAsync(LinkedListNode<Signal> waiter, int permits, CancellationToken cancellationToken)
+    private async Task<long?> AcquireQueuedAsync(LinkedListNode<Signal> waiter, int permits, CancellationToken cancellationToken)
     {
         try
         {
             await waiter.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
             while (!_isDisposed)
             {
-                var wait = await TakeAsync(permits, cancellationToken).ConfigureAwait(false);
-                if (wait == 0)
+                var waitTicks = await RequestPermitsAsync(permits, cancellationToken).ConfigureAwait(false);
+                if (waitTicks == 0)
                     return 0;
-                await waiter.Value.WaitAsync(TimeSpan.FromTicks(wait), cancellationToken).ConfigureAwait(false);
+                await waiter.Value.WaitAsync(TimeSpan.FromTicks(waitTicks), cancellationToken).ConfigureAwait(false);
             }
 
             return null;
@@ -189,6 +189,6 @@ internal sealed class SharedLimiter : RateLimiter
     private long EstimateRetryDelay(int permits)
     {
         lock (_lock)
-            return Math.Max(_limit.Take(_lastDecision.Bucket, permits, Now).Wait, TimeSpan.TicksPerMillisecond);
+            return Math.Max(_limit.Acquire(_lastDecision.Bucket, permits, Now).Wait, TimeSpan.TicksPerMillisecond);
     }
 }

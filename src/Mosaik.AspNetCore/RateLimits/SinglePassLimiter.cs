@@ -15,7 +15,7 @@ internal sealed class SinglePassLimiter(PartitionedRateLimiter<HttpContext> inne
     public override RateLimiterStatistics? GetStatistics(HttpContext resource) => inner.GetStatistics(resource);
 
     protected override RateLimitLease AttemptAcquireCore(HttpContext resource, int permitCount) =>
-        resource.GetEndpoint()?.Metadata.GetMetadata<EnableRateLimitingAttribute>() is null ? inner.AttemptAcquire(resource, permitCount) : SharedLease.Refused;
+        resource.GetEndpoint()?.Metadata.GetMetadata<EnableRateLimitingAttribute>() is null ? inner.AttemptAcquire(resource, permitCount) : SharedLease.Rejected;
 
     protected override ValueTask<RateLimitLease> AcquireAsyncCore(HttpContext resource, int permitCount, CancellationToken cancellationToken) =>
         inner.AcquireAsync(resource, permitCount, cancellationToken);

@@ -9,17 +9,17 @@ internal sealed partial class Backplane
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The maximum extension of a response timeout while data is being transferred to or from the server.</summary>
-    private static readonly TimeSpan MaxExtension = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan MaxTimeoutExtension = TimeSpan.FromMinutes(10);
 
     /// <summary>Returns the connected servers that may host the client. <c>IsLikely</c> marks a last known host.</summary>
-    public List<(PeerId Peer, bool IsLikely)> ServersOf(string connection) => _broadcast.SubscribersOf(HubNames.TopicOf(HubDatumKind.Connections, connection));
+    public List<(PeerId Peer, bool IsLikely)> GetCandidateServers(string connectionId) => _broadcast.GetSubscribers(HubNames.GetTopic(HubDatumKind.Connections, connectionId));
 
     /// <summary>Registers a request to all servers that may host the client, including servers that are still connecting.</summary>
-    public async ValueTask<RemoteRequest> CreateRequestAsync(string connection, CancellationToken cancellationToken)
+    public async ValueTask<RemoteRequest> CreateRequestAsync(string connectionId, CancellationToken cancellationToken)
     {
-        await _broadcast.WaitForFirstContactAsync(cancellationToken).ConfigureAwait(false);
-        var expected = _broadcast.ExpectedPeers; // read first, so that a server that connects meanwhile is not missed
-        return Requests.Add([.. ServersOf(connection), .. expected.Select(static peer => (peer, false))]);
+        await _broadcast.WaitForFirstCatalogAsync(cancellationToken).ConfigureAwait(false);
+        var expectedPeers = _broadcast.ExpectedPeers; // read first, so that a server that connects meanwhile is not missed
+        return Requests.Add([.. GetCandidateServers(connectionId), .. expectedPeers.Select(static peer => (peer, false))]);
     }
 
     /// <summary>
@@ -29,40 +29,40 @@ internal sealed partial class Backplane
     /// <exception cref="TimeoutException">
     /// The outcome is unknown, because a server that probably hosts the connection does not respond.
     /// </exception>
-    public async Task<bool> SendRequestAsync(RemoteRequest request, HubDatum datum, CancellationToken cancellationToken)
+    public async Task<bool> SendRequestAsync(RemoteRequest request, HubDatum message, CancellationToken cancellationToken)
     {
-        var connection = datum.Targets[0];
+        var connectionId = message.Targets[0];
         if (request.Recipients.Count > 0)
-            await SendAsync(request.Recipients, datum with { Call = request.Id }, cancellationToken).ConfigureAwait(false);
-        var isAccepted = request.IsAccepted.WaitAsync(cancellationToken).AsTask();
-        var (start, extension) = (TimeProvider.System.GetTimestamp(), TimeSpan.Zero);
+            await SendAsync(request.Recipients, message with { Call = request.Id }, cancellationToken).ConfigureAwait(false);
+        var acceptedTask = request.Acceptance.WaitAsync(cancellationToken).AsTask();
+        var (startedAt, extension) = (TimeProvider.System.GetTimestamp(), TimeSpan.Zero);
         while (true)
         {
-            await ((Task)isAccepted).WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (isAccepted.IsCompleted)
+            await ((Task)acceptedTask).WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (acceptedTask.IsCompleted)
                 break;
-            if (CheckPendingServers(request) && extension < MaxExtension)
+            if (CheckPendingServers(request) && extension < MaxTimeoutExtension)
                 extension += CheckInterval;
-            if (TimeProvider.System.GetElapsedTime(start) > _responseTimeout + extension && !request.IsAccepted.IsCompleted
-                && Requests.PendingServersOf(request) is [var unresponsive, ..])
-                throw NoResponseError(unresponsive, connection, $"did not report within {_responseTimeout}");
+            if (TimeProvider.System.GetElapsedTime(startedAt) > _responseTimeout + extension && !request.Acceptance.IsCompleted
+                && Requests.GetPendingServers(request) is [var unresponsiveServer, ..])
+                throw CreateNoResponseError(unresponsiveServer, connectionId, $"did not report within {_responseTimeout}");
         }
 
-        if (await isAccepted.ConfigureAwait(false))
+        if (await acceptedTask.ConfigureAwait(false))
             return true;
-        if (request.Unconfirmed.FindAll(request.IsLikelyAt) is [var owner, ..])
-            throw NoResponseError(owner, connection, "has crashed or is unreachable, and did not report");
-        if ((request.Unconfirmed.Count > 0 ? request.Unconfirmed : _broadcast.UnreachablePeers) is [var absent, ..])
+        if (request.UnconfirmedServers.FindAll(request.IsLikelyOwner) is [var owner, ..])
+            throw CreateNoResponseError(owner, connectionId, "has crashed or is unreachable, and did not report");
+        if ((request.UnconfirmedServers.Count > 0 ? request.UnconfirmedServers : _broadcast.UnreachablePeers) is [var unreachableServer, ..])
         {
-            _metrics.AssumedClosed();
-            if (_logLimiter.TryPass(nameof(SignalRLog.Unconfirmed), out var suppressed))
-                SignalRLog.Unconfirmed(_logger, _broadcast.Name, SettingText.Visible(connection), absent, suppressed);
+            _metrics.RecordAssumedClosed();
+            if (_logLimiter.ShouldLog(nameof(SignalRLog.Unconfirmed), out var suppressed))
+                SignalRLog.Unconfirmed(_logger, _broadcast.Name, SettingText.Visible(connectionId), unreachableServer, suppressed);
         }
         else if (_broadcast.IsIsolated)
         {
-            _metrics.AssumedClosed();
-            if (_logLimiter.TryPass(nameof(SignalRLog.UnconfirmedInIsolation), out var suppressed))
-                SignalRLog.UnconfirmedInIsolation(_logger, _broadcast.Name, SettingText.Visible(connection), suppressed);
+            _metrics.RecordAssumedClosed();
+            if (_logLimiter.ShouldLog(nameof(SignalRLog.UnconfirmedInIsolation), out var suppressed))
+                SignalRLog.UnconfirmedInIsolation(_logger, _broadcast.Name, SettingText.Visible(connectionId), suppressed);
         }
 
         return false;
@@ -72,15 +72,15 @@ internal sealed partial class Backplane
     /// Waits for the client's result of an invocation that a server has accepted. Null means that the client has disconnected.
     /// </summary>
     /// <exception cref="IOException">The client's server has crashed or is unreachable.</exception>
-    public async Task<HubPayload?> WaitForResultAsync(RemoteRequest request, string connection, CancellationToken cancellationToken)
+    public async Task<HubPayload?> WaitForResultAsync(RemoteRequest request, string connectionId, CancellationToken cancellationToken)
     {
-        _awaitsResult.Set();
+        _resultPending.Set();
         var result = await request.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         if (!request.IsOwnerLost)
             return result;
-        _metrics.Failed();
+        _metrics.RecordFailure();
         throw new IOException(
-            $"Connection '{SettingText.Visible(connection)}' is treated as disconnected, because its server {request.Owner:N} has crashed "
+            $"Connection '{SettingText.Visible(connectionId)}' is treated as disconnected, because its server {request.Owner:N} has crashed "
             + "or is unreachable. The client may have run the method.");
     }
 
@@ -90,14 +90,14 @@ internal sealed partial class Backplane
         for (var hasPending = false; !Requests.IsClosed; hasPending = CheckOwners())
         {
             if (!hasPending)
-                await _awaitsResult.WaitAsync(CancellationToken.None).ConfigureAwait(false);
-            await _receiving.WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await _resultPending.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+            await _receiveLoop.WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     private bool CheckOwners()
     {
-        var owners = Requests.OwnersOfPendingResults();
+        var owners = Requests.GetPendingResultOwners();
         foreach (var owner in owners)
         {
             if (_detector.Check(owner) is PeerHealth.Suspected or PeerHealth.Disconnected)
@@ -107,11 +107,11 @@ internal sealed partial class Backplane
         return owners.Count > 0;
     }
 
-    private TimeoutException NoResponseError(PeerId server, string connection, string problem)
+    private TimeoutException CreateNoResponseError(PeerId server, string connectionId, string problem)
     {
-        _metrics.Failed();
+        _metrics.RecordFailure();
         return new TimeoutException(
-            $"Server {server:N} {problem} whether it has the connection '{SettingText.Visible(connection)}'. "
+            $"Server {server:N} {problem} whether it has the connection '{SettingText.Visible(connectionId)}'. "
             + "If it has the connection and becomes reachable again soon, it will still perform the operation.");
     }
 
@@ -121,13 +121,13 @@ internal sealed partial class Backplane
     /// </summary>
     private bool CheckPendingServers(RemoteRequest request)
     {
-        var (expected, connected, isTransferring) = (_broadcast.ExpectedPeers, _broadcast.Listeners, false);
-        foreach (var server in Requests.PendingServersOf(request).Except(expected))
+        var (expectedPeers, connectedPeers, isTransferring) = (_broadcast.ExpectedPeers, _broadcast.Listeners, false);
+        foreach (var server in Requests.GetPendingServers(request).Except(expectedPeers))
         {
-            var health = connected.Contains(server) ? _detector.Check(server) : PeerHealth.Disconnected;
+            var health = connectedPeers.Contains(server) ? _detector.Check(server) : PeerHealth.Disconnected;
             isTransferring |= health == PeerHealth.Transferring;
             if (health is PeerHealth.Suspected or PeerHealth.Disconnected)
-                Requests.GiveUp(request, server, hasLeft: health == PeerHealth.Disconnected && !_broadcast.UnreachablePeers.Contains(server));
+                Requests.StopWaiting(request, server, hasLeft: health == PeerHealth.Disconnected && !_broadcast.UnreachablePeers.Contains(server));
         }
 
         return isTransferring;

@@ -20,19 +20,19 @@ internal sealed partial class Backplane : IAsyncDisposable
     private static readonly TimeSpan ExitMargin = TimeSpan.FromSeconds(3);
 
     private readonly Broadcast<HubDatum> _broadcast;
-    private readonly PeerId _self;
+    private readonly PeerId _localId;
     private readonly FailureDetector _detector;
     private readonly LogLimiter _logLimiter = new(TimeProvider.System, TimeSpan.FromMinutes(1));
-    private readonly Invocations _invocations;
+    private readonly PendingInvocations _invocations;
     private readonly ILogger _logger;
     private readonly TimeSpan _responseTimeout, _maxExitDelay;
     private readonly SignalRMetrics _metrics;
-    private readonly Signal _awaitsResult = new();
-    private readonly Task _receiving, _watching;
+    private readonly Signal _resultPending = new();
+    private readonly Task _receiveLoop, _watchLoop;
 
-    public Backplane(Network network, string hub, Invocations invocations, MosaikSignalROptions options, ILogger logger)
+    public Backplane(Network network, string hub, PendingInvocations invocations, MosaikSignalROptions options, ILogger logger)
     {
-        (_self, _detector, _invocations, _logger, _responseTimeout) =
+        (_localId, _detector, _invocations, _logger, _responseTimeout) =
             (network.Local.Id, network.Streams.FailureDetector, invocations, logger, options.ResponseTimeout);
         Requests = new RemoteRequests((ulong)TimeProvider.System.GetUtcNow().UtcTicks);
         _broadcast = network.Streams.Broadcast<HubDatum>(
@@ -40,8 +40,8 @@ internal sealed partial class Backplane : IAsyncDisposable
             new BroadcastOptions { AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard, HasTopics = true });
         Clients = new HubClients(_broadcast);
         _metrics = new SignalRMetrics(network.Groups.Context.Meter, network.NetworkId, SettingText.Visible(options.Prefix + hub));
-        _receiving = TaskScheduler.Default.StartApplicationCode(ReceiveAsync);
-        _watching = TaskScheduler.Default.StartApplicationCode(WatchOwnersAsync);
+        _receiveLoop = TaskScheduler.Default.StartApplicationCode(ReceiveAsync);
+        _watchLoop = TaskScheduler.Default.StartApplicationCode(WatchOwnersAsync);
         _maxExitDelay = network.Streams.Options.DrainTimeout + ExitMargin;
         AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
     }
@@ -54,20 +54,20 @@ internal sealed partial class Backplane : IAsyncDisposable
     public ValueTask WaitForServersAsync(int count) => _broadcast.WaitForListenersAsync(count);
 
     /// <summary>Returns an invocation id that is unique across all servers.</summary>
-    public string InvocationIdOf(ulong call) => FormattableString.Invariant($"m{Convert.ToHexStringLower(_self.AsSpan()[..8])}.{call:x}");
+    public string CreateInvocationId(ulong requestId) => FormattableString.Invariant($"m{Convert.ToHexStringLower(_localId.AsSpan()[..8])}.{requestId:x}");
 
     /// <summary>Sends a client message to the servers that may have one of its recipients.</summary>
-    public Task PublishAsync(HubDatum datum, CancellationToken cancellationToken) => SendAsync(servers: null, datum, cancellationToken);
+    public Task PublishAsync(HubDatum message, CancellationToken cancellationToken) => SendAsync(servers: null, message, cancellationToken);
 
     /// <summary>Sends to the given servers without waiting.</summary>
-    public void Post(IReadOnlyList<PeerId> servers, HubDatum datum) => _ = PostAsync(servers, datum);
+    public void Post(IReadOnlyList<PeerId> servers, HubDatum message) => _ = PostAsync(servers, message);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         AppDomain.CurrentDomain.ProcessExit -= OnProcessExit;
         await _broadcast.DisposeAsync().ConfigureAwait(false);
-        await Task.WhenAll(_receiving, _watching).ConfigureAwait(false);
+        await Task.WhenAll(_receiveLoop, _watchLoop).ConfigureAwait(false);
     }
 
     /// <summary>Flushes the queued messages if the process exits without disposing its host, as short-lived jobs may do.</summary>
@@ -83,26 +83,26 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
     }
 
-    private async Task PostAsync(IReadOnlyList<PeerId> servers, HubDatum datum)
+    private async Task PostAsync(IReadOnlyList<PeerId> servers, HubDatum message)
     {
         try
         {
-            await SendAsync(servers, datum, CancellationToken.None).ConfigureAwait(false);
+            await SendAsync(servers, message, CancellationToken.None).ConfigureAwait(false);
         }
-        catch (DatumTooLargeException error) when (datum.Payloads.Length > 0)
+        catch (DatumTooLargeException error) when (message.Payloads.Length > 0)
         {
-            SignalRLog.NotHandled(_logger, error, _broadcast.Name, _self);
-            Post(servers, datum with { Payloads = [] }); // send an empty result, so that the requester stops waiting
+            SignalRLog.NotHandled(_logger, error, _broadcast.Name, _localId);
+            Post(servers, message with { Payloads = [] }); // send an empty result, so that the requester stops waiting
         }
     }
 
-    private async Task SendAsync(IReadOnlyList<PeerId>? servers, HubDatum datum, CancellationToken cancellationToken)
+    private async Task SendAsync(IReadOnlyList<PeerId>? servers, HubDatum message, CancellationToken cancellationToken)
     {
         try
         {
-            await (servers is not null ? _broadcast.SendToAsync(servers, datum, cancellationToken)
-                : datum.Kind == HubDatumKind.All ? _broadcast.SendAsync(datum, cancellationToken)
-                : _broadcast.PublishAsync([.. datum.Targets.Select(name => HubNames.TopicOf(datum.Kind, name))], datum, cancellationToken)).ConfigureAwait(false);
+            await (servers is not null ? _broadcast.SendToAsync(servers, message, cancellationToken)
+                : message.Kind == HubDatumKind.All ? _broadcast.SendAsync(message, cancellationToken)
+                : _broadcast.PublishAsync([.. message.Targets.Select(name => HubNames.GetTopic(message.Kind, name))], message, cancellationToken)).ConfigureAwait(false);
         }
         catch (ChannelClosedException)
         {
@@ -124,7 +124,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         finally
         {
             Requests.Close();
-            _awaitsResult.Set();
+            _resultPending.Set();
         }
     }
 
@@ -148,54 +148,54 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
     }
 
-    private void Handle(PeerId from, HubDatum datum)
+    private void Handle(PeerId sender, HubDatum message)
     {
-        switch (datum)
+        switch (message)
         {
             case { Kind: HubDatumKind.All or HubDatumKind.Groups or HubDatumKind.Users or HubDatumKind.Connections }:
-                Clients.Deliver(datum);
+                Clients.Deliver(message);
                 break;
-            case { Kind: HubDatumKind.Join or HubDatumKind.Leave, Targets: [var connection, var group] }:
-                var isLocal = Clients.TrySetMember(connection, HubNames.Canonical(group), datum.Kind == HubDatumKind.Join, out var routed);
-                _ = RespondAsync(from, datum.Call, isLocal ? HubDatumKind.Taken : HubDatumKind.Unknown, routed);
+            case { Kind: HubDatumKind.Join or HubDatumKind.Leave, Targets: [var connectionId, var group] }:
+                var isLocal = Clients.TrySetMembership(connectionId, HubNames.Normalize(group), message.Kind == HubDatumKind.Join, out var routingUpdate);
+                _ = RespondAsync(sender, message.Call, isLocal ? HubDatumKind.Taken : HubDatumKind.Unknown, routingUpdate);
                 break;
-            case { Kind: HubDatumKind.Invoke, Targets: [var connection, var id] }:
-                Invoke(from, datum, Clients.Find(connection), id);
+            case { Kind: HubDatumKind.Invoke, Targets: [var connectionId, var invocationId] }:
+                Invoke(sender, message, Clients.Find(connectionId), invocationId);
                 break;
-            case { Kind: HubDatumKind.Withdraw, Targets: [var id] }:
-                _invocations.Remove(id);
+            case { Kind: HubDatumKind.Withdraw, Targets: [var invocationId] }:
+                _invocations.Remove(invocationId);
                 break;
             case { Kind: HubDatumKind.Taken or HubDatumKind.Unknown or HubDatumKind.Result }:
-                if (datum.To == _self)
-                    Requests.OnResponse(from, datum);
+                if (message.To == _localId)
+                    Requests.OnResponse(sender, message);
                 break;
             default:
                 throw new InvalidDataException(
-                    $"Received an invalid backplane message of kind {datum.Kind} with {datum.Targets.Count} targets.");
+                    $"Received an invalid backplane message of kind {message.Kind} with {message.Targets.Count} targets.");
         }
     }
 
-    private void Invoke(PeerId requester, HubDatum datum, HubClient? client, string id)
+    private void Invoke(PeerId requester, HubDatum message, HubClient? client, string invocationId)
     {
-        var call = datum.Call;
-        Respond(requester, call, client is null ? HubDatumKind.Unknown : HubDatumKind.Taken);
+        var requestId = message.Call;
+        Respond(requester, requestId, client is null ? HubDatumKind.Unknown : HubDatumKind.Taken);
         if (client is null)
             return;
         var protocol = client.Connection.Protocol;
         var invocation = new Invocation(client, typeof(RawResult), requester, result =>
-            Respond(requester, call, HubDatumKind.Result, result is null ? [] : [new(protocol.Name, protocol.GetMessageBytes(result))]));
-        if (!_invocations.TryAdd(id, invocation))
-            invocation.Complete(CompletionMessage.WithError(id, $"The connection's server has reached its limit of {Invocations.Capacity} pending client results."));
-        else if (!client.Post(HubClients.ToHubMessage(datum.Payloads), datum.Payloads))
-            _invocations.Remove(id)?.Complete(null);
+            Respond(requester, requestId, HubDatumKind.Result, result is null ? [] : [new(protocol.Name, protocol.GetMessageBytes(result))]));
+        if (!_invocations.TryAdd(invocationId, invocation))
+            invocation.Complete(CompletionMessage.WithError(invocationId, $"The connection's server has reached its limit of {PendingInvocations.Capacity} pending client results."));
+        else if (!client.Post(HubClients.ToHubMessage(message.Payloads), message.Payloads))
+            _invocations.Remove(invocationId)?.Complete(null);
     }
 
-    private async Task RespondAsync(PeerId requester, ulong call, HubDatumKind kind, Task routed)
+    private async Task RespondAsync(PeerId requester, ulong requestId, HubDatumKind kind, Task routingUpdate)
     {
-        await routed.ConfigureAwait(false);
-        Respond(requester, call, kind);
+        await routingUpdate.ConfigureAwait(false);
+        Respond(requester, requestId, kind);
     }
 
-    private void Respond(PeerId requester, ulong call, HubDatumKind kind, params HubPayload[] payloads) =>
-        Post([requester], new HubDatum(kind, [], [], payloads, call, requester));
+    private void Respond(PeerId requester, ulong requestId, HubDatumKind kind, params HubPayload[] payloads) =>
+        Post([requester], new HubDatum(kind, [], [], payloads, requestId, requester));
 }

@@ -7,10 +7,10 @@ namespace Mosaik.AspNetCore.SignalR;
 internal sealed class HubClient(HubConnectionContext connection, long maxBytes, ILogger logger)
 {
     /// <summary>The memory overhead of a pending write, in bytes, excluding the message.</summary>
-    private const int Overhead = 256;
+    private const int WriteOverheadBytes = 256;
 
     private long _pendingBytes;
-    private int _isDropped;
+    private int _isDisconnected;
     private bool _hasLoggedMissingProtocol;
 
     public HubConnectionContext Connection => connection;
@@ -18,7 +18,7 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
     public string Id => connection.ConnectionId;
 
     /// <summary>The user id at the time when the connection was opened.</summary>
-    public string? User { get; } = connection.UserIdentifier is { } user ? HubNames.Canonical(user) : null;
+    public string? User { get; } = connection.UserIdentifier is { } user ? HubNames.Normalize(user) : null;
 
     /// <summary>The client's groups, guarded by the lock of <see cref="HubClients"/>.</summary>
     public HashSet<string> Groups { get; } = new(StringComparer.Ordinal);
@@ -27,21 +27,21 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
     /// <returns>False if the client will not receive the message.</returns>
     public bool Post(SerializedHubMessage message, HubPayload[] payloads)
     {
-        if (Volatile.Read(ref _isDropped) != 0 || SizeOf(payloads) is not { } size)
+        if (Volatile.Read(ref _isDisconnected) != 0 || FindPayloadSize(payloads) is not { } size)
             return false;
         if (Volatile.Read(ref _pendingBytes) > maxBytes)
         {
-            Drop();
+            DisconnectSlowClient();
             return false;
         }
 
         var write = connection.WriteAsync(message, CancellationToken.None);
         if (!write.IsCompletedSuccessfully)
-            _ = TrackWriteAsync(write, size + Overhead);
+            _ = TrackWriteAsync(write, size + WriteOverheadBytes);
         return true;
     }
 
-    private int? SizeOf(HubPayload[] payloads)
+    private int? FindPayloadSize(HubPayload[] payloads)
     {
         // A connection has no protocol before its handshake. Leave that case to HubConnectionContext.WriteAsync.
         if (connection.Protocol is not { } protocol)
@@ -75,9 +75,9 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
         }
     }
 
-    private void Drop()
+    private void DisconnectSlowClient()
     {
-        if (Interlocked.Exchange(ref _isDropped, 1) != 0)
+        if (Interlocked.Exchange(ref _isDisconnected, 1) != 0)
             return;
         SignalRLog.TooSlow(logger, Id, maxBytes);
         connection.Abort();

@@ -6,18 +6,18 @@ using Clients = System.Collections.Concurrent.ConcurrentDictionary<string, Mosai
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>Indexes this server's connections to one hub by id, group and user. Changes take a lock; deliveries are lock-free.</summary>
-/// <param name="channel">The broadcast, which is subscribed to the topic of each local connection, group and user.</param>
-internal sealed class HubClients(Broadcast<HubDatum> channel)
+/// <param name="broadcast">The broadcast, which is subscribed to the topic of each local connection, group and user.</param>
+internal sealed class HubClients(Broadcast<HubDatum> broadcast)
 {
     private readonly Lock _lock = new();
-    private readonly Clients _all = new(StringComparer.Ordinal);
+    private readonly Clients _connections = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, Clients> _groups = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, Clients> _users = new(StringComparer.Ordinal);
 
     /// <summary>Whether a group or user of this name has a connection to this server.</summary>
-    public bool Has(string name) => _groups.ContainsKey(name) || _users.ContainsKey(name);
+    public bool HasGroupOrUser(string name) => _groups.ContainsKey(name) || _users.ContainsKey(name);
 
-    public HubClient? Find(string id) => _all.GetValueOrDefault(id);
+    public HubClient? Find(string connectionId) => _connections.GetValueOrDefault(connectionId);
 
     /// <summary>Adds a client. The task completes when all servers route the messages for the connection and its user to this server.</summary>
     public Task AddAsync(HubClient client)
@@ -25,22 +25,22 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
         lock (_lock)
         {
             Remove(client.Id);
-            _all[client.Id] = client;
-            var routed = SubscribeAsync(HubDatumKind.Connections, client.Id);
+            _connections[client.Id] = client;
+            var routingUpdate = SubscribeAsync(HubDatumKind.Connections, client.Id);
             if (client.User is not { Length: > 0 } user)
-                return routed;
+                return routingUpdate;
             AddToIndex(_users, user, client);
-            return Task.WhenAll(routed, SubscribeAsync(HubDatumKind.Users, user));
+            return Task.WhenAll(routingUpdate, SubscribeAsync(HubDatumKind.Users, user));
         }
     }
 
-    public void Remove(string id)
+    public void Remove(string connectionId)
     {
         lock (_lock)
         {
-            if (!_all.TryRemove(id, out var client))
+            if (!_connections.TryRemove(connectionId, out var client))
                 return;
-            Unsubscribe(HubDatumKind.Connections, id);
+            Unsubscribe(HubDatumKind.Connections, connectionId);
             if (client.User is { Length: > 0 } user)
             {
                 RemoveFromIndex(_users, user, client);
@@ -56,21 +56,21 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
     }
 
     /// <summary>
-    /// Changes a group membership immediately. Returns false if the connection is not local. <paramref name="routed"/> completes when all
+    /// Changes a group membership immediately. Returns false if the connection is not local. <paramref name="routingUpdate"/> completes when all
     /// servers route messages according to the change.
     /// </summary>
-    public bool TrySetMember(string id, string group, bool isMember, out Task routed)
+    public bool TrySetMembership(string connectionId, string group, bool isMember, out Task routingUpdate)
     {
-        routed = Task.CompletedTask;
+        routingUpdate = Task.CompletedTask;
         lock (_lock)
         {
-            if (!_all.TryGetValue(id, out var client))
+            if (!_connections.TryGetValue(connectionId, out var client))
                 return false;
 
             // Subscribe even if the client is already a member, because the first subscription may not be confirmed yet. The duplicate
             // subscription is released below.
             if (isMember)
-                routed = SubscribeAsync(HubDatumKind.Groups, group);
+                routingUpdate = SubscribeAsync(HubDatumKind.Groups, group);
             if (client.Groups.Contains(group))
                 Unsubscribe(HubDatumKind.Groups, group);
             if (isMember && client.Groups.Add(group))
@@ -85,20 +85,20 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
     /// Delivers a message to its local recipients. A client that is in two of the target groups receives the message twice, as in SignalR
     /// without a backplane.
     /// </summary>
-    public void Deliver(HubDatum datum)
+    public void Deliver(HubDatum message)
     {
-        var delivery = new Delivery(datum);
-        if (datum.Kind == HubDatumKind.All)
-            delivery.To(_all);
-        for (var i = 0; i < datum.Targets.Count; i++)
+        var delivery = new Delivery(message);
+        if (message.Kind == HubDatumKind.All)
+            delivery.SendTo(_connections);
+        for (var i = 0; i < message.Targets.Count; i++)
         {
-            var target = HubNames.Canonical(datum.Targets[i]); // earlier releases do not normalize names
-            if (datum.Kind == HubDatumKind.Connections && _all.TryGetValue(target, out var client))
-                delivery.To(client);
-            else if (datum.Kind == HubDatumKind.Groups && _groups.TryGetValue(target, out var members))
-                delivery.To(members);
-            else if (datum.Kind == HubDatumKind.Users && _users.TryGetValue(target, out var connections))
-                delivery.To(connections);
+            var target = HubNames.Normalize(message.Targets[i]); // earlier releases do not normalize names
+            if (message.Kind == HubDatumKind.Connections && _connections.TryGetValue(target, out var client))
+                delivery.SendTo(client);
+            else if (message.Kind == HubDatumKind.Groups && _groups.TryGetValue(target, out var members))
+                delivery.SendTo(members);
+            else if (message.Kind == HubDatumKind.Users && _users.TryGetValue(target, out var connections))
+                delivery.SendTo(connections);
         }
     }
 
@@ -114,26 +114,26 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
             index.TryRemove(key, out _);
     }
 
-    private Task SubscribeAsync(HubDatumKind kind, string name) => channel.SubscribeAsync(HubNames.TopicOf(kind, name)).AsTask();
+    private Task SubscribeAsync(HubDatumKind kind, string name) => broadcast.SubscribeAsync(HubNames.GetTopic(kind, name)).AsTask();
 
-    private void Unsubscribe(HubDatumKind kind, string name) => channel.Unsubscribe(HubNames.TopicOf(kind, name));
+    private void Unsubscribe(HubDatumKind kind, string name) => broadcast.Unsubscribe(HubNames.GetTopic(kind, name));
 
     /// <summary>Delivers one message. It allocates nothing unless this server has a recipient.</summary>
-    private struct Delivery(HubDatum datum)
+    private struct Delivery(HubDatum message)
     {
-        private SerializedHubMessage? _message;
-        private HashSet<string>? _excluded;
+        private SerializedHubMessage? _serializedMessage;
+        private HashSet<string>? _excludedIds;
 
-        public void To(Clients clients)
+        public void SendTo(Clients clients)
         {
             foreach (var (_, client) in clients)
-                To(client);
+                SendTo(client);
         }
 
-        public void To(HubClient client)
+        public void SendTo(HubClient client)
         {
-            if (datum.Excluded.Count == 0 || !(_excluded ??= new(datum.Excluded, StringComparer.Ordinal)).Contains(client.Id))
-                client.Post(_message ??= ToHubMessage(datum.Payloads), datum.Payloads);
+            if (message.Excluded.Count == 0 || !(_excludedIds ??= new(message.Excluded, StringComparer.Ordinal)).Contains(client.Id))
+                client.Post(_serializedMessage ??= ToHubMessage(message.Payloads), message.Payloads);
         }
     }
 }

@@ -12,20 +12,20 @@ internal static class HubNames
     private const int MaxLength = 32 * 1024;
 
     /// <summary>Replaces a name with its digest if it is too long or has an unpaired surrogate, which UTF-8 cannot encode.</summary>
-    public static string Canonical(string name) => name.Length <= MaxLength && IsWellFormed(name)
+    public static string Normalize(string name) => name.Length <= MaxLength && IsWellFormed(name)
         ? name
         : "\uFFFF" + Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
 
     /// <summary>Returns the broadcast topic for a normalized connection, group or user name.</summary>
-    public static Topic TopicOf(HubDatumKind kind, string name) => Topic.Of((byte)kind, name);
+    public static Topic GetTopic(HubDatumKind kind, string name) => Topic.FromName((byte)kind, name);
 
     private static bool IsWellFormed(ReadOnlySpan<char> text)
     {
-        while (text.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at)
+        while (text.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var index)
         {
-            if (Rune.DecodeFromUtf16(text[at..], out _, out var length) != OperationStatus.Done)
+            if (Rune.DecodeFromUtf16(text[index..], out _, out var length) != OperationStatus.Done)
                 return false;
-            text = text[(at + length)..];
+            text = text[(index + length)..];
         }
 
         return true;

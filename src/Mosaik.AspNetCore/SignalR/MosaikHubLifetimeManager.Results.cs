@@ -13,88 +13,88 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
     public override async Task<T> InvokeConnectionAsync<T>(string connectionId, string methodName, object?[] args, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(connectionId);
-        CompletionMessage? answer;
+        CompletionMessage? completion;
         try
         {
-            answer = await (Clients.Find(connectionId) is { } client
+            completion = await (Clients.Find(connectionId) is { } client
                 ? InvokeLocalAsync(client, typeof(T), methodName, args, cancellationToken)
-                : InvokeRemoteAsync(HubNames.Canonical(connectionId), typeof(T), methodName, args, cancellationToken)).ConfigureAwait(false);
+                : InvokeRemoteAsync(HubNames.Normalize(connectionId), typeof(T), methodName, args, cancellationToken)).ConfigureAwait(false);
         }
         catch (OperationCanceledException error) when (cancellationToken.IsCancellationRequested)
         {
             throw new HubException($"The invocation of '{methodName}' was canceled by the server.", error);
         }
 
-        if (answer is null)
+        if (completion is null)
             throw new IOException($"Connection '{SettingText.Visible(connectionId)}' disconnected.");
-        return answer.HasResult
-            ? (T)answer.Result! // null if the client returned null
-            : throw new HubException(answer.Error ?? $"The client completed '{methodName}' without a result.");
+        return completion.HasResult
+            ? (T)completion.Result! // null if the client returned null
+            : throw new HubException(completion.Error ?? $"The client completed '{methodName}' without a result.");
     }
 
     public override bool TryGetReturnType(string invocationId, [NotNullWhen(true)] out Type? type) =>
-        (type = _invocations.Find(invocationId)?.Type) is not null;
+        (type = _invocations.Find(invocationId)?.ResultType) is not null;
 
     public override Task SetConnectionResultAsync(string connectionId, CompletionMessage result)
     {
-        if (result.InvocationId is not { } id || _invocations.Find(id) is not { } invocation)
+        if (result.InvocationId is not { } invocationId || _invocations.Find(invocationId) is not { } invocation)
             return Task.CompletedTask; // the invocation was cancelled
         if (invocation.Client.Id != connectionId)
-            throw new InvalidOperationException($"Connection ID '{connectionId}' is not valid for invocation ID '{id}'."); // SignalR's specification tests require this text
-        _invocations.Remove(id)?.Complete(result);
+            throw new InvalidOperationException($"Connection ID '{connectionId}' is not valid for invocation ID '{invocationId}'."); // SignalR's specification tests require this text
+        _invocations.Remove(invocationId)?.Complete(result);
         return Task.CompletedTask;
     }
 
     private async Task<CompletionMessage?> InvokeLocalAsync(
         HubClient client, Type type, string method, object?[] args, CancellationToken cancellationToken)
     {
-        var (id, answer) = (Backplane.InvocationIdOf(Backplane.Requests.NextId()), new Completion<CompletionMessage?>());
-        if (!_invocations.TryAdd(id, new Invocation(client, type, Requester: null, result => answer.TrySetResult(result))))
+        var (invocationId, completion) = (Backplane.CreateInvocationId(Backplane.Requests.AllocateId()), new Completion<CompletionMessage?>());
+        if (!_invocations.TryAdd(invocationId, new Invocation(client, type, Requester: null, result => completion.TrySetResult(result))))
             throw new InvalidOperationException(
-                $"This server has reached its limit of {Invocations.Capacity} pending client results. "
+                $"This server has reached its limit of {PendingInvocations.Capacity} pending client results. "
                 + "Cancel invocations that take too long.");
         try
         {
-            await client.Connection.WriteAsync(new InvocationMessage(id, method, args), cancellationToken).ConfigureAwait(false);
-            return await answer.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await client.Connection.WriteAsync(new InvocationMessage(invocationId, method, args), cancellationToken).ConfigureAwait(false);
+            return await completion.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         finally
         {
-            _invocations.Remove(id);
+            _invocations.Remove(invocationId);
         }
     }
 
     private async Task<CompletionMessage?> InvokeRemoteAsync(
         string connectionId, Type type, string method, object?[] args, CancellationToken cancellationToken)
     {
-        if (CheckSize(args) is { } tooLarge)
-            throw tooLarge;
+        if (GetSizeError(args) is { } sizeError)
+            throw sizeError;
         var request = await Backplane.CreateRequestAsync(connectionId, cancellationToken).ConfigureAwait(false);
-        var id = Backplane.InvocationIdOf(request.Id);
+        var invocationId = Backplane.CreateInvocationId(request.Id);
         try
         {
-            var datum = new HubDatum(HubDatumKind.Invoke, [connectionId, id], [], PayloadsOf(new InvocationMessage(id, method, args)));
-            if (!await Backplane.SendRequestAsync(request, datum, cancellationToken).ConfigureAwait(false))
+            var message = new HubDatum(HubDatumKind.Invoke, [connectionId, invocationId], [], SerializePayloads(new InvocationMessage(invocationId, method, args)));
+            if (!await Backplane.SendRequestAsync(request, message, cancellationToken).ConfigureAwait(false))
                 throw new IOException($"Connection '{SettingText.Visible(connectionId)}' does not exist.");
             var result = await Backplane.WaitForResultAsync(request, connectionId, cancellationToken).ConfigureAwait(false);
-            return result is { } payload ? Parse(payload, type) : null;
+            return result is { } payload ? ParseResult(payload, type) : null;
         }
         finally
         {
             Backplane.Requests.Remove(request);
             if ((!request.Result.IsCompleted || request.IsOwnerLost) && request.Recipients.Count > 0)
-                Backplane.Post(request.Recipients, new HubDatum(HubDatumKind.Withdraw, [id], [], []));
+                Backplane.Post(request.Recipients, new HubDatum(HubDatumKind.Withdraw, [invocationId], [], []));
         }
     }
 
-    private CompletionMessage Parse(HubPayload result, Type type)
+    private CompletionMessage ParseResult(HubPayload result, Type type)
     {
         var bytes = new ReadOnlySequence<byte>(result.Bytes);
-        var protocol = Array.Find(_protocols, known => known.Name == result.Protocol);
+        var protocol = Array.Find(_protocols, candidate => candidate.Name == result.Protocol);
         try
         {
-            return protocol is not null && protocol.TryParseMessage(ref bytes, new ResultBinder(type), out var message) && message is CompletionMessage answer
-                ? answer
+            return protocol is not null && protocol.TryParseMessage(ref bytes, new ResultBinder(type), out var message) && message is CompletionMessage completion
+                ? completion
                 : throw new HubException("This server cannot parse the client's result as a completion message of the "
                     + $"hub protocol {result.Protocol}.");
         }

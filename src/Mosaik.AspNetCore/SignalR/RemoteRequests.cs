@@ -12,27 +12,27 @@ internal sealed class RemoteRequests(ulong lastId)
     private const int Capacity = 100_000;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<ulong, RemoteRequest> _pending = [];
+    private readonly Dictionary<ulong, RemoteRequest> _pendingRequests = [];
     private ulong _lastId = lastId;
     private volatile bool _isClosed;
 
     public bool IsClosed => _isClosed;
 
-    public ulong NextId() => Interlocked.Increment(ref _lastId);
+    public ulong AllocateId() => Interlocked.Increment(ref _lastId);
 
     /// <summary>Registers a request to the given servers. The caller must <see cref="Remove"/> it.</summary>
     public RemoteRequest Add(List<(PeerId Peer, bool IsLikely)> servers)
     {
-        var request = new RemoteRequest(NextId(), servers);
+        var request = new RemoteRequest(AllocateId(), servers);
         lock (_lock)
         {
-            if (_pending.Count == Capacity)
+            if (_pendingRequests.Count == Capacity)
                 throw new InvalidOperationException(
                     $"The limit of {Capacity} pending calls to other servers was reached. "
                     + "Await or cancel earlier calls before you make more.");
-            _pending.Add(request.Id, request);
+            _pendingRequests.Add(request.Id, request);
             if (request.PendingServers.Count == 0 || _isClosed)
-                request.IsAccepted.TrySetResult(false);
+                request.Acceptance.TrySetResult(false);
         }
 
         return request;
@@ -41,20 +41,20 @@ internal sealed class RemoteRequests(ulong lastId)
     public void Remove(RemoteRequest request)
     {
         lock (_lock)
-            _pending.Remove(request.Id);
+            _pendingRequests.Remove(request.Id);
     }
 
-    public PeerId[] PendingServersOf(RemoteRequest request)
+    public PeerId[] GetPendingServers(RemoteRequest request)
     {
         lock (_lock)
             return [.. request.PendingServers];
     }
 
     /// <summary>Returns the servers that have accepted a request and have not sent its result.</summary>
-    public HashSet<PeerId> OwnersOfPendingResults()
+    public HashSet<PeerId> GetPendingResultOwners()
     {
         lock (_lock)
-            return [.. _pending.Values.Where(static pending => pending.Owner is not null && !pending.Result.IsCompleted).Select(static pending => pending.Owner.GetValueOrDefault())];
+            return [.. _pendingRequests.Values.Where(static request => request.Owner is not null && !request.Result.IsCompleted).Select(static request => request.Owner.GetValueOrDefault())];
     }
 
     /// <summary>Aborts the waits for results from a server that has crashed or is unreachable.</summary>
@@ -62,44 +62,44 @@ internal sealed class RemoteRequests(ulong lastId)
     {
         lock (_lock)
         {
-            foreach (var request in _pending.Values)
+            foreach (var request in _pendingRequests.Values)
                 AbortResult(server, request);
         }
     }
 
     /// <summary>Stops waiting for a server that has left gracefully (<paramref name="hasLeft"/>) or is unreachable.</summary>
-    public void GiveUp(RemoteRequest request, PeerId server, bool hasLeft)
+    public void StopWaiting(RemoteRequest request, PeerId server, bool hasLeft)
     {
         lock (_lock)
-            GiveUpOn(server, request, isUnconfirmed: !hasLeft);
+            RemovePendingServer(server, request, isUnconfirmed: !hasLeft);
     }
 
-    public void OnResponse(PeerId from, HubDatum response)
+    public void OnResponse(PeerId sender, HubDatum response)
     {
         lock (_lock)
         {
-            if (!_pending.TryGetValue(response.Call, out var request))
+            if (!_pendingRequests.TryGetValue(response.Call, out var request))
                 return;
             if (response.Kind == HubDatumKind.Unknown)
             {
-                GiveUpOn(from, request, isUnconfirmed: false);
+                RemovePendingServer(sender, request, isUnconfirmed: false);
                 return;
             }
 
-            request.Owner = from;
-            request.IsAccepted.TrySetResult(true);
+            request.Owner = sender;
+            request.Acceptance.TrySetResult(true);
             if (response.Kind == HubDatumKind.Result)
                 request.Result.TrySetResult(response.Payloads is [var payload] ? payload : null);
         }
     }
 
     /// <summary>Stops waiting for a server whose responses may be lost, most likely because it has crashed.</summary>
-    public void OnGap(PeerId from)
+    public void OnGap(PeerId sender)
     {
         lock (_lock)
         {
-            foreach (var request in _pending.Values)
-                GiveUpOn(from, request, isUnconfirmed: true);
+            foreach (var request in _pendingRequests.Values)
+                RemovePendingServer(sender, request, isUnconfirmed: true);
         }
     }
 
@@ -109,21 +109,21 @@ internal sealed class RemoteRequests(ulong lastId)
         lock (_lock)
         {
             _isClosed = true;
-            foreach (var request in _pending.Values)
+            foreach (var request in _pendingRequests.Values)
             {
                 foreach (var server in request.PendingServers.ToArray())
-                    GiveUpOn(server, request, isUnconfirmed: true);
+                    RemovePendingServer(server, request, isUnconfirmed: true);
                 request.Result.TrySetResult(null);
             }
         }
     }
 
-    private static void GiveUpOn(PeerId server, RemoteRequest request, bool isUnconfirmed)
+    private static void RemovePendingServer(PeerId server, RemoteRequest request, bool isUnconfirmed)
     {
-        if (isUnconfirmed && request.PendingServers.Contains(server) && !request.IsAccepted.IsCompleted)
-            request.Unconfirmed.Add(server);
+        if (isUnconfirmed && request.PendingServers.Contains(server) && !request.Acceptance.IsCompleted)
+            request.UnconfirmedServers.Add(server);
         if (request.PendingServers.Remove(server) && request.PendingServers.Count == 0)
-            request.IsAccepted.TrySetResult(false);
+            request.Acceptance.TrySetResult(false);
         AbortResult(server, request);
     }
 
@@ -143,8 +143,8 @@ internal sealed class RemoteRequest(ulong id, List<(PeerId Peer, bool IsLikely)>
 
     public IReadOnlyList<PeerId> Recipients { get; } = [.. servers.Select(static server => server.Peer).Distinct()];
 
-    /// <summary>The servers that became unreachable before they responded. Final once <see cref="IsAccepted"/> completes.</summary>
-    public List<PeerId> Unconfirmed { get; } = [];
+    /// <summary>The servers that became unreachable before they responded. Final once <see cref="Acceptance"/> completes.</summary>
+    public List<PeerId> UnconfirmedServers { get; } = [];
 
     /// <summary>
     /// The servers that have not yet been ruled out as the connection's host. Guarded by the lock of <see cref="RemoteRequests"/>.
@@ -158,11 +158,11 @@ internal sealed class RemoteRequest(ulong id, List<(PeerId Peer, bool IsLikely)>
     public bool IsOwnerLost { get; set; }
 
     /// <summary>Completes with true if a server has the connection and has performed the operation.</summary>
-    public Completion<bool> IsAccepted { get; } = new();
+    public Completion<bool> Acceptance { get; } = new();
 
     /// <summary>The client's result of an invocation, or null if there will be none.</summary>
     public Completion<HubPayload?> Result { get; } = new();
 
     /// <summary>True if the server has announced the connection, or does not announce its connections at all.</summary>
-    public bool IsLikelyAt(PeerId server) => servers.Contains((server, true));
+    public bool IsLikelyOwner(PeerId server) => servers.Contains((server, true));
 }

@@ -8,24 +8,24 @@ namespace Mosaik.AspNetCore.SignalR;
 /// <summary>The <c>mosaik.signalr.*</c> metrics of one hub.</summary>
 internal sealed class SignalRMetrics
 {
-    private readonly GuardedCounter _unconfirmed;
-    private readonly TagList _failed, _assumedClosed;
+    private readonly GuardedCounter _unconfirmedCounter;
+    private readonly TagList _failedTags, _assumedClosedTags;
 
     public SignalRMetrics(Meter meter, NetworkId network, string hub)
     {
         var labels = new TagList { { "network", network.ToString("S", null) }, { "hub", hub } };
-        _unconfirmed = meter.CreateCounter<long>(
+        _unconfirmedCounter = meter.CreateCounter<long>(
             "mosaik.signalr.unconfirmed", null, "Group changes and client results that an unresponsive server did not confirm.");
-        (_failed, _assumedClosed) = (Result("failed"), Result("assumed_closed"));
-        _unconfirmed.Add(0, _failed);
-        _unconfirmed.Add(0, _assumedClosed);
+        (_failedTags, _assumedClosedTags) = (CreateTags("failed"), CreateTags("assumed_closed"));
+        _unconfirmedCounter.Add(0, _failedTags);
+        _unconfirmedCounter.Add(0, _assumedClosedTags);
 
-        TagList Result(string result) => [.. labels, new("result", result)];
+        TagList CreateTags(string result) => [.. labels, new("result", result)];
     }
 
     /// <summary>Counts a call that failed because the server hosting the connection did not respond.</summary>
-    public void Failed() => _unconfirmed.Add(1, _failed);
+    public void RecordFailure() => _unconfirmedCounter.Add(1, _failedTags);
 
     /// <summary>Counts a connection that is assumed to be closed although not all servers could be queried.</summary>
-    public void AssumedClosed() => _unconfirmed.Add(1, _assumedClosed);
+    public void RecordAssumedClosed() => _unconfirmedCounter.Add(1, _assumedClosedTags);
 }

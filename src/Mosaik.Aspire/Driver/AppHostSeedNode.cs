@@ -12,30 +12,30 @@ internal sealed class AppHostSeedNode(string network, ParameterResource key) : I
 {
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _stopping = new();
-    private Task<Network>? _node;
+    private Task<Network>? _startTask;
 
     /// <summary>
     /// Returns the node's address. The first call waits for the network key parameter to have a value, and then starts the node.
     /// </summary>
-    public async Task<string> AddressAsync(CancellationToken cancellationToken)
+    public async Task<string> GetAddressAsync(CancellationToken cancellationToken)
     {
-        Task<Network> node;
+        Task<Network> startTask;
         lock (_lock)
-            node = _node ??= StartAsync();
-        return (await node.WaitAsync(cancellationToken).ConfigureAwait(false)).Local.Address.ToString();
+            startTask = _startTask ??= StartAsync();
+        return (await startTask.WaitAsync(cancellationToken).ConfigureAwait(false)).Local.Address.ToString();
     }
 
     public async ValueTask DisposeAsync()
     {
         _stopping.Cancel();
-        Task<Network>? node;
+        Task<Network>? startTask;
         lock (_lock)
-            node = _node;
-        if (node is null)
+            startTask = _startTask;
+        if (startTask is null)
             return;
-        await ((Task)node).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the callers of GetAddressAsync observe a failure
-        if (node.IsCompletedSuccessfully)
-            await (await node.ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
+        await ((Task)startTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the callers of GetAddressAsync observe a failure
+        if (startTask.IsCompletedSuccessfully)
+            await (await startTask.ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
     }
 
     private async Task<Network> StartAsync()

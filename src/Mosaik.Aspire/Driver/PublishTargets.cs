@@ -6,7 +6,7 @@ namespace Mosaik.Aspire.Driver;
 /// <remarks>Targets are recognized by type name, so that this package does not have to reference the package of every target.</remarks>
 internal static class PublishTargets
 {
-    public static IEnumerable<string> WarningsOf(MosaikResource network, IEnumerable<IResource> resources)
+    public static IEnumerable<string> GetWarnings(MosaikResource network, IEnumerable<IResource> resources)
     {
         var targets = resources.Select(static resource => resource.GetType().Name).ToHashSet(StringComparer.Ordinal);
         if (targets.Contains("AzureContainerAppEnvironmentResource") || targets.Contains("AzureAppServiceEnvironmentResource"))

@@ -19,7 +19,7 @@ internal sealed partial class SeedNodeService(MosaikResource resource, ResourceN
     {
         try
         {
-            var address = await resource.SeedNode.AddressAsync(stoppingToken).ConfigureAwait(false);
+            var address = await resource.SeedNode.GetAddressAsync(stoppingToken).ConfigureAwait(false);
             LogStarted(loggers.GetLogger(resource), resource.Key.Name, resource.Name, address);
             await notifications.PublishUpdateAsync(
                 resource,

@@ -13,7 +13,7 @@ namespace Mosaik.Cli.Backups;
 /// <summary><c>mosaik backup list</c> and <c>verify</c>, which read a continuous backup without a running cluster.</summary>
 internal static class BackupCommands
 {
-    private static readonly Argument<string> Url = GroupCommands.NonEmptyArgument("URL", "The value of Mosaik:Backup, such as file:///backups/shop or s3://bucket/shop.");
+    private static readonly Argument<string> Url = GroupCommands.CreateNonEmptyArgument("URL", "The value of Mosaik:Backup, such as file:///backups/shop or s3://bucket/shop.");
     public static readonly SecretOption Key = new("--backup-key", "MOSAIK_BACKUP_KEY", SettingText.Read, "The value of Mosaik:BackupKey. Default: none.");
 
     public static readonly SecretOption PreviousKey = new(
@@ -21,47 +21,47 @@ internal static class BackupCommands
 
     public static Command Create() => new("backup", "Inspects a continuous backup, and restores a running cluster to a point in time.")
     {
-        Create("list", "Lists the periods to which each group can be restored.", readsData: false),
-        Create("verify", "Downloads and checks the whole backup. Exits with 1 if an object is missing or damaged.", readsData: true),
+        Create("list", "Lists the periods to which each group can be restored.", verifiesData: false),
+        Create("verify", "Downloads and checks the whole backup. Exits with 1 if an object is missing or damaged.", verifiesData: true),
         BackupRestoreCommand.Create(),
     };
 
     public static string FormatTime(DateTimeOffset time) => BackupLocation.FormatTime(time.ToUnixTimeMilliseconds());
 
-    private static Command Create(string name, string description, bool readsData)
+    private static Command Create(string name, string description, bool verifiesData)
     {
         var command = new Command(name, description) { Url, NodeOptions.Json };
         Key.AddTo(command);
         PreviousKey.AddTo(command);
-        command.SetAction((parsed, cancellation) => GroupCommands.RunAsync("the backup was read", () => RunAsync(parsed, readsData, cancellation)));
+        command.SetAction((parseResult, cancellation) => GroupCommands.RunAsync("the backup was read", () => RunAsync(parseResult, verifiesData, cancellation)));
         return command;
     }
 
-    private static async Task RunAsync(ParseResult parsed, bool readsData, CancellationToken cancellation)
+    private static async Task RunAsync(ParseResult parseResult, bool verifiesData, CancellationToken cancellation)
     {
-        var groups = await ReadAsync(parsed, readsData, cancellation);
+        var groups = await ReadAsync(parseResult, verifiesData, cancellation);
         if (groups.Count == 0)
             throw new ToolException("the URL holds no backup; check the path, and check that the cluster has written data");
-        ClusterCommands.Print(parsed, ["group", "type", "from", "to", "bytes"], [.. groups.SelectMany(CreateRows)]);
-        var errors = parsed.InvocationConfiguration.Error;
+        ClusterCommands.PrintTable(parseResult, ["group", "type", "from", "to", "bytes"], [.. groups.SelectMany(CreateRows)]);
+        var stderr = parseResult.InvocationConfiguration.Error;
         foreach (var line in groups.SelectMany(static group => group.Problems.Select(problem => $"{group.Name}: {problem.Message}")))
-            await errors.WriteLineAsync(UntrustedText.SanitizeLine(line));
-        if (groups.Count(static group => group.Problems.Count > 0) is > 0 and var damaged)
-            throw new ToolException($"the backup of {Phrases.Count(damaged, "group")} cannot be read completely");
-        if (readsData)
-            await errors.WriteLineAsync($"the backup of {Phrases.Count(groups.Count, "group")} is intact");
+            await stderr.WriteLineAsync(UntrustedText.SanitizeLine(line));
+        if (groups.Count(static group => group.Problems.Count > 0) is > 0 and var corruptedCount)
+            throw new ToolException($"the backup of {Phrases.FormatCount(corruptedCount, "group")} cannot be read completely");
+        if (verifiesData)
+            await stderr.WriteLineAsync($"the backup of {Phrases.FormatCount(groups.Count, "group")} is intact");
     }
 
-    private static async Task<List<BackedUpGroup>> ReadAsync(ParseResult parsed, bool readsData, CancellationToken cancellation)
+    private static async Task<List<BackedUpGroup>> ReadAsync(ParseResult parseResult, bool verifiesData, CancellationToken cancellation)
     {
         try
         {
-            var location = BackupLocation.Parse(parsed.GetRequiredValue(Url));
+            var location = BackupLocation.Parse(parseResult.GetRequiredValue(Url));
             if (location.Time is not null)
                 throw new UsageException("the URL must not have a time");
-            using var client = BackupClient.Open(location, Key.ValueOf(parsed), PreviousKey.ValueOf(parsed));
+            using var client = BackupClient.Open(location, Key.ReadValue(parseResult), PreviousKey.ReadValue(parseResult));
             var reader = new BackupReader(client);
-            return await (readsData ? reader.VerifyAsync(cancellation) : reader.ListAsync(cancellation));
+            return await (verifiesData ? reader.VerifyAsync(cancellation) : reader.ListAsync(cancellation));
         }
         catch (FormatException error)
         {
@@ -75,5 +75,5 @@ internal static class BackupCommands
 
     private static IEnumerable<string[]> CreateRows(BackedUpGroup group) =>
         group.Ranges.Select(static range => (From: FormatTime(range.From), To: FormatTime(range.To))).DefaultIfEmpty((From: "-", To: "-"))
-            .Select(range => (string[])[UntrustedText.SanitizeLine(group.Name), GroupCommands.ForDisplay(group.Label), range.From, range.To, $"{group.Bytes}"]);
+            .Select(range => (string[])[UntrustedText.SanitizeLine(group.Name), GroupCommands.FormatForDisplay(group.Label), range.From, range.To, $"{group.Bytes}"]);
 }

@@ -8,24 +8,24 @@ internal static class BenchMessage
     public const int MinLength = 17;
 
     /// <summary>The phase value that marks the last message of a run.</summary>
-    public const byte End = 2;
+    public const byte EndPhase = 2;
 
     /// <summary>The phase value that marks the measured messages, which follow the warm-up.</summary>
-    public const byte Measured = 1;
+    public const byte MeasurementPhase = 1;
 
-    public static void Write(Span<byte> message, long number, long timestamp, byte phase)
+    public static void Write(Span<byte> message, long sequence, long timestamp, byte phase)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(message, number);
+        BinaryPrimitives.WriteInt64LittleEndian(message, sequence);
         BinaryPrimitives.WriteInt64LittleEndian(message[8..], timestamp);
         message[16] = phase;
     }
 
-    public static bool TryRead(ReadOnlySpan<byte> message, out long number, out long timestamp, out byte phase)
+    public static bool TryRead(ReadOnlySpan<byte> message, out long sequence, out long timestamp, out byte phase)
     {
-        (number, timestamp, phase) = (0, 0, 0);
+        (sequence, timestamp, phase) = (0, 0, 0);
         if (message.Length < MinLength)
             return false;
-        number = BinaryPrimitives.ReadInt64LittleEndian(message);
+        sequence = BinaryPrimitives.ReadInt64LittleEndian(message);
         timestamp = BinaryPrimitives.ReadInt64LittleEndian(message[8..]);
         phase = message[16];
         return true;

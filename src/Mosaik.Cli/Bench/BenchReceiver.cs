@@ -6,7 +6,7 @@ namespace Mosaik.Cli.Bench;
 /// <summary>Receives one benchmark run, and checks that every message arrives exactly once and in order.</summary>
 internal sealed class BenchReceiver(Consumer<byte[]> consumer)
 {
-    private const int MaxLatencies = 20_000_000;
+    private const int MaxLatencySamples = 20_000_000;
 
     private readonly List<long> _latencies = [];
     private long _firstReceivedAt;
@@ -17,20 +17,20 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
 
     public async Task<BenchResult> RunAsync(CancellationToken cancellation)
     {
-        long next = -1;
+        long expectedSequence = -1;
         while (await consumer.WaitToReadAsync(cancellation).ConfigureAwait(false))
         {
             while (consumer.TryRead(out var message))
             {
-                if (!BenchMessage.TryRead(message, out var number, out var timestamp, out var phase))
+                if (!BenchMessage.TryRead(message, out var sequence, out var timestamp, out var phase))
                     throw new ToolException(
                         $"received a {message.Length}-byte message that is not part of the benchmark");
-                if (next >= 0 && number != next)
-                    throw new ToolException($"received message {number} out of order; expected message {next}");
-                next = number + 1;
-                if (phase == BenchMessage.End)
-                    return Result();
-                if (phase == BenchMessage.Measured)
+                if (expectedSequence >= 0 && sequence != expectedSequence)
+                    throw new ToolException($"received message {sequence} out of order; expected message {expectedSequence}");
+                expectedSequence = sequence + 1;
+                if (phase == BenchMessage.EndPhase)
+                    return CreateResult();
+                if (phase == BenchMessage.MeasurementPhase)
                     Record(message.Length, timestamp);
             }
         }
@@ -46,21 +46,21 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
         _lastReceivedAt = now;
         _count++;
         _bytes += length;
-        if (_latencies.Count < MaxLatencies)
+        if (_latencies.Count < MaxLatencySamples)
             _latencies.Add(now - timestamp);
     }
 
-    private BenchResult Result()
+    private BenchResult CreateResult()
     {
         if (_count < 2)
             throw new ToolException("too few messages arrived during the measurement; increase --duration or --rate");
         var seconds = Stopwatch.GetElapsedTime(_firstReceivedAt, _lastReceivedAt).TotalSeconds;
-        var cpu = (Environment.CpuUsage.TotalTime - _cpuAtStart).TotalMicroseconds / _count;
+        var cpuPerMessage = (Environment.CpuUsage.TotalTime - _cpuAtStart).TotalMicroseconds / _count;
         _latencies.Sort();
         return new BenchResult(
-            _count, seconds, (_count - 1) / seconds, _bytes / seconds / 1e6, cpu, LatencyMicroseconds(0.5), LatencyMicroseconds(0.99), LatencyMicroseconds(1));
+            _count, seconds, (_count - 1) / seconds, _bytes / seconds / 1e6, cpuPerMessage, GetLatencyMicroseconds(0.5), GetLatencyMicroseconds(0.99), GetLatencyMicroseconds(1));
     }
 
-    private double LatencyMicroseconds(double quantile) =>
+    private double GetLatencyMicroseconds(double quantile) =>
         Stopwatch.GetElapsedTime(0, _latencies[(int)(quantile * (_latencies.Count - 1))]).TotalMicroseconds;
 }

@@ -8,44 +8,44 @@ namespace Mosaik.Cli.Bench;
 /// </summary>
 internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
 {
-    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan WarmUpDuration = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PacingInterval = TimeSpan.FromMilliseconds(1);
 
     private readonly byte[] _message = new byte[size];
-    private long _number;
+    private long _nextSequence;
 
     /// <summary>Runs the benchmark, and waits until all messages have arrived.</summary>
     /// <returns>The CPU time per measured message, in microseconds.</returns>
     public async Task<double> RunAsync(TimeSpan duration, CancellationToken cancellation)
     {
-        await SendAsync(WarmUp, 0, cancellation).ConfigureAwait(false);
-        var cpu = Environment.CpuUsage.TotalTime;
-        var before = _number;
-        await SendAsync(duration, BenchMessage.Measured, cancellation).ConfigureAwait(false);
-        var used = Environment.CpuUsage.TotalTime - cpu;
-        var sent = _number - before;
-        BenchMessage.Write(_message, _number++, Stopwatch.GetTimestamp(), BenchMessage.End);
+        await SendAsync(WarmUpDuration, 0, cancellation).ConfigureAwait(false);
+        var cpuAtStart = Environment.CpuUsage.TotalTime;
+        var firstSequence = _nextSequence;
+        await SendAsync(duration, BenchMessage.MeasurementPhase, cancellation).ConfigureAwait(false);
+        var cpuTime = Environment.CpuUsage.TotalTime - cpuAtStart;
+        var sentCount = _nextSequence - firstSequence;
+        BenchMessage.Write(_message, _nextSequence++, Stopwatch.GetTimestamp(), BenchMessage.EndPhase);
         await producer.WriteAsync(_message, cancellation).ConfigureAwait(false);
         await producer.FlushAsync(cancellation).ConfigureAwait(false);
-        return used.TotalMicroseconds / Math.Max(1, sent);
+        return cpuTime.TotalMicroseconds / Math.Max(1, sentCount);
     }
 
     private async Task SendAsync(TimeSpan duration, byte phase, CancellationToken cancellation)
     {
-        var start = Stopwatch.GetTimestamp();
+        var startedAt = Stopwatch.GetTimestamp();
         var ticksPerMessage = rate > 0 ? (double)Stopwatch.Frequency / rate : 0;
-        for (long i = 0; Stopwatch.GetElapsedTime(start) < duration; i++)
+        for (long i = 0; Stopwatch.GetElapsedTime(startedAt) < duration; i++)
         {
             var now = Stopwatch.GetTimestamp();
-            if (rate > 0 && start + (long)(i * ticksPerMessage) > now)
+            if (rate > 0 && startedAt + (long)(i * ticksPerMessage) > now)
             {
                 // Messages that become due during this delay are timestamped with the time at which the delay completes, so the delay does
                 // not count as latency. Time spent waiting for a slow send does count as latency.
-                await Task.Delay(Tick, cancellation).ConfigureAwait(false);
-                var end = Stopwatch.GetTimestamp();
-                while (start + (long)(i * ticksPerMessage) <= end && Stopwatch.GetElapsedTime(start) < duration)
+                await Task.Delay(PacingInterval, cancellation).ConfigureAwait(false);
+                var resumedAt = Stopwatch.GetTimestamp();
+                while (startedAt + (long)(i * ticksPerMessage) <= resumedAt && Stopwatch.GetElapsedTime(startedAt) < duration)
                 {
-                    await WriteAsync(end, phase, cancellation).ConfigureAwait(false);
+                    await WriteAsync(resumedAt, phase, cancellation).ConfigureAwait(false);
                     i++;
                 }
 
@@ -53,13 +53,13 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
                 continue;
             }
 
-            await WriteAsync(rate > 0 ? start + (long)(i * ticksPerMessage) : now, phase, cancellation).ConfigureAwait(false);
+            await WriteAsync(rate > 0 ? startedAt + (long)(i * ticksPerMessage) : now, phase, cancellation).ConfigureAwait(false);
         }
     }
 
-    private ValueTask WriteAsync(long due, byte phase, CancellationToken cancellation)
+    private ValueTask WriteAsync(long scheduledAt, byte phase, CancellationToken cancellation)
     {
-        BenchMessage.Write(_message, _number++, due, phase);
+        BenchMessage.Write(_message, _nextSequence++, scheduledAt, phase);
         return producer.WriteAsync(_message, cancellation); // safe to reuse: with one subscriber, WriteAsync encodes the buffer before returning
     }
 }

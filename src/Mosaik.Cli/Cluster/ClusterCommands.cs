@@ -22,7 +22,7 @@ internal static class ClusterCommands
         Arity = ArgumentArity.ZeroOrOne,
     };
 
-    public static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
+    public static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption(
         "--wait", "The longest time to wait for the nodes to be found, and for a change to take effect. Default: 30s, but 1h for copying restored data.");
 
     private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };
@@ -38,50 +38,50 @@ internal static class ClusterCommands
         CollectionCommands.Secret.AddTo(command);
         Key.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = "the command was complete; run it again to see what is left" }, RunAsync, cancellation));
+        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the command was complete; run it again to see what is left" }, RunAsync, cancellation));
         return command;
 
         async Task<int> RunAsync(Node node, CancellationToken cancellation)
         {
-            var key = Key.ValueOf(node.Parsed) is { } text ? GroupKey.FromSecret(text) : null;
-            await using var session = new ClusterSession(node, node.Parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(30), CollectionCommands.SecretOf(node.Parsed), key);
+            var key = Key.ReadValue(node.ParseResult) is { } text ? GroupKey.FromSecret(text) : null;
+            await using var session = new ClusterSession(node, node.ParseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(30), CollectionCommands.GetSecret(node.ParseResult), key);
             return await run(session, cancellation);
         }
     }
 
     /// <summary>Prints a table, or with <c>--json</c> one object per row.</summary>
-    public static void Print(ParseResult parsed, string[] columns, List<string[]> rows)
+    public static void PrintTable(ParseResult parseResult, string[] columns, List<string[]> rows)
     {
         var table = new TextTable([.. columns.Select(static column => (column.ToUpperInvariant(), 0))]);
         rows.ForEach(table.Add);
         var json = rows.Select(row => $"{{{string.Join(',', columns.Zip(row, static (name, cell) => $"\"{name}\":{JsonText.Quote(cell)}"))}}}");
-        foreach (var line in parsed.GetValue(NodeOptions.Json) ? json : table.Lines(int.MaxValue, rows.Count))
-            parsed.InvocationConfiguration.Output.WriteLine(line);
+        foreach (var line in parseResult.GetValue(NodeOptions.Json) ? json : table.RenderLines(int.MaxValue, rows.Count))
+            parseResult.InvocationConfiguration.Output.WriteLine(line);
     }
 
     /// <summary>Prints the risks and asks the operator to confirm, unless <c>--yes</c> was passed. Throws if the operator declines.</summary>
-    public static async Task ConfirmAsync(ParseResult parsed, IEnumerable<string> risks, CancellationToken cancellation)
+    public static async Task ConfirmAsync(ParseResult parseResult, IEnumerable<string> risks, CancellationToken cancellation)
     {
-        var (errors, word) = (parsed.InvocationConfiguration.Error, parsed.CommandResult.Command.Name);
+        var (stderr, confirmationWord) = (parseResult.InvocationConfiguration.Error, parseResult.CommandResult.Command.Name);
         foreach (var risk in risks)
-            await errors.WriteLineAsync($"- {risk}");
-        if (parsed.GetValue(Yes))
+            await stderr.WriteLineAsync($"- {risk}");
+        if (parseResult.GetValue(Yes))
             return;
-        await errors.WriteLineAsync($"To continue, type '{word}':");
+        await stderr.WriteLineAsync($"To continue, type '{confirmationWord}':");
 
         // Reading the console cannot be canceled.
-        if ((await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation))?.Trim() != word)
+        if ((await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation))?.Trim() != confirmationWord)
             throw new ToolException("the change was not confirmed, so nothing was changed; use --yes in scripts");
     }
 
     /// <summary>Sends a request for one group. Prints a failure instead of throwing, so that the other groups are still repaired.</summary>
-    public static async Task<bool> TryAsync(Node node, MemberReport group, Func<Task<string?>> request)
+    public static async Task<bool> TrySendRequestAsync(Node node, MemberReport group, Func<Task<string?>> request)
     {
         string? problem;
         try
         {
-            problem = await request() is { } refusal ? $"was not changed: {refusal}" : null;
+            problem = await request() is { } rejectionReason ? $"was not changed: {rejectionReason}" : null;
         }
         catch (Exception error) when (error is LinkException or MosaikTimeoutException)
         {
@@ -89,7 +89,7 @@ internal static class ClusterCommands
         }
 
         if (problem is not null)
-            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync($"mosaik: {group.Title} {problem}");
+            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"mosaik: {group.DisplayName} {problem}");
         return problem is null;
     }
 }

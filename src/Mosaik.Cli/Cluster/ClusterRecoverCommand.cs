@@ -17,34 +17,34 @@ internal static class ClusterRecoverCommand
     {
         var node = session.Node;
         var recoveries = await PlanAsync(session, cancellation);
-        ClusterCommands.Print(node.Parsed, ["group", "id", "survivor", "disk", "last", "committed", "action"], recoveries.ConvertAll(recovery => RowOf(session, recovery)));
-        var (chosen, lost) = (recoveries.FindAll(static recovery => recovery.Blocker is null), recoveries.Count(static recovery => recovery.Plan.Verdict != RecoveryVerdict.HasQuorum));
-        if (chosen.Count == 0)
-            throw new ToolException($"{(lost == 0 ? "every group has a reachable quorum" : "no group can be recovered")}, so nothing was changed");
-        await ClusterCommands.ConfirmAsync(node.Parsed, RisksOf(session, chosen), cancellation);
+        ClusterCommands.PrintTable(node.ParseResult, ["group", "id", "survivor", "disk", "last", "committed", "action"], recoveries.ConvertAll(recovery => FormatRow(session, recovery)));
+        var (recoverableGroups, lostQuorumCount) = (recoveries.FindAll(static recovery => recovery.Blocker is null), recoveries.Count(static recovery => recovery.Plan.Verdict != RecoveryVerdict.HasQuorum));
+        if (recoverableGroups.Count == 0)
+            throw new ToolException($"{(lostQuorumCount == 0 ? "every group has a reachable quorum" : "no group can be recovered")}, so nothing was changed");
+        await ClusterCommands.ConfirmAsync(node.ParseResult, ListRisks(session, recoverableGroups), cancellation);
 
         // Plan again, because missing voters may have come back while the confirmation prompt was open.
-        var (current, recovered) = (await PlanAsync(session, cancellation), new List<GroupId>());
-        foreach (var survivor in chosen.Select(static recovery => recovery.Member))
+        var (currentPlans, recoveredGroups) = (await PlanAsync(session, cancellation), new List<GroupId>());
+        foreach (var survivor in recoverableGroups.Select(static recovery => recovery.Member))
         {
-            var isUnchanged = current.Exists(recovery => recovery is { Blocker: null, Member: var now } && (now.Group, now.Node, now.Log) == (survivor.Group, survivor.Node, survivor.Log));
-            if (await ClusterCommands.TryAsync(node, survivor, async () => isUnchanged ? await session.Client.RecoverAsync(survivor, cancellation) : "its members have changed in the meantime"))
-                recovered.Add(survivor.Group);
+            var isUnchanged = currentPlans.Exists(recovery => recovery is { Blocker: null, Member: var member } && (member.Group, member.Node, member.LastLogPosition) == (survivor.Group, survivor.Node, survivor.LastLogPosition));
+            if (await ClusterCommands.TrySendRequestAsync(node, survivor, async () => isUnchanged ? await session.Client.RecoverAsync(survivor, cancellation) : "its members have changed in the meantime"))
+                recoveredGroups.Add(survivor.Group);
         }
 
-        if (!await session.WaitUntilAsync(recovered, static members => MemberReport.WithData(members).Exists(static member => member.Has(MemberReportFlags.HasLeader)), cancellation))
+        if (!await session.WaitUntilAsync(recoveredGroups, static members => MemberReport.GetMembersWithData(members).Exists(static member => member.HasFlag(MemberReportFlags.HasLeader)), cancellation))
             throw new ToolException("the recovery has started, but not every group has a leader yet; run 'mosaik status'");
-        if (recovered.Count < lost)
-            throw new ToolException($"{recovered.Count} of the {lost} groups without a quorum were recovered");
-        await node.Parsed.InvocationConfiguration.Error.WriteLineAsync(
-            $"recovered {Phrases.Count(lost, "group")}; start the missing replicas, which copy the data and become voters");
+        if (recoveredGroups.Count < lostQuorumCount)
+            throw new ToolException($"{recoveredGroups.Count} of the {lostQuorumCount} groups without a quorum were recovered");
+        await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync(
+            $"recovered {Phrases.FormatCount(lostQuorumCount, "group")}; start the missing replicas, which copy the data and become voters");
         return ExitCode.Success;
     }
 
     private static async Task<List<GroupRecovery>> PlanAsync(ClusterSession session, CancellationToken cancellation) =>
     [
-        .. from members in await session.QueryMembersAsync(session.Node.Parsed.GetValue(ClusterCommands.Group), cancellation)
-           let plan = RecoveryPlan.Of(members, session.Running)
+        .. from members in await session.QueryMembersAsync(session.Node.ParseResult.GetValue(ClusterCommands.Group), cancellation)
+           let plan = RecoveryPlan.FromReports(members, session.RunningNodes)
            select new GroupRecovery(plan.Survivor ?? members[0], plan, plan.Verdict switch
            {
                RecoveryVerdict.HasQuorum => "a quorum is reachable",
@@ -52,31 +52,31 @@ internal static class ClusterRecoverCommand
                RecoveryVerdict.VoterLogNotLoaded => "a missing voter is running without reporting its data, so correct the cause that 'mosaik status' shows, or stop it",
                RecoveryVerdict.Conflict => "it has several histories, so connect its members and run 'mosaik cluster resolve'",
                RecoveryVerdict.NoSurvivor => "no running voter has a usable copy, so start one that has, or restore a backup",
-               _ => session.BlockerOf(members[0]),
+               _ => session.FindBlocker(members[0]),
            }),
     ];
 
-    private static string[] RowOf(ClusterSession session, GroupRecovery recovery) =>
+    private static string[] FormatRow(ClusterSession session, GroupRecovery recovery) =>
     [
-        recovery.Member.Title, $"{recovery.Member.Group:S}",
+        recovery.Member.DisplayName, $"{recovery.Member.Group:S}",
         .. recovery.Plan.Survivor is { } survivor
-            ? [session.NameOf(survivor.Node), survivor.Has(MemberReportFlags.IsStored) ? "yes" : "no", $"{survivor.Log.Index}", $"{survivor.Committed}"]
+            ? [session.GetNodeName(survivor.Node), survivor.HasFlag(MemberReportFlags.IsStored) ? "yes" : "no", $"{survivor.LastLogPosition.Index}", $"{survivor.CommitIndex}"]
             : (string[])["-", "-", "-", "-"],
         recovery.Blocker is { } blocker ? $"none: {blocker}" : "recover",
     ];
 
-    private static IEnumerable<string> RisksOf(ClusterSession session, List<GroupRecovery> recoveries)
+    private static IEnumerable<string> ListRisks(ClusterSession session, List<GroupRecovery> recoveries)
     {
-        var missing = recoveries.SelectMany(static recovery => recovery.Member.DisconnectedVoters).Select(voter => session.NameOf(voter.PeerId)).ToList();
-        yield return $"Acknowledged writes that reached only the missing voters{(missing.Count > 0 ? $" ({Phrases.List(missing)})" : "")} will be lost. "
+        var missingVoters = recoveries.SelectMany(static recovery => recovery.Member.DisconnectedVoters).Select(voter => session.GetNodeName(voter.PeerId)).ToList();
+        yield return $"Acknowledged writes that reached only the missing voters{(missingVoters.Count > 0 ? $" ({Phrases.FormatList(missingVoters)})" : "")} will be lost. "
             + "Their jobs may run again.";
         yield return "If the missing voters are still running behind a network partition, stop them first: their writes are discarded when it heals.";
-        if (recoveries.Exists(static recovery => recovery.Member.Committed < recovery.Member.Log.Index))
+        if (recoveries.Exists(static recovery => recovery.Member.CommitIndex < recovery.Member.LastLogPosition.Index))
             yield return "The entries after COMMITTED will be applied, even if their callers received an error.";
         yield return "Until more replicas have joined, writes are acknowledged by the survivor alone. Do not restart a survivor without a disk before then.";
-        foreach (var ahead in recoveries.Select(static recovery => recovery.Plan.MemberAhead).OfType<MemberReport>())
+        foreach (var memberAhead in recoveries.Select(static recovery => recovery.Plan.MemberAhead).OfType<MemberReport>())
         {
-            yield return $"{session.NameOf(ahead.Node)} has {ahead.Title} up to entry {ahead.Log.Index}, but is a learner or is suspended. "
+            yield return $"{session.GetNodeName(memberAhead.Node)} has {memberAhead.DisplayName} up to entry {memberAhead.LastLogPosition.Index}, but is a learner or is suspended. "
                 + "Its copy will be discarded, so save it first with 'export --from'.";
         }
     }

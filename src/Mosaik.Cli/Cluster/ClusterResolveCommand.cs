@@ -30,20 +30,20 @@ internal static class ClusterResolveCommand
 
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
-        var (node, errors, choice) = (session.Node, session.Node.Parsed.InvocationConfiguration.Error, session.Node.Parsed.GetValue(Keep));
-        var conflicts = await FindAsync(session, cancellation);
+        var (node, stderr, choice) = (session.Node, session.Node.ParseResult.InvocationConfiguration.Error, session.Node.ParseResult.GetValue(Keep));
+        var conflicts = await FindConflictsAsync(session, cancellation);
         if (conflicts.Count == 0)
         {
-            await errors.WriteLineAsync("no node reports conflicting histories");
+            await stderr.WriteLineAsync("no node reports conflicting histories");
             return ExitCode.Success;
         }
 
-        ClusterCommands.Print(
-            node.Parsed, ["group", "id", "side", "history", "created", "last", "state", "nodes", "action"],
-            [.. conflicts.SelectMany(conflict => conflict.Plan.Sides.Select(side => RowOf(session, conflict, side)))]);
+        ClusterCommands.PrintTable(
+            node.ParseResult, ["group", "id", "side", "history", "created", "last", "state", "nodes", "action"],
+            [.. conflicts.SelectMany(conflict => conflict.Plan.Sides.Select(side => FormatRow(session, conflict, side)))]);
         if (choice is null)
         {
-            await errors.WriteLineAsync(
+            await stderr.WriteLineAsync(
                 "Save the collections, tables and work queues that you need with 'export --from NODE'. Then run this command with --keep older or --keep younger.");
             return ExitCode.Unhealthy;
         }
@@ -52,41 +52,41 @@ internal static class ClusterResolveCommand
         // single group by naming it.
         foreach (var conflict in conflicts)
         {
-            if ((conflict.Kept is { Members.Count: > 0 } ? session.BlockerOf(conflict.AnyMember) : $"no running member matches --keep {choice}") is { } blocker)
-                throw new ToolException($"nothing was changed, because {conflict.AnyMember.Title} cannot be resolved: {blocker}. Name a group to resolve only that one");
+            if ((conflict.SideToKeep is { Members.Count: > 0 } ? session.FindBlocker(conflict.AnyMember) : $"no running member matches --keep {choice}") is { } blocker)
+                throw new ToolException($"nothing was changed, because {conflict.AnyMember.DisplayName} cannot be resolved: {blocker}. Name a group to resolve only that one");
         }
 
         await ClusterCommands.ConfirmAsync(
-            node.Parsed,
+            node.ParseResult,
             [
                 "The writes of a discarded history are not merged. A node with a disk sets its files aside, and a node without one loses them.",
                 "The waiting jobs of a discarded work queue will not run. Save them first with 'mosaik jobs export --from NODE'.",
             ],
             cancellation);
-        var (current, resolved) = (await FindAsync(session, cancellation), new List<GroupId>());
-        foreach (var (anyMember, plan, kept) in conflicts)
+        var (currentConflicts, resolvedGroups) = (await FindConflictsAsync(session, cancellation), new List<GroupId>());
+        foreach (var (anyMember, plan, sideToKeep) in conflicts)
         {
             // Another operator may have resolved the conflict differently while the confirmation prompt was open.
-            var isUnchanged = current.Exists(now => now.AnyMember.Group == anyMember.Group && now.Kept?.Id == kept?.Id);
-            if (await ClusterCommands.TryAsync(
-                node, anyMember, async () => isUnchanged && kept is not null ? await session.Client.KeepHistoryAsync(plan, kept, cancellation) : "its histories have changed in the meantime"))
-                resolved.Add(anyMember.Group);
+            var isUnchanged = currentConflicts.Exists(latest => latest.AnyMember.Group == anyMember.Group && latest.SideToKeep?.Id == sideToKeep?.Id);
+            if (await ClusterCommands.TrySendRequestAsync(
+                node, anyMember, async () => isUnchanged && sideToKeep is not null ? await session.Client.KeepHistoryAsync(plan, sideToKeep, cancellation) : "its histories have changed in the meantime"))
+                resolvedGroups.Add(anyMember.Group);
         }
 
-        if (!await session.WaitUntilAsync(resolved, static members => members.All(static member => member.ConflictingHistory is null), cancellation))
+        if (!await session.WaitUntilAsync(resolvedGroups, static members => members.All(static member => member.ConflictingHistory is null), cancellation))
             throw new ToolException("the decision has been made, but has not reached all members yet; run 'mosaik status'");
-        if (resolved.Count < conflicts.Count)
-            throw new ToolException($"{resolved.Count} of {conflicts.Count} conflicts were resolved");
-        await errors.WriteLineAsync($"resolved {Phrases.Count(resolved.Count, "conflict")}");
+        if (resolvedGroups.Count < conflicts.Count)
+            throw new ToolException($"{resolvedGroups.Count} of {conflicts.Count} conflicts were resolved");
+        await stderr.WriteLineAsync($"resolved {Phrases.FormatCount(resolvedGroups.Count, "conflict")}");
         return ExitCode.Success;
     }
 
-    private static async Task<List<Conflict>> FindAsync(ClusterSession session, CancellationToken cancellation) =>
+    private static async Task<List<Conflict>> FindConflictsAsync(ClusterSession session, CancellationToken cancellation) =>
     [
-        .. from members in await session.QueryMembersAsync(session.Node.Parsed.GetValue(ClusterCommands.Group), cancellation)
-           let plan = ConflictPlan.Of(members)
+        .. from members in await session.QueryMembersAsync(session.Node.ParseResult.GetValue(ClusterCommands.Group), cancellation)
+           let plan = ConflictPlan.FromReports(members)
            where plan is not null
-           select new Conflict(members[0], plan, session.Node.Parsed.GetValue(Keep) switch
+           select new Conflict(members[0], plan, session.Node.ParseResult.GetValue(Keep) switch
            {
                null => null,
                Older => plan.Sides[0],
@@ -95,19 +95,19 @@ internal static class ClusterResolveCommand
            }),
     ];
 
-    private static string[] RowOf(ClusterSession session, Conflict conflict, ConflictSide side)
+    private static string[] FormatRow(ClusterSession session, Conflict conflict, ConflictSide side)
     {
-        var best = side.Members is [var first, ..] ? first : null;
+        var representative = side.Members is [var first, ..] ? first : null;
         return
         [
-            conflict.AnyMember.Title, $"{conflict.AnyMember.Group:S}", side == conflict.Plan.Sides[0] ? Older : side == conflict.Plan.Sides[^1] ? Younger : "between", $"{side.Id:S}",
-            best?.History is { CreatedAt: > 0 } history ? DateTimeOffset.FromUnixTimeMilliseconds(history.CreatedAt).ToString("u", CultureInfo.InvariantCulture) : "-",
-            best is null ? "-" : $"{best.Log.Index}",
-            best is null ? "unreachable" : best.Has(MemberReportFlags.IsFenced) ? "fenced" : best.Has(MemberReportFlags.HasLeader) ? "serving" : "no leader",
-            string.Join(',', side.Members.Select(member => session.NameOf(member.Node)).Order(Phrases.NaturalOrder).DefaultIfEmpty("-")),
-            conflict.Kept is null ? "-" : side == conflict.Kept ? "keep" : "discard",
+            conflict.AnyMember.DisplayName, $"{conflict.AnyMember.Group:S}", side == conflict.Plan.Sides[0] ? Older : side == conflict.Plan.Sides[^1] ? Younger : "between", $"{side.Id:S}",
+            representative?.History is { CreatedAt: > 0 } history ? DateTimeOffset.FromUnixTimeMilliseconds(history.CreatedAt).ToString("u", CultureInfo.InvariantCulture) : "-",
+            representative is null ? "-" : $"{representative.LastLogPosition.Index}",
+            representative is null ? "unreachable" : representative.HasFlag(MemberReportFlags.IsFenced) ? "fenced" : representative.HasFlag(MemberReportFlags.HasLeader) ? "serving" : "no leader",
+            string.Join(',', side.Members.Select(member => session.GetNodeName(member.Node)).Order(Phrases.NaturalOrder).DefaultIfEmpty("-")),
+            conflict.SideToKeep is null ? "-" : side == conflict.SideToKeep ? "keep" : "discard",
         ];
     }
 
-    private sealed record Conflict(MemberReport AnyMember, ConflictPlan Plan, ConflictSide? Kept);
+    private sealed record Conflict(MemberReport AnyMember, ConflictPlan Plan, ConflictSide? SideToKeep);
 }

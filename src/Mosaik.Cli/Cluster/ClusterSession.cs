@@ -11,22 +11,22 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Cluster;
 
 /// <summary>Finds the running nodes of a network, and queries the state of their quorum-based groups.</summary>
-internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret, GroupKey? groupKey) : IAsyncDisposable
+internal sealed class ClusterSession(Node node, TimeSpan defaultTimeout, UniqueId? secret, GroupKey? groupKey) : IAsyncDisposable
 {
-    private readonly Watcher _watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
-    private PeerId[] _unresponsive = [];
+    private readonly Watcher _watcher = node.Network.Monitor.CreateWatcher(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
+    private PeerId[] _unresponsiveNodes = [];
 
     public Node Node => node;
 
     /// <summary>The nodes that were running during the last call to <see cref="QueryMembersAsync"/>.</summary>
-    public PeerId[] Running { get; private set; } = [];
+    public PeerId[] RunningNodes { get; private set; } = [];
 
-    public ClusterClient Client => field ??= new ClusterClient(node.Network.Local, KeyOf);
+    public ClusterClient Client => field ??= new ClusterClient(node.Network.Local, FindGroupKey);
 
-    public string NameOf(PeerId peer) => _watcher.Overview.NameOf(peer);
+    public string GetNodeName(PeerId peer) => _watcher.Overview.GetNodeName(peer);
 
     /// <summary>Whether <paramref name="text"/> is the peer's name, or a prefix of the peer's id with at least six digits.</summary>
-    public bool MatchesNameOrId(PeerId peer, string text) => NameOf(peer) == text || (text.Length >= 6 && $"{peer}".StartsWith(text, StringComparison.OrdinalIgnoreCase));
+    public bool MatchesNameOrId(PeerId peer, string text) => GetNodeName(peer) == text || (text.Length >= 6 && $"{peer}".StartsWith(text, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>
     /// Queries all running nodes and returns their member reports, one array per group. <paramref name="group"/> filters the groups by name
@@ -34,15 +34,15 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     /// </summary>
     public async Task<List<MemberReport[]>> QueryMembersAsync(string? group, CancellationToken cancellation)
     {
-        var overview = await WatchOptions.SettleAsync(node, _watcher, wait, cancellation);
-        Running = [.. overview.Nodes.Where(peer => peer.State != NodeState.Unresponsive && peer.Id != node.Network.Local.Id).Select(static peer => peer.Id)];
-        var responses = await Task.WhenAll(Running.Select(TryQueryNodeAsync));
-        _unresponsive = [.. Running.Where((_, i) => responses[i] is null)];
-        if (_unresponsive.Length == Running.Length)
+        var overview = await WatchOptions.WaitForOverviewAsync(node, _watcher, defaultTimeout, cancellation);
+        RunningNodes = [.. overview.Nodes.Where(peer => peer.State != NodeState.Unresponsive && peer.Id != node.Network.Local.Id).Select(static peer => peer.Id)];
+        var responses = await Task.WhenAll(RunningNodes.Select(TryQueryNodeAsync));
+        _unresponsiveNodes = [.. RunningNodes.Where((_, i) => responses[i] is null)];
+        if (_unresponsiveNodes.Length == RunningNodes.Length)
             throw new ToolException("no node has answered; the nodes must be reachable, run a version with 'mosaik cluster', and have SharesStatus enabled");
         var groups = responses.SelectMany(static response => response ?? []).GroupBy(static member => member.Group)
             .Where(members => group is null || GroupIdPrefix.Matches(members.Key, group) || members.Any(member => member.Name == group || member.Store == StoreId.From(group)))
-            .Select(static members => members.ToArray()).OrderBy(static members => members[0].Title, StringComparer.Ordinal).ToList();
+            .Select(static members => members.ToArray()).OrderBy(static members => members[0].DisplayName, StringComparer.Ordinal).ToList();
         return groups.Count > 0 || group is null ? groups : throw new ToolException($"no running node has a group '{group}' with the safety mode Majority or Strict");
 
         async Task<List<MemberReport>?> TryQueryNodeAsync(PeerId peer)
@@ -62,7 +62,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     /// Polls the nodes until the member reports of every listed group satisfy <paramref name="isDone"/>. Returns false on timeout.
     /// </summary>
     public Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, CancellationToken cancellation) =>
-        WaitUntilAsync(groups, isDone, wait, cancellation);
+        WaitUntilAsync(groups, isDone, defaultTimeout, cancellation);
 
     public async Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, TimeSpan timeout, CancellationToken cancellation)
     {
@@ -71,29 +71,29 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
         {
             if (TimeProvider.System.GetElapsedTime(startedAt) > timeout)
                 return false;
-            await _watcher.NextAsync(cancellation);
+            await _watcher.WaitForNextAsync(cancellation);
         }
 
         return true;
     }
 
     /// <summary>Returns the reason why the member's group must not be changed, or null if the change is allowed.</summary>
-    public string? BlockerOf(MemberReport member)
+    public string? FindBlocker(MemberReport member)
     {
-        if (member.Has(MemberReportFlags.NeedsTicket))
+        if (member.HasFlag(MemberReportFlags.NeedsTicket))
             return "it admits only nodes with a ticket, so stop its members and use 'mosaik group recover'";
-        if (member.KeyFingerprint is not null && KeyOf(member) is null)
+        if (member.KeyFingerprint is not null && FindGroupKey(member) is null)
             return "its secret is missing or wrong; pass --collection-secret-file or --group-key-file";
 
         // A running member that did not respond makes the change unsafe. It may be part of a quorum, hold newer writes, or run an older
         // Mosaik version that would not adopt the repaired history.
-        return node.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _unresponsive.Contains(peer.Id)) is { } unresponsive
-            ? $"its member {NameOf(unresponsive.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; correct that, or stop it"
+        return node.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _unresponsiveNodes.Contains(peer.Id)) is { } unresponsivePeer
+            ? $"its member {GetNodeName(unresponsivePeer.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; correct that, or stop it"
             : null;
     }
 
     public ValueTask DisposeAsync() => _watcher.DisposeAsync();
 
-    private GroupKey? KeyOf(MemberReport member) =>
-        Array.Find<GroupKey?>([GroupKey.FromName(member.Store, secret), groupKey], key => key is not null && MemberReport.FingerprintOf(key) == member.KeyFingerprint);
+    private GroupKey? FindGroupKey(MemberReport member) =>
+        Array.Find<GroupKey?>([GroupKey.FromName(member.Store, secret), groupKey], key => key is not null && MemberReport.ComputeFingerprint(key) == member.KeyFingerprint);
 }

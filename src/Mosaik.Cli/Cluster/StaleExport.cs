@@ -17,33 +17,33 @@ internal static class StaleExport
     };
 
     /// <summary>Returns false without exporting if <c>--from</c> is absent and the collection has a leader.</summary>
-    public static async Task<bool> TryRunAsync(Node node, DataType kind, string name, TimeSpan wait, CancellationToken cancellation)
+    public static async Task<bool> TryRunAsync(Node node, DataType kind, string name, TimeSpan timeout, CancellationToken cancellation)
     {
-        var (parsed, from) = (node.Parsed, node.Parsed.GetValue(From));
-        await using var session = new ClusterSession(node, wait, CollectionCommands.SecretOf(parsed), groupKey: null);
+        var (parseResult, nodeName) = (node.ParseResult, node.ParseResult.GetValue(From));
+        await using var session = new ClusterSession(node, timeout, CollectionCommands.GetSecret(parseResult), groupKey: null);
         var members = (await session.QueryMembersAsync(name, cancellation)).SelectMany(static group => group)
-            .Where(member => from is null || session.MatchesNameOrId(member.Node, from)).ToList();
-        if (from is null && members.Exists(static member => member.Has(MemberReportFlags.HasLeader)))
+            .Where(member => nodeName is null || session.MatchesNameOrId(member.Node, nodeName)).ToList();
+        if (nodeName is null && members.Exists(static member => member.HasFlag(MemberReportFlags.HasLeader)))
             return false;
-        var holders = MemberReport.WithData(members);
-        if (holders.MaxBy(static member => member.Committed) is not { } source)
-            throw new ToolException($"no running node{(from is null ? "" : $" named '{from}'")} has a copy of '{name}'");
-        if (holders.Exists(member => member.Group != source.Group))
+        var membersWithData = MemberReport.GetMembersWithData(members);
+        if (membersWithData.MaxBy(static member => member.CommitIndex) is not { } source)
+            throw new ToolException($"no running node{(nodeName is null ? "" : $" named '{nodeName}'")} has a copy of '{name}'");
+        if (membersWithData.Exists(member => member.Group != source.Group))
             throw new ToolException($"several collections are named '{name}'; pass --from, and the id from 'mosaik group status' instead of the name");
-        if (from is null && holders.Exists(member => member.HistoryId != source.HistoryId || member.ConflictingHistory is not null))
+        if (nodeName is null && membersWithData.Exists(member => member.HistoryId != source.HistoryId || member.ConflictingHistory is not null))
             throw new ToolException($"'{name}' has conflicting histories; list them with 'mosaik cluster resolve', and choose a node with --from");
 
-        var (content, items, refusal) = await session.Client.ExportAsync(source, cancellation);
+        var (content, items, rejectionReason) = await session.Client.ExportAsync(source, cancellation);
         if (content is null)
-            throw new ToolException($"{session.NameOf(source.Node)} has refused the export: {refusal}");
+            throw new ToolException($"{session.GetNodeName(source.Node)} has refused the export: {rejectionReason}");
         if (CollectionShape.Parse(content.Description, static type => new RawType(type)) is not { } shape || shape.Kind != kind
             || items.Exists(item => item.Parts.Length < shape.Types.Length))
             throw new ToolException($"'{name}' is a {content.Description}, which this command cannot export");
         shape.ApplyLayout(LayoutRecord.Parse(content.Layout));
-        await parsed.InvocationConfiguration.Error.WriteLineAsync(
-            $"warning: the data may be stale. It is the copy on {session.NameOf(source.Node)}, which has applied {source.Committed} of its {source.Log.Index} log entries, "
+        await parseResult.InvocationConfiguration.Error.WriteLineAsync(
+            $"warning: the data may be stale. It is the copy on {session.GetNodeName(source.Node)}, which has applied {source.CommitIndex} of its {source.LastLogPosition.Index} log entries, "
             + "and no leader has confirmed it");
-        ItemExport.Write(parsed, items.Select(shape.RowOf), items.Count, cancellation);
+        ItemExport.Write(parseResult, items.Select(shape.ToRow), items.Count, cancellation);
         return true;
     }
 }

@@ -7,17 +7,17 @@ namespace Mosaik.Cli.Collections;
 
 /// <summary>A string, number or boolean type that can be selected by name on the command line.</summary>
 /// <param name="name">The name of the type on the command line.</param>
-/// <param name="expected">Describes the valid values, for error messages.</param>
+/// <param name="validValuesText">Describes the valid values, for error messages.</param>
 /// <param name="parse">Parses a value, or returns null if the text is invalid.</param>
 /// <param name="format">Formats a value.</param>
-internal sealed class BuiltInType<T>(string name, string expected, Func<string, object?> parse, Func<T, string> format) : TextType<T>(name, WireNames.Of<T>())
+internal sealed class BuiltInType<T>(string name, string validValuesText, Func<string, object?> parse, Func<T, string> format) : TextType<T>(name, WireNames.Of<T>())
     where T : notnull
 {
     /// <inheritdoc/>
-    public override T Parse(string text) => parse(text) is T value ? value : throw new ToolException(InvalidValueMessage(text));
+    public override T Parse(string text) => parse(text) is T value ? value : throw new ToolException(FormatInvalidValueError(text));
 
     /// <inheritdoc/>
-    public override string? Validate(string text) => parse(text) is T ? null : InvalidValueMessage(text);
+    public override string? Validate(string text) => parse(text) is T ? null : FormatInvalidValueError(text);
 
     /// <inheritdoc/>
     public override TextField ToField(string field, T value)
@@ -29,11 +29,11 @@ internal sealed class BuiltInType<T>(string name, string expected, Func<string, 
     /// <inheritdoc/>
     protected override T FromJson(JsonElement json)
     {
-        var text = typeof(T) == typeof(string) ? JsonText.StringOf(json) : JsonText.Unquote(json);
+        var text = typeof(T) == typeof(string) ? JsonText.GetString(json) : JsonText.Unquote(json);
         return parse(text) is T value ? value
-            : ScalarText.TryParseInteger(json, out Int128 number) && parse(number.ToString(CultureInfo.InvariantCulture)) is T whole ? whole
-            : throw new FormatException(InvalidValueMessage(text));
+            : ScalarText.TryParseInteger(json, out Int128 number) && parse(number.ToString(CultureInfo.InvariantCulture)) is T integer ? integer
+            : throw new FormatException(FormatInvalidValueError(text));
     }
 
-    private string InvalidValueMessage(string text) => $"'{text}' is not a valid {Name}; expected {expected}";
+    private string FormatInvalidValueError(string text) => $"'{text}' is not a valid {Name}; expected {validValuesText}";
 }

@@ -21,45 +21,45 @@ internal sealed record CollectionOpener(NetworkCollections Collections, string N
 
     public TextCollection Open(CollectionShape shape) => shape.Types switch
     {
-        [var key, var value] => key.Accept(new MapKey(this, value, shape.Kind is TableKind)),
-        [var priority, var key, var value] => priority.Accept(new QueuePriority(this, key, value)),
-        var types => types[0].Accept(new Element(this, shape.Kind.Name)),
+        [var key, var value] => key.Accept(new MapKeyVisitor(this, value, shape.Kind is TableKind)),
+        [var priority, var key, var value] => priority.Accept(new QueuePriorityVisitor(this, key, value)),
+        var types => types[0].Accept(new ElementVisitor(this, shape.Kind.Name)),
     };
 
-    private sealed record MapKey(CollectionOpener Opener, TextType Value, bool IsTable) : ITextTypeVisitor
+    private sealed record MapKeyVisitor(CollectionOpener Opener, TextType Value, bool IsTable) : ITextTypeVisitor
     {
         public TextCollection Visit<T>(TextType<T> type)
-            where T : notnull => Value.Accept(IsTable ? new TableValue<T>(Opener, type) : new MapValue<T>(Opener, type));
+            where T : notnull => Value.Accept(IsTable ? new TableValueVisitor<T>(Opener, type) : new MapValueVisitor<T>(Opener, type));
     }
 
-    private sealed record TableValue<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITextTypeVisitor
+    private sealed record TableValueVisitor<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITextTypeVisitor
         where TKey : notnull
     {
         public TextCollection Visit<T>(TextType<T> type)
             where T : notnull => new TextTableRows<TKey, T>(Opener.Collections.Table<TKey, T>(Opener.Name, Opener.Options), Key, type, Opener);
     }
 
-    private sealed record MapValue<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITextTypeVisitor
+    private sealed record MapValueVisitor<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITextTypeVisitor
         where TKey : notnull
     {
         public TextCollection Visit<T>(TextType<T> type)
             where T : notnull => new TextMap<TKey, T>(Opener.Collections.Map<TKey, T>(Opener.Name, Opener.Options), Key, type);
     }
 
-    private sealed record QueuePriority(CollectionOpener Opener, TextType Key, TextType Value) : ITextTypeVisitor
+    private sealed record QueuePriorityVisitor(CollectionOpener Opener, TextType Key, TextType Value) : ITextTypeVisitor
     {
         public TextCollection Visit<T>(TextType<T> type)
-            where T : notnull => Key.Accept(new QueueKey<T>(Opener, type, Value));
+            where T : notnull => Key.Accept(new QueueKeyVisitor<T>(Opener, type, Value));
     }
 
-    private sealed record QueueKey<TPriority>(CollectionOpener Opener, TextType<TPriority> Priority, TextType Value) : ITextTypeVisitor
+    private sealed record QueueKeyVisitor<TPriority>(CollectionOpener Opener, TextType<TPriority> Priority, TextType Value) : ITextTypeVisitor
         where TPriority : notnull
     {
         public TextCollection Visit<T>(TextType<T> type)
-            where T : notnull => Value.Accept(new QueueValue<TPriority, T>(Opener, Priority, type));
+            where T : notnull => Value.Accept(new QueueValueVisitor<TPriority, T>(Opener, Priority, type));
     }
 
-    private sealed record QueueValue<TPriority, TKey>(CollectionOpener Opener, TextType<TPriority> Priority, TextType<TKey> Key) : ITextTypeVisitor
+    private sealed record QueueValueVisitor<TPriority, TKey>(CollectionOpener Opener, TextType<TPriority> Priority, TextType<TKey> Key) : ITextTypeVisitor
         where TPriority : notnull
         where TKey : notnull
     {
@@ -68,7 +68,7 @@ internal sealed record CollectionOpener(NetworkCollections Collections, string N
             Opener.Collections.PriorityQueue<TPriority, TKey, T>(Opener.Name, Opener.Capacity, Opener.Options), Priority, Key, type);
     }
 
-    private sealed record Element(CollectionOpener Opener, string Kind) : ITextTypeVisitor
+    private sealed record ElementVisitor(CollectionOpener Opener, string Kind) : ITextTypeVisitor
     {
         public TextCollection Visit<T>(TextType<T> type)
             where T : notnull

@@ -6,20 +6,20 @@ namespace Mosaik.Cli.Collections;
 /// <summary>Prints the items of an open collection.</summary>
 internal sealed class CollectionPrinter(Node node, string title, TextCollection collection)
 {
-    public void Dump()
+    public void PrintAll()
     {
         foreach (var row in collection.Rows)
-            Console.WriteLine(TextOf(row));
+            Console.WriteLine(FormatRow(row));
     }
 
     /// <summary>Prints one item, or throws if it does not exist.</summary>
-    public int Show(string key)
+    public int PrintItem(string key)
     {
         if (collection.Find(key) is not { } row)
             throw new ToolException(key.Length > 0 ? $"the {title} does "
                 + $"not contain '{key}'" : $"the {title} has no value");
-        var value = (Array.Find(row.Fields, static part => part.Name is "value" or $"value{RawType.Base64Suffix}") ?? row.Fields[^1]).Text;
-        Console.WriteLine(node.Json ? TextOf(row) : Console.IsOutputRedirected ? value : UntrustedText.Sanitize(value));
+        var value = (Array.Find(row.Fields, static column => column.Name is "value" or $"value{RawType.Base64Suffix}") ?? row.Fields[^1]).Text;
+        Console.WriteLine(node.IsJsonOutput ? FormatRow(row) : Console.IsOutputRedirected ? value : UntrustedText.Sanitize(value));
         return ExitCode.Success;
     }
 
@@ -28,16 +28,16 @@ internal sealed class CollectionPrinter(Node node, string title, TextCollection 
     {
         await foreach (var change in collection.WatchAsync(cancellation).ConfigureAwait(false))
         {
-            var sign = change.Kind switch { "added" or "set" => "+ ", "changed" => "* ", "expired" => "x ", "reset" => "reset", _ => "- " };
-            Console.WriteLine(node.Json ? TextOf(change.Row, change.Kind) : sign + TextOf(change.Row));
+            var prefix = change.Kind switch { "added" or "set" => "+ ", "changed" => "* ", "expired" => "x ", "reset" => "reset", _ => "- " };
+            Console.WriteLine(node.IsJsonOutput ? FormatRow(change.Row, change.Kind) : prefix + FormatRow(change.Row));
         }
     }
 
-    private string TextOf(TextRow row, string? change = null)
+    private string FormatRow(TextRow row, string? change = null)
     {
-        if (!node.Json)
-            return string.Join('\t', row.Fields.Select(static part => UntrustedText.SanitizeLine(part.Text)));
-        var fields = row.Fields.Select(static part => $"\"{part.Name}\":{(part.IsStructured ? part.Json : JsonText.Quote(part.Text))}");
+        if (!node.IsJsonOutput)
+            return string.Join('\t', row.Fields.Select(static column => UntrustedText.SanitizeLine(column.Text)));
+        var fields = row.Fields.Select(static column => $"\"{column.Name}\":{(column.IsStructured ? column.Json : JsonText.Quote(column.Text))}");
         return $"{{{string.Join(',', change is null ? fields : fields.Prepend($"\"change\":\"{change}\""))}}}";
     }
 }

@@ -13,11 +13,11 @@ namespace Mosaik.Cli.Collections;
 /// </summary>
 /// <param name="node">The command's node.</param>
 /// <param name="name">The name of the collection.</param>
-/// <param name="assumed">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
+/// <param name="assumedShape">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
 /// <param name="isExplicit">
 /// For each type, whether it was specified explicitly on the command line. An explicit type must match the announced type.
 /// </param>
-internal sealed class CollectionSearch(Node node, string name, CollectionShape assumed, bool[] isExplicit)
+internal sealed class CollectionSearch(Node node, string name, CollectionShape assumedShape, bool[] isExplicit)
 {
     /// <summary>The value of <c>--safety</c>, or null if the option is absent.</summary>
     public Safety? Safety { get; init; }
@@ -25,7 +25,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
     public UniqueId? Secret { get; init; }
 
     /// <summary>The capacity of a queue.</summary>
-    public ulong Capacity { get; init; }
+    public ulong QueueCapacity { get; init; }
 
     /// <summary>Describes an announced collection that has the name but does not match the command's options; null if there is none.</summary>
     public string? Mismatch { get; private set; }
@@ -47,21 +47,21 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
     private (CollectionShape, Safety)? Find(Catalog catalog)
     {
         var context = node.Network.Collections.Context;
-        var definition = new GroupDefinition(BaseIdOf(assumed), GroupDefinition.FamilyOfCollection(Key), Safety ?? Safety.Available, "");
+        var definition = new GroupDefinition(ComputeBaseId(assumedShape), GroupDefinition.GetCollectionFamily(Key), Safety ?? Safety.Available, "");
         if (catalog.Peers.Any(peer => peer.Groups.Contains(definition.Id)))
-            return (assumed, definition.Safety);
+            return (assumedShape, definition.Safety);
 
         context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);
         List<(GroupId Id, CollectionShape Shape, Safety Safety)> found = [];
-        foreach (var group in context.Definitions.Peers.Find(definition, includeInferred: true).DistinctBy(static group => (group.Id, group.Facts, group.Description)))
+        foreach (var group in context.Definitions.Peers.Find(definition, includeInferred: true).DistinctBy(static group => (group.Id, group.Flags, group.Description)))
         {
-            if (!group.Has(SightingFacts.Bootstrapped) || group.Has(SightingFacts.Suspended))
+            if (!group.HasFlags(GroupStateFlags.Bootstrapped) || group.HasFlags(GroupStateFlags.Suspended))
                 continue;
-            var shape = CollectionShape.Parse(group.Description, TextType.FromWireName) ?? assumed;
-            if ((group.Safety ?? Safety) is { } safety && Accepts(shape, safety) && GroupIdentity.WithSafety(BaseIdOf(shape), safety) == group.Id)
+            var shape = CollectionShape.Parse(group.Description, TextType.FromWireName) ?? assumedShape;
+            if ((group.Safety ?? Safety) is { } safety && MatchesOptions(shape, safety) && GroupIdentity.WithSafety(ComputeBaseId(shape), safety) == group.Id)
                 found.Add((group.Id, shape, safety));
             else
-                Mismatch = $"{(group.Description is [_, ..] text ? WireNames.ForDisplay(text) : "collection of other types")} with the safety mode {group.Safety?.Text ?? "Strict"}";
+                Mismatch = $"{(group.Description is [_, ..] text ? WireNames.FormatForDisplay(text) : "collection of other types")} with the safety mode {group.Safety?.SettingValue ?? "Strict"}";
         }
 
         return found.DistinctBy(static group => group.Id).ToList() switch
@@ -74,9 +74,9 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
 
     // Compare only the kind of safety mode, not the voter count. The members' configured voter count may have changed since the group was
     // bootstrapped.
-    private bool Accepts(CollectionShape shape, Safety safety) =>
-        shape.Kind == assumed.Kind && (Safety is null || Safety.GetType() == safety.GetType())
-        && Enumerable.Range(0, isExplicit.Length).All(i => !isExplicit[i] || shape.Types[i] == assumed.Types[i]);
+    private bool MatchesOptions(CollectionShape shape, Safety safety) =>
+        shape.Kind == assumedShape.Kind && (Safety is null || Safety.GetType() == safety.GetType())
+        && Enumerable.Range(0, isExplicit.Length).All(i => !isExplicit[i] || shape.Types[i] == assumedShape.Types[i]);
 
     private CollectionShape EnsureSupported(CollectionShape shape, Catalog catalog, GroupId id)
     {
@@ -88,6 +88,6 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
         return shape;
     }
 
-    private GroupId BaseIdOf(CollectionShape shape) => (shape.Kind == CollectionKind.PriorityQueue ? CollectionKind.PriorityQueue with { Capacity = Capacity } : shape.Kind)
-        .BaseIdOf(name, shape.WireNames, new ReplicationOptions { Secret = Secret });
+    private GroupId ComputeBaseId(CollectionShape shape) => (shape.Kind == CollectionKind.PriorityQueue ? CollectionKind.PriorityQueue with { Capacity = QueueCapacity } : shape.Kind)
+        .ComputeBaseId(name, shape.WireNames, new ReplicationOptions { Secret = Secret });
 }

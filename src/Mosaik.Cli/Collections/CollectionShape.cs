@@ -25,25 +25,25 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
     public bool HasOnlyBuiltInTypes => !Array.Exists(Types, static type => type is RawType);
 
     /// <summary>Returns the collection kind for a CLI command name, such as "map".</summary>
-    public static DataType KindOf(string command) => command == "queue" ? CollectionKind.PriorityQueue : Kinds.First(kind => kind.Name == command);
+    public static DataType GetKind(string command) => command == "queue" ? CollectionKind.PriorityQueue : Kinds.First(kind => kind.Name == command);
 
     /// <summary>Parses a description such as "map of u64, shop::Order". Returns null if it does not describe a collection.</summary>
     /// <param name="description">The description from a member's announcement or data directory.</param>
-    /// <param name="typeOf">Resolves a wire name to a type.</param>
-    public static CollectionShape? Parse(string description, Func<string, TextType> typeOf) =>
+    /// <param name="resolveType">Resolves a wire name to a type.</param>
+    public static CollectionShape? Parse(string description, Func<string, TextType> resolveType) =>
         description.Split(" of ", 2) is [var name, var types] && Array.Find(Kinds, kind => kind.Name == name) is { } kind
-        && NamedLayout.Split(types) is var names && names.Length == kind.Roles.Length
-            ? new CollectionShape(kind, Array.ConvertAll(names, wireName => typeOf(wireName)))
+        && WireNameLayouts.SplitNames(types) is var names && names.Length == kind.Roles.Length
+            ? new CollectionShape(kind, Array.ConvertAll(names, wireName => resolveType(wireName)))
             : null;
 
     /// <summary>
     /// Converts an item's serialized fields to an export row. Every entry of <see cref="Types"/> must be a <see cref="RawType"/>.
     /// </summary>
-    public TextRow RowOf(ExportedItem item) => new(
+    public TextRow ToRow(ExportedItem item) => new(
     [
-        .. item.Parts.Skip(Types.Length).SelectMany(FieldsOf),
+        .. item.Parts.Skip(Types.Length).SelectMany(ParseFields),
         .. Types.Cast<RawType>().Select((type, i) => type.ToField(Kind == CollectionKind.Vec ? "element" : Kind.Roles[i], new(item.Parts[i]))),
-        .. TextField.ExpiryOf(item.ExpiresAt),
+        .. TextField.CreateExpiryFields(item.ExpiresAt),
     ]);
 
     /// <summary>Sets the JSON conversion of each application-defined type.</summary>
@@ -51,10 +51,10 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
     public void ApplyLayout(Layout? layout)
     {
         foreach (var (type, role) in Types.Zip(Kind.Roles))
-            (type as RawType)?.Form = JsonForm.Of(type.WireName, role, layout);
+            (type as RawType)?.Codec = JsonTranscoder.Create(type.WireName, role, layout);
     }
 
-    private static TextField[] FieldsOf(byte[] part)
+    private static TextField[] ParseFields(byte[] part)
     {
         try
         {

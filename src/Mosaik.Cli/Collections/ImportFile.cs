@@ -8,36 +8,36 @@ namespace Mosaik.Cli.Collections;
 /// to a temporary file.
 /// </summary>
 /// <param name="content">The seekable input.</param>
-/// <param name="source">The name of the file, for messages.</param>
-internal sealed class ImportFile(Stream content, string source) : IDisposable
+/// <param name="displayName">The name of the file, for messages.</param>
+internal sealed class ImportFile(Stream content, string displayName) : IDisposable
 {
     /// <summary>The maximum line length, chosen so that an item fits into one Raft command.</summary>
     public const int MaxLineBytes = 32 * 1024 * 1024;
 
     private const int MaxFileBytes = 1024 * 1024 * 1024, BlockBytes = 64 * 1024;
 
-    public string Source => source;
+    public string DisplayName => displayName;
 
     /// <summary>Opens a file, or stdin if the path is "-". The input must be UTF-8, or UTF-16 with a byte order mark.</summary>
     public static async Task<ImportFile> OpenAsync(string path, CancellationToken cancellation)
     {
         if (path != "-" && !File.Exists(path))
             throw new ToolException($"the file '{path}' does not exist");
-        var (source, content) = path == "-" ? ("stdin", Console.OpenStandardInput()) : ($"'{path}'", File.OpenRead(path));
+        var (displayName, content) = path == "-" ? ("stdin", Console.OpenStandardInput()) : ($"'{path}'", File.OpenRead(path));
         try
         {
             if (!content.CanSeek)
             {
                 await using var pipe = content;
-                content = CreateCopy();
+                content = CreateTemporaryStream();
                 var block = new byte[BlockBytes];
                 while (content.Position <= MaxFileBytes && await pipe.ReadAsync(block, cancellation).ConfigureAwait(false) is > 0 and var length)
                     await content.WriteAsync(block.AsMemory(0, length), cancellation).ConfigureAwait(false);
             }
 
             return content.Length <= MaxFileBytes
-                ? new ImportFile(content, source)
-                : throw new ToolException($"{source} is larger than 1 GiB; split it at line ends and import the parts; nothing was imported");
+                ? new ImportFile(content, displayName)
+                : throw new ToolException($"{displayName} is larger than 1 GiB; split it at line ends and import the parts; nothing was imported");
         }
         catch
         {
@@ -57,16 +57,16 @@ internal sealed class ImportFile(Stream content, string source) : IDisposable
         var line = new ArrayBufferWriter<byte>();
         foreach (var block in ReadBlocks())
         {
-            var rest = block;
-            for (; rest.Span.IndexOf(separator) is >= 0 and var end; rest = rest[(end + 1)..])
+            var remainder = block;
+            for (; remainder.Span.IndexOf(separator) is >= 0 and var end; remainder = remainder[(end + 1)..])
             {
-                line.Write(rest.Span[..end]);
+                line.Write(remainder.Span[..end]);
                 yield return line.WrittenMemory;
                 line.ResetWrittenCount();
             }
 
             if (line.WrittenCount <= MaxLineBytes)
-                line.Write(rest.Span);
+                line.Write(remainder.Span);
         }
 
         yield return line.WrittenMemory;
@@ -74,7 +74,7 @@ internal sealed class ImportFile(Stream content, string source) : IDisposable
 
     public void Dispose() => content.Dispose();
 
-    private static Stream CreateCopy()
+    private static Stream CreateTemporaryStream()
     {
         try
         {

@@ -11,24 +11,24 @@ internal static class ItemExport
 {
     private const int BufferBytes = 256 * 1024;
 
-    public static Argument<string> Target { get; } = GroupCommands.NonEmptyArgument("FILE", "The file to create, which must not exist, or - for stdout.");
+    public static Argument<string> DestinationArgument { get; } = GroupCommands.CreateNonEmptyArgument("FILE", "The file to create, which must not exist, or - for stdout.");
 
-    /// <summary>Writes the rows to the destination that the <see cref="Target"/> argument specifies.</summary>
-    /// <param name="parsed">The command line.</param>
+    /// <summary>Writes the rows to the destination that the <see cref="DestinationArgument"/> argument specifies.</summary>
+    /// <param name="parseResult">The command line.</param>
     /// <param name="rows">The items of one snapshot.</param>
-    /// <param name="total">The approximate number of items.</param>
+    /// <param name="estimatedCount">The approximate number of items.</param>
     /// <param name="cancellation">Cancels the export. A canceled export leaves no file behind.</param>
-    public static void Write(ParseResult parsed, IEnumerable<TextRow> rows, int total, CancellationToken cancellation)
+    public static void Write(ParseResult parseResult, IEnumerable<TextRow> rows, int estimatedCount, CancellationToken cancellation)
     {
-        var (path, output, errors) = (parsed.GetRequiredValue(Target), parsed.InvocationConfiguration.Output, parsed.InvocationConfiguration.Error);
+        var (path, output, stderr) = (parseResult.GetRequiredValue(DestinationArgument), parseResult.InvocationConfiguration.Output, parseResult.InvocationConfiguration.Error);
         var count = 0;
-        using (var progress = new ProgressBar(path == "-" && !Console.IsOutputRedirected ? TextWriter.Null : errors, total))
+        using (var progress = new ProgressBar(path == "-" && !Console.IsOutputRedirected ? TextWriter.Null : stderr, estimatedCount))
         {
             var lines = rows.Select(row =>
             {
                 cancellation.ThrowIfCancellationRequested();
-                progress.Show(++count);
-                return $"{{{string.Join(',', row.Fields.Where(static part => part.Name != "index").Select(static part => $"\"{part.Name}\":{part.Json}"))}}}";
+                progress.Report(++count);
+                return $"{{{string.Join(',', row.Fields.Where(static column => column.Name != "index").Select(static column => $"\"{column.Name}\":{column.Json}"))}}}";
             });
             if (path != "-")
             {
@@ -41,7 +41,7 @@ internal static class ItemExport
             }
         }
 
-        errors.WriteLine($"exported {count} {(count == 1 ? "item" : "items")}");
+        stderr.WriteLine($"exported {count} {(count == 1 ? "item" : "items")}");
     }
 
     private static void WriteFile(string path, IEnumerable<string> lines) => NewFile.Write(path, "an export", file =>

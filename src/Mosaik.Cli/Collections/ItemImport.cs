@@ -8,60 +8,60 @@ namespace Mosaik.Cli.Collections;
 
 /// <summary>Imports a JSON Lines file into a collection. All lines are validated before any item is written.</summary>
 /// <param name="file">The input file.</param>
-/// <param name="errors">The error output, which shows the progress bar.</param>
-internal sealed class ItemImport(ImportFile file, TextWriter errors)
+/// <param name="stderr">The error output, which shows the progress bar.</param>
+internal sealed class ItemImport(ImportFile file, TextWriter stderr)
 {
     private const int BatchBytes = 1024 * 1024;
 
-    public int Count { get; private set; }
+    public int ImportedCount { get; private set; }
 
-    public int Expired { get; set; }
+    public int ExpiredCount { get; set; }
 
     /// <summary>Checks all lines, and writes their items in order.</summary>
     /// <param name="fields">The fields that an item may have.</param>
-    /// <param name="read">Converts an item, and throws <see cref="FormatException"/> if it is invalid.</param>
-    /// <param name="write">
+    /// <param name="readItem">Converts an item, and throws <see cref="FormatException"/> if it is invalid.</param>
+    /// <param name="writeBatch">
     /// Writes a batch of items. The callback must remove any skipped items from the list, so that they are not counted.
     /// </param>
     /// <param name="cancellation">Stops the import.</param>
     public async Task RunAsync<TItem>(
-        string[] fields, Func<JsonElement, TItem> read, Func<List<TItem>, ValueTask<Revision>> write, CancellationToken cancellation)
+        string[] fields, Func<JsonElement, TItem> readItem, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
     {
         // The validation pass retains only the last batch. If the input has several batches, it is parsed a second time for writing.
-        (int Line, List<TItem> Items)[] last = [];
-        var total = 0;
+        (int Line, List<TItem> Items)[] lastBatch = [];
+        var totalCount = 0;
         try
         {
-            foreach (var batch in Parse(fields, read, cancellation))
-                (last, total) = ([batch], total + batch.Items.Count);
+            foreach (var batch in ReadBatches(fields, readItem, cancellation))
+                (lastBatch, totalCount) = ([batch], totalCount + batch.Items.Count);
         }
         catch (DecoderFallbackException)
         {
-            throw new ToolException($"{file.Source} starts with a UTF-16 byte order mark, but is not valid UTF-16; nothing was imported");
+            throw new ToolException($"{file.DisplayName} starts with a UTF-16 byte order mark, but is not valid UTF-16; nothing was imported");
         }
 
-        var batches = last.Sum(static batch => batch.Items.Count) == total ? last : Parse(fields, read, cancellation);
-        using var progress = new ProgressBar(errors, total);
+        var batches = lastBatch.Sum(static batch => batch.Items.Count) == totalCount ? lastBatch : ReadBatches(fields, readItem, cancellation);
+        using var progress = new ProgressBar(stderr, totalCount);
         foreach (var (line, items) in batches)
         {
             try
             {
-                await write(items).ConfigureAwait(false);
+                await writeBatch(items).ConfigureAwait(false);
             }
             catch (MosaikException error)
             {
-                throw new ToolException($"the import stopped at line {line} of {file.Source}, and all earlier lines were imported: {error.Message}");
+                throw new ToolException($"the import stopped at line {line} of {file.DisplayName}, and all earlier lines were imported: {error.Message}");
             }
 
-            Count += items.Count;
-            progress.Show(Count + Expired);
+            ImportedCount += items.Count;
+            progress.Report(ImportedCount + ExpiredCount);
         }
 
-        if (Count + Expired != total)
-            throw new ToolException($"{file.Source} has changed during the import: it had {total} items, and {Count} were imported");
+        if (ImportedCount + ExpiredCount != totalCount)
+            throw new ToolException($"{file.DisplayName} has changed during the import: it had {totalCount} items, and {ImportedCount} were imported");
     }
 
-    private static TItem Convert<TItem>(ReadOnlyMemory<byte> line, string[] fields, Func<JsonElement, TItem> read)
+    private static TItem ParseItem<TItem>(ReadOnlyMemory<byte> line, string[] fields, Func<JsonElement, TItem> readItem)
     {
         if (line.Length > ImportFile.MaxLineBytes)
             throw new FormatException("the line is longer than 32 MiB");
@@ -76,37 +76,37 @@ internal sealed class ItemImport(ImportFile file, TextWriter errors)
                 throw new FormatException($"the field '{property.Name}' is unknown; expected {string.Join(", ", fields)}");
         }
 
-        return read(json.RootElement);
+        return readItem(json.RootElement);
     }
 
-    private IEnumerable<(int Line, List<TItem> Items)> Parse<TItem>(string[] fields, Func<JsonElement, TItem> read, CancellationToken cancellation)
+    private IEnumerable<(int Line, List<TItem> Items)> ReadBatches<TItem>(string[] fields, Func<JsonElement, TItem> readItem, CancellationToken cancellation)
     {
-        var (number, first, bytesLeft, items) = (0, 0, 0, new List<TItem>());
+        var (lineNumber, batchStartLine, bytesLeft, items) = (0, 0, 0, new List<TItem>());
         foreach (var line in file.ReadLines())
         {
             cancellation.ThrowIfCancellationRequested();
-            number++;
+            lineNumber++;
             if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t\r"u8))
                 continue;
             if ((bytesLeft -= line.Length) < 0)
             {
                 if (items.Count > 0)
-                    yield return (first, items);
-                (first, bytesLeft, items) = (number, BatchBytes - line.Length, []);
+                    yield return (batchStartLine, items);
+                (batchStartLine, bytesLeft, items) = (lineNumber, BatchBytes - line.Length, []);
             }
 
             try
             {
-                items.Add(Convert(line, fields, read));
+                items.Add(ParseItem(line, fields, readItem));
             }
             catch (FormatException error)
             {
-                var outcome = Count == 0 ? "nothing was imported" : $"the file has changed, and the lines before line {first} were imported";
-                throw new ToolException($"line {number} of {file.Source}: {error.Message}; {outcome}");
+                var outcome = ImportedCount == 0 ? "nothing was imported" : $"the file has changed, and the lines before line {batchStartLine} were imported";
+                throw new ToolException($"line {lineNumber} of {file.DisplayName}: {error.Message}; {outcome}");
             }
         }
 
         if (items.Count > 0)
-            yield return (first, items);
+            yield return (batchStartLine, items);
     }
 }

@@ -16,34 +16,34 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
     /// <summary>
     /// Converts between serialized bytes and JSON. Set after the collection is opened, because the type's schema is not known earlier.
     /// </summary>
-    public JsonForm Form { get; set; } = JsonForm.Opaque;
+    public JsonTranscoder Codec { get; set; } = JsonTranscoder.Opaque;
 
     /// <inheritdoc/>
     public override RawBytes Parse(string text)
     {
         try
         {
-            if (!Form.IsText && text.StartsWith(Base64Prefix, StringComparison.Ordinal))
+            if (!Codec.IsJsonString && text.StartsWith(Base64Prefix, StringComparison.Ordinal))
                 return FromBase64(text[Base64Prefix.Length..]);
-            using var json = JsonText.Parse(Form.IsText || Form == JsonForm.Opaque ? JsonText.Quote(text) : text);
-            return new RawBytes(Form.FromJson(json.RootElement));
+            using var json = JsonText.Parse(Codec.IsJsonString || Codec == JsonTranscoder.Opaque ? JsonText.Quote(text) : text);
+            return new RawBytes(Codec.FromJson(json.RootElement));
         }
         catch (FormatException error)
         {
-            throw new ToolException($"'{text}' is not a valid {(JsonForm.IsFormat(Name) ? "value" : Name)}: {error.Message}");
+            throw new ToolException($"'{text}' is not a valid {(JsonTranscoder.IsFormatName(Name) ? "value" : Name)}: {error.Message}");
         }
     }
 
     /// <inheritdoc/>
     public override TextField ToField(string field, RawBytes value)
     {
-        if (Form.ToJson(value.Bytes) is not { } json)
+        if (Codec.ToJson(value.Bytes) is not { } json)
         {
             var bytes = Convert.ToBase64String(value.Bytes.Span);
             return new TextField(field + Base64Suffix, Base64Prefix + bytes, $"\"{bytes}\"") { IsStructured = true };
         }
 
-        using var text = Form.IsText ? JsonText.Parse(json) : null;
+        using var text = Codec.IsJsonString ? JsonText.Parse(json) : null;
         return new TextField(field, text is null ? json : JsonText.Unquote(text.RootElement), json) { IsStructured = true };
     }
 
@@ -51,10 +51,10 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
     public override RawBytes Read(JsonElement item, string field) =>
         !item.TryGetProperty(field + Base64Suffix, out var bytes) ? base.Read(item, field)
         : item.TryGetProperty(field, out _) ? throw new FormatException($"the item has both '{field}' and '{field}{Base64Suffix}'")
-        : FromBase64(JsonText.StringOf(bytes));
+        : FromBase64(JsonText.GetString(bytes));
 
     /// <inheritdoc/>
-    protected override RawBytes FromJson(JsonElement json) => new(Form.FromJson(json));
+    protected override RawBytes FromJson(JsonElement json) => new(Codec.FromJson(json));
 
     private static RawBytes FromBase64(string text) =>
         System.Buffers.Text.Base64.IsValid(text) ? new(Convert.FromBase64String(text)) : throw new FormatException("the bytes are not valid Base64");

@@ -43,7 +43,7 @@ internal sealed record TextRow(params TextField[] Fields);
 internal sealed record TextField(string Name, string Text, string Json)
 {
     /// <summary>The name of the field with the expiration time of a row.</summary>
-    public const string Expiry = "expiresAt";
+    public const string ExpiryFieldName = "expiresAt";
 
     /// <summary>
     /// Whether <c>--json</c> prints <see cref="Json"/> instead of <see cref="Text"/> in quotes. False for built-in numbers and booleans,
@@ -52,13 +52,13 @@ internal sealed record TextField(string Name, string Text, string Json)
     public bool IsStructured { get; init; }
 
     /// <summary>Returns the expiration field of a table row, or no field if the row never expires.</summary>
-    public static TextField[] ExpiryOf(TableItem row) => row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : ExpiryOf(row.ExpiresAt);
+    public static TextField[] CreateExpiryFields(TableItem row) => row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : CreateExpiryFields(row.ExpiresAt);
 
     /// <summary>Returns the expiration field for a Unix time in milliseconds, where 0 means never.</summary>
-    public static TextField[] ExpiryOf(long expiresAt)
+    public static TextField[] CreateExpiryFields(long expiresAt)
     {
         var time = DateTimeOffset.FromUnixTimeMilliseconds(expiresAt).ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
-        return expiresAt != 0 ? [new(Expiry, time, $"\"{time}\"")] : [];
+        return expiresAt != 0 ? [new(ExpiryFieldName, time, $"\"{time}\"")] : [];
     }
 }
 
@@ -67,5 +67,5 @@ internal sealed record TextField(string Name, string Text, string Json)
 /// <param name="Row">The new item, or the last value of a removed item.</param>
 internal sealed record TextChange(string Kind, TextRow Row)
 {
-    public static TextChange Of(bool isNew, bool exists, TextRow row) => new(isNew ? "added" : exists ? "changed" : "removed", row);
+    public static TextChange Create(bool isNew, bool exists, TextRow row) => new(isNew ? "added" : exists ? "changed" : "removed", row);
 }

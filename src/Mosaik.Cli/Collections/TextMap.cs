@@ -4,25 +4,25 @@ using Mosaik.Collections;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a map for <c>mosaik map</c>.</summary>
-internal sealed class TextMap<TKey, TValue>(Map<TKey, TValue> map, TextType<TKey> keys, TextType<TValue> values) : TextCollection(map)
+internal sealed class TextMap<TKey, TValue>(Map<TKey, TValue> map, TextType<TKey> keyType, TextType<TValue> valueType) : TextCollection(map)
     where TKey : notnull
     where TValue : notnull
 {
-    public override IEnumerable<TextRow> Rows => map.Select(entry => Row(entry.Key, entry.Value));
+    public override IEnumerable<TextRow> Rows => map.Select(entry => CreateRow(entry.Key, entry.Value));
 
     public override TextRow? Find(string key)
     {
-        var parsed = keys.Parse(key);
-        return map.TryGetValue(parsed, out var value) ? Row(parsed, value) : null;
+        var parsedKey = keyType.Parse(key);
+        return map.TryGetValue(parsedKey, out var value) ? CreateRow(parsedKey, value) : null;
     }
 
     public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation) => verb == "set"
-        ? map.SetAsync(keys.Parse(arguments[0]), values.Parse(arguments[1]), cancellation)
-        : map.RemoveAsync(keys.Parse(arguments[0]), cancellation);
+        ? map.SetAsync(keyType.Parse(arguments[0]), valueType.Parse(arguments[1]), cancellation)
+        : map.RemoveAsync(keyType.Parse(arguments[0]), cancellation);
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["key", "value"],
-        item => KeyValuePair.Create(keys.Read(item, "key"), values.Read(item, "value")),
+        item => KeyValuePair.Create(keyType.Read(item, "key"), valueType.Read(item, "value")),
         items => map.SetManyAsync(items, cancellation),
         cancellation);
 
@@ -30,10 +30,10 @@ internal sealed class TextMap<TKey, TValue>(Map<TKey, TValue> map, TextType<TKey
     {
         await foreach (var update in map.WatchAsync(cancellation).ConfigureAwait(false))
         {
-            foreach (var (key, old, now) in update.Changes)
-                yield return TextChange.Of(!old.HasValue, now.HasValue, Row(key, now.HasValue ? now.Value : old.Value!)); // a change has at least one value
+            foreach (var (key, oldValue, newValue) in update.Changes)
+                yield return TextChange.Create(!oldValue.HasValue, newValue.HasValue, CreateRow(key, newValue.HasValue ? newValue.Value : oldValue.Value!)); // a change has at least one value
         }
     }
 
-    private TextRow Row(TKey key, TValue value) => new(keys.ToField("key", key), values.ToField("value", value));
+    private TextRow CreateRow(TKey key, TValue value) => new(keyType.ToField("key", key), valueType.ToField("value", value));
 }

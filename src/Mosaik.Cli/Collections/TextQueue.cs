@@ -5,23 +5,23 @@ namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a priority queue for <c>mosaik queue</c>.</summary>
 internal sealed class TextQueue<TPriority, TKey, TValue>(
-    PriorityQueue<TPriority, TKey, TValue> queue, TextType<TPriority> priorities, TextType<TKey> keys, TextType<TValue> values)
+    PriorityQueue<TPriority, TKey, TValue> queue, TextType<TPriority> priorityType, TextType<TKey> keyType, TextType<TValue> valueType)
     : TextCollection(queue)
     where TPriority : notnull
     where TKey : notnull
     where TValue : notnull
 {
-    public override IEnumerable<TextRow> Rows => queue.Select(Row);
+    public override IEnumerable<TextRow> Rows => queue.Select(CreateRow);
 
-    public override TextRow? Find(string key) => queue.Snapshot().TryGet(keys.Parse(key), out var entry) ? Row(entry) : null;
+    public override TextRow? Find(string key) => queue.Snapshot().TryGet(keyType.Parse(key), out var entry) ? CreateRow(entry) : null;
 
     public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation) => verb == "set"
-        ? queue.SetAsync(priorities.Parse(arguments[0]), keys.Parse(arguments[1]), values.Parse(arguments[2]), cancellation)
-        : queue.RemoveAsync(keys.Parse(arguments[0]), cancellation);
+        ? queue.SetAsync(priorityType.Parse(arguments[0]), keyType.Parse(arguments[1]), valueType.Parse(arguments[2]), cancellation)
+        : queue.RemoveAsync(keyType.Parse(arguments[0]), cancellation);
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["priority", "key", "value"],
-        item => new PriorityEntry<TPriority, TKey, TValue>(priorities.Read(item, "priority"), keys.Read(item, "key"), values.Read(item, "value")),
+        item => new PriorityEntry<TPriority, TKey, TValue>(priorityType.Read(item, "priority"), keyType.Read(item, "key"), valueType.Read(item, "value")),
         items => queue.SetManyAsync(items, cancellation),
         cancellation);
 
@@ -29,11 +29,11 @@ internal sealed class TextQueue<TPriority, TKey, TValue>(
     {
         await foreach (var update in queue.WatchAsync(cancellation).ConfigureAwait(false))
         {
-            foreach (var (_, old, now) in update.Changes)
-                yield return TextChange.Of(!old.HasValue, now.HasValue, Row(now.HasValue ? now.Value : old.Value));
+            foreach (var (_, oldEntry, newEntry) in update.Changes)
+                yield return TextChange.Create(!oldEntry.HasValue, newEntry.HasValue, CreateRow(newEntry.HasValue ? newEntry.Value : oldEntry.Value));
         }
     }
 
-    private TextRow Row(PriorityEntry<TPriority, TKey, TValue> entry) =>
-        new(priorities.ToField("priority", entry.Priority), keys.ToField("key", entry.Key), values.ToField("value", entry.Value));
+    private TextRow CreateRow(PriorityEntry<TPriority, TKey, TValue> entry) =>
+        new(priorityType.ToField("priority", entry.Priority), keyType.ToField("key", entry.Key), valueType.ToField("value", entry.Value));
 }

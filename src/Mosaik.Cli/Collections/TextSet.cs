@@ -4,28 +4,28 @@ using Mosaik.Collections;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a set for <c>mosaik set</c>.</summary>
-internal sealed class TextSet<T>(Set<T> set, TextType<T> elements) : TextCollection(set)
+internal sealed class TextSet<T>(Set<T> set, TextType<T> elementType) : TextCollection(set)
     where T : notnull
 {
-    public override IEnumerable<TextRow> Rows => set.Select(Row);
+    public override IEnumerable<TextRow> Rows => set.Select(CreateRow);
 
-    public override TextRow? Find(string key) => set.Contains(elements.Parse(key)) ? Row(elements.Parse(key)) : null;
+    public override TextRow? Find(string key) => set.Contains(elementType.Parse(key)) ? CreateRow(elementType.Parse(key)) : null;
 
     public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation) => verb == "add"
-        ? set.AddAsync(elements.Parse(arguments[0]), cancellation)
-        : set.RemoveAsync(elements.Parse(arguments[0]), cancellation);
+        ? set.AddAsync(elementType.Parse(arguments[0]), cancellation)
+        : set.RemoveAsync(elementType.Parse(arguments[0]), cancellation);
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
-        ["element"], item => elements.Read(item, "element"), items => set.AddManyAsync(items, cancellation), cancellation);
+        ["element"], item => elementType.Read(item, "element"), items => set.AddManyAsync(items, cancellation), cancellation);
 
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         await foreach (var update in set.WatchAsync(cancellation).ConfigureAwait(false))
         {
             foreach (var (element, isAdded) in update.Changes)
-                yield return TextChange.Of(isAdded, isAdded, Row(element));
+                yield return TextChange.Create(isAdded, isAdded, CreateRow(element));
         }
     }
 
-    private TextRow Row(T element) => new(elements.ToField("element", element));
+    private TextRow CreateRow(T element) => new(elementType.ToField("element", element));
 }

@@ -9,17 +9,17 @@ using Mosaik.Tables.Protocol;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a table for <c>mosaik table</c>.</summary>
-internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, TextType<TKey> keys, TextType<TValue> values, CollectionOpener opener)
+internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, TextType<TKey> keyType, TextType<TValue> valueType, CollectionOpener opener)
     : TextCollection(table)
     where TKey : notnull
     where TValue : notnull
 {
-    public override IEnumerable<TextRow> Rows => Selected.Select(Row);
+    public override IEnumerable<TextRow> Rows => SelectedRows.Select(CreateRow);
 
-    public override IEnumerable<TextRow> ExportedRows => Selected.Where(static row => !row.IsEphemeral)
-        .Select(row => new TextRow([keys.ToField("key", row.Key), values.ToField("value", row.Value), .. TextField.ExpiryOf(row.Item)]));
+    public override IEnumerable<TextRow> ExportedRows => SelectedRows.Where(static row => !row.IsEphemeral)
+        .Select(row => new TextRow([keyType.ToField("key", row.Key), valueType.ToField("value", row.Value), .. TextField.CreateExpiryFields(row.Item)]));
 
-    private TableSnapshot<TKey, TValue> Selected
+    private TableSnapshot<TKey, TValue> SelectedRows
     {
         get
         {
@@ -29,43 +29,43 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
             }
             catch (ArgumentException)
             {
-                throw new ToolException($"--prefix needs keys that are strings or whose first member is a string, but the keys are of type {keys.Name}");
+                throw new ToolException($"--prefix needs keys that are strings or whose first member is a string, but the keys are of type {keyType.Name}");
             }
         }
     }
 
     public override void ApplyLayout(Layout? layout)
     {
-        if (keys is RawType)
+        if (keyType is RawType)
         {
-            table.Codec.Order = layout?.FindRole("key") is { } role ? new KeyOrder(layout, role.Type)
-                : NamedLayout.Of(keys.WireName) is { } named ? KeyOrder.Of(named)
-                : keys.WireName == Primitives.WireNames.Of<Primitives.PeerId>() ? KeyOrder.Of<Primitives.PeerId>()
-                : keys.WireName == Primitives.WireNames.Of<Primitives.UniqueId>() ? KeyOrder.Of<Primitives.UniqueId>()
-                : throw new ToolException($"the members have not described the key type {keys.Name}; use 'mosaik group export' on a data directory");
+            table.Codec.KeyEncoder = layout?.FindRole("key") is { } role ? new TableKeyEncoder(layout, role.Type)
+                : WireNameLayouts.Parse(keyType.WireName) is { } namedLayout ? TableKeyEncoder.Create(namedLayout)
+                : keyType.WireName == Primitives.WireNames.Of<Primitives.PeerId>() ? TableKeyEncoder.Create<Primitives.PeerId>()
+                : keyType.WireName == Primitives.WireNames.Of<Primitives.UniqueId>() ? TableKeyEncoder.Create<Primitives.UniqueId>()
+                : throw new ToolException($"the members have not described the key type {keyType.Name}; use 'mosaik group export' on a data directory");
         }
     }
 
-    public override TextRow? Find(string key) => table.Find(Parse(key)) is { } row ? Row(row) : null;
+    public override TextRow? Find(string key) => table.Find(ParseKey(key)) is { } row ? CreateRow(row) : null;
 
     public override async ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
     {
-        var key = Parse(arguments[0]);
+        var key = ParseKey(arguments[0]);
         if (verb == "set")
-            return await table.SetAsync(key, values.Parse(arguments[1]), opener.Lifetime, cancellation).ConfigureAwait(false);
+            return await table.SetAsync(key, valueType.Parse(arguments[1]), opener.Lifetime, cancellation).ConfigureAwait(false);
         await table.RemoveAsync(key, cancellation).ConfigureAwait(false);
         return table.Revision;
     }
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
-        ["key", "value", TextField.Expiry],
-        Read,
+        ["key", "value", TextField.ExpiryFieldName],
+        ReadRowWrite,
         async writes =>
         {
             // Skip expired rows, because writing an expired row would delete an existing row with the same key.
             var now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-            import.Expired += writes.RemoveAll(write => write.Lifetime == LifetimeKind.Until && write.Milliseconds <= now);
-            foreach (var chunk in writes.Chunk(TableLimits.TransactionRows))
+            import.ExpiredCount += writes.RemoveAll(write => write.Lifetime == LifetimeKind.Until && write.Milliseconds <= now);
+            foreach (var chunk in writes.Chunk(TableLimits.MaxTransactionRows))
                 await table.CommitAsync(new Proposal([], chunk), opener.Options.WriteTimeout, cancellation).ConfigureAwait(false);
             return table.Revision;
         },
@@ -75,38 +75,38 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
     {
         await foreach (var change in table.WatchAsync(default, cancellation).ConfigureAwait(false))
         {
-            yield return change.Row is { } row ? new TextChange("set", Row(row))
+            yield return change.Row is { } row ? new TextChange("set", CreateRow(row))
                 : change.Kind == TableChangeKind.Reset ? new TextChange("reset", new TextRow())
-                : new TextChange(change.Kind == TableChangeKind.Expired ? "expired" : "removed", new TextRow(keys.ToField("key", change.Key)));
+                : new TextChange(change.Kind == TableChangeKind.Expired ? "expired" : "removed", new TextRow(keyType.ToField("key", change.Key)));
         }
     }
 
-    private static RowLifetime LifetimeOf(JsonElement item) =>
-        !item.TryGetProperty(TextField.Expiry, out var json) || json.ValueKind == JsonValueKind.Null ? default
+    private static RowLifetime ReadLifetime(JsonElement item) =>
+        !item.TryGetProperty(TextField.ExpiryFieldName, out var json) || json.ValueKind == JsonValueKind.Null ? default
         : ScalarText.NormalizeTime(json, needsZone: true) is { } time
             ? RowLifetime.Until(time.GetDateTimeOffset())
-            : throw new FormatException($"'{TextField.Expiry}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
+            : throw new FormatException($"'{TextField.ExpiryFieldName}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
 
-    private TKey Parse(string text)
+    private TKey ParseKey(string text)
     {
-        var key = keys.Parse(text);
+        var key = keyType.Parse(text);
         try
         {
-            table.Codec.SortKeyOf(key);
+            table.Codec.EncodeSortKey(key);
             return key;
         }
         catch (ArgumentException)
         {
-            throw new ToolException($"'{text}' is not a valid {keys.Name}");
+            throw new ToolException($"'{text}' is not a valid {keyType.Name}");
         }
     }
 
-    private RowWrite Read(JsonElement item)
+    private RowWrite ReadRowWrite(JsonElement item)
     {
-        var key = keys.Read(item, "key");
+        var key = keyType.Read(item, "key");
         try
         {
-            return table.Codec.Set(table.Codec.SortKeyOf(key), key, values.Read(item, "value"), LifetimeOf(item));
+            return table.Codec.EncodeSet(table.Codec.EncodeSortKey(key), key, valueType.Read(item, "value"), ReadLifetime(item));
         }
         catch (Exception error) when (error is TableLimitException or ArgumentException or CollectionEncodingException)
         {
@@ -114,9 +114,9 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
         }
     }
 
-    private TextRow Row(TableRow<TKey, TValue> row)
+    private TextRow CreateRow(TableRow<TKey, TValue> row)
     {
         var revision = row.Revision.Value.ToString(CultureInfo.InvariantCulture);
-        return new([keys.ToField("key", row.Key), values.ToField("value", row.Value), new("revision", revision, revision) { IsStructured = true }, .. TextField.ExpiryOf(row.Item)]);
+        return new([keyType.ToField("key", row.Key), valueType.ToField("value", row.Value), new("revision", revision, revision) { IsStructured = true }, .. TextField.CreateExpiryFields(row.Item)]);
     }
 }

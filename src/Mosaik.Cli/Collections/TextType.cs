@@ -8,13 +8,13 @@ namespace Mosaik.Cli.Collections;
 /// <summary>The type of a key or value on the command line.</summary>
 internal abstract class TextType(string name, string wireName)
 {
-    private static readonly TextType[] All =
+    private static readonly TextType[] BuiltInTypes =
     [
         new BuiltInType<string>("string", "any text", static text => text, static value => value),
-        Integer<ulong>("u64"),
-        Integer<long>("i64"),
-        Integer<uint>("u32"),
-        Integer<int>("i32"),
+        CreateIntegerType<ulong>("u64"),
+        CreateIntegerType<long>("i64"),
+        CreateIntegerType<uint>("u32"),
+        CreateIntegerType<int>("i32"),
         new BuiltInType<double>(
             "f64", "a number such as 3812.5",
             static text => ScalarText.TryParseNumber(text, out double value) ? value : null, Format),
@@ -22,11 +22,11 @@ internal abstract class TextType(string name, string wireName)
             "bool", "true or false", static text => bool.TryParse(text, out var value) ? value : null, static value => value ? "true" : "false"),
     ];
 
-    public static BuiltInType<long> Position { get; } = new(
+    public static BuiltInType<long> ListIndex { get; } = new(
         "index", "a non-negative integer",
         static text => long.TryParse(text, CultureInfo.InvariantCulture, out var value) && value >= 0 ? value : null, Format);
 
-    public static string[] Names => [.. All.Select(static type => type.Name)];
+    public static string[] BuiltInNames => [.. BuiltInTypes.Select(static type => type.Name)];
 
     /// <summary>The type's name on the command line. Numeric types use Rust's names, such as <c>u64</c>.</summary>
     public string Name => name;
@@ -34,10 +34,10 @@ internal abstract class TextType(string name, string wireName)
     /// <summary>The type name that is used to derive a collection's id.</summary>
     public string WireName => wireName;
 
-    public static TextType FromWireName(string wireName) => Array.Find(All, type => type.WireName == wireName) ?? new RawType(wireName);
+    public static TextType FromWireName(string wireName) => Array.Find(BuiltInTypes, type => type.WireName == wireName) ?? new RawType(wireName);
 
     /// <summary>Returns the built-in type with this name, or null.</summary>
-    public static TextType? Find(string name) => Array.Find(All, type => type.Name == name);
+    public static TextType? Find(string name) => Array.Find(BuiltInTypes, type => type.Name == name);
 
     /// <summary>Returns an error message, or null if the text is valid or cannot be validated until the collection is open.</summary>
     public virtual string? Validate(string text) => null;
@@ -45,7 +45,7 @@ internal abstract class TextType(string name, string wireName)
     /// <summary>Calls the visitor, passing the .NET type of the values as the generic type argument.</summary>
     public abstract TextCollection Accept(ITextTypeVisitor visitor);
 
-    private static BuiltInType<T> Integer<T>(string name)
+    private static BuiltInType<T> CreateIntegerType<T>(string name)
         where T : struct, IBinaryInteger<T>, IMinMaxValue<T> => new(
         name, string.Create(CultureInfo.InvariantCulture, $"an integer from {T.MinValue} to {T.MaxValue}"),
         static text => T.TryParse(text, CultureInfo.InvariantCulture, out var value) ? value : null, Format);

@@ -4,17 +4,17 @@ using Mosaik.Collections;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a single value for <c>mosaik register</c> and <c>mosaik once</c>.</summary>
-internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : TextCollection(reader)
+internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> valueType) : TextCollection(reader)
     where T : notnull
 {
-    public override IEnumerable<TextRow> Rows => reader.TryRead(out var value) ? [Row(value)] : [];
+    public override IEnumerable<TextRow> Rows => reader.TryRead(out var value) ? [CreateRow(value)] : [];
 
     public override TextRow? Find(string key) => Rows.FirstOrDefault();
 
     public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation) => reader switch
     {
-        Once<T> once => WriteAsync(once, values.Parse(arguments[0]), cancellation),
-        Register<T> register when verb == "set" => register.WriteAsync(values.Parse(arguments[0]), cancellation),
+        Once<T> once => WriteAsync(once, valueType.Parse(arguments[0]), cancellation),
+        Register<T> register when verb == "set" => register.WriteAsync(valueType.Parse(arguments[0]), cancellation),
         _ => ((Register<T>)reader).ClearAsync(cancellation), // the only remaining case is 'register clear'
     };
 
@@ -25,7 +25,7 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : 
         var count = 0;
         return import.RunAsync(
             ["value"],
-            item => ++count == 1 ? values.Read(item, "value") : throw new FormatException("the collection has only one value"),
+            item => ++count == 1 ? valueType.Read(item, "value") : throw new FormatException("the collection has only one value"),
             items => reader is Once<T> once ? WriteAsync(once, items[0], cancellation) : ((Register<T>)reader).WriteAsync(items[0], cancellation),
             cancellation);
     }
@@ -34,20 +34,20 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : 
     {
         await foreach (var update in reader.WatchAsync(cancellation).ConfigureAwait(false))
         {
-            var (old, now) = (update.Old, update.Value);
-            if (old != now)
-                yield return TextChange.Of(!old.HasValue, now.HasValue, Row(now.HasValue ? now.Value : old.Value!)); // a change has at least one value
+            var (oldValue, newValue) = (update.Old, update.Value);
+            if (oldValue != newValue)
+                yield return TextChange.Create(!oldValue.HasValue, newValue.HasValue, CreateRow(newValue.HasValue ? newValue.Value : oldValue.Value!)); // a change has at least one value
         }
     }
 
     private static async ValueTask<Revision> WriteAsync(Once<T> once, T value, CancellationToken cancellation)
     {
         var revision = await once.WriteAsync(value, cancellation).ConfigureAwait(false);
-        if (once.TryRead(out var first) && !EqualityComparer<T>.Default.Equals(first, value))
+        if (once.TryRead(out var storedValue) && !EqualityComparer<T>.Default.Equals(storedValue, value))
             await Console.Error.WriteLineAsync(
                 "mosaik: a different value is already set, and was not replaced").ConfigureAwait(false);
         return revision;
     }
 
-    private TextRow Row(T value) => new(values.ToField("value", value));
+    private TextRow CreateRow(T value) => new(valueType.ToField("value", value));
 }

@@ -18,14 +18,14 @@ internal static class BenchStreamsCommand
     private static readonly TimeSpan ResultTimeout = TimeSpan.FromSeconds(20);
     private static readonly StreamId Stream = "mosaik-bench";
 
-    private static readonly Option<int?> Size = StreamOptions.Number<int>(
+    private static readonly Option<int?> Size = StreamOptions.CreateIntegerOption<int>(
         "--size", "The size of each message in bytes. Default: 64.", BenchMessage.MinLength, 16 * 1024 * 1024);
 
-    private static readonly Option<int?> Rate = StreamOptions.Number<int>(
+    private static readonly Option<int?> Rate = StreamOptions.CreateIntegerOption<int>(
         "--rate", "Sends this many messages per second and measures latency. Default: as fast as the receiver reads.",
         1, 1_000_000);
 
-    private static readonly Option<TimeSpan?> Duration = NodeOptions.Duration(
+    private static readonly Option<TimeSpan?> Duration = NodeOptions.CreateDurationOption(
         "--duration", "How long to measure, after a warm-up of 1s. Default: 5s.");
 
     private static readonly Option<bool> Receive = new("--receive")
@@ -58,27 +58,27 @@ internal static class BenchStreamsCommand
                 result.AddError(
                     "--relay requires a remote receiver; start one with --receive and pass its address to --peer");
         });
-        command.SetAction((parsed, cancellation) => parsed.GetValue(Receive)
-            ? Node.RunAsync(parsed, Settings(parsed, showsAddress: true), ReceiveAsync, cancellation)
-            : Node.RunAsync(parsed, Settings(parsed, showsAddress: false), SendAsync, cancellation));
+        command.SetAction((parseResult, cancellation) => parseResult.GetValue(Receive)
+            ? Node.RunAsync(parseResult, CreateSettings(parseResult, showsAddress: true), ReceiveAsync, cancellation)
+            : Node.RunAsync(parseResult, CreateSettings(parseResult, showsAddress: false), SendAsync, cancellation));
         return new Command("bench", "Runs benchmarks on this host or between two hosts.") { command };
     }
 
-    private static NodeSettings Settings(ParseResult parsed, bool showsAddress) => new()
+    private static NodeSettings CreateSettings(ParseResult parseResult, bool showsAddress) => new()
     {
-        Network = NetworkId.From(parsed.GetRequiredValue(Network)),
+        Network = NetworkId.From(parseResult.GetRequiredValue(Network)),
         // With a local receiver, listen only on loopback.
-        Listen = parsed.GetValue(NodeOptions.Listen) is { Length: > 0 } given ? given
-            : parsed.GetValue(NodeOptions.Peers) is { Length: > 0 } || parsed.GetValue(Receive) ? []
+        BindAddresses = parseResult.GetValue(NodeOptions.Listen) is { Length: > 0 } endPoints ? endPoints
+            : parseResult.GetValue(NodeOptions.Peers) is { Length: > 0 } || parseResult.GetValue(Receive) ? []
             : [new IPEndPoint(IPAddress.Loopback, 0)],
-        BootstrapPeers = parsed.GetValue(NodeOptions.Peers) ?? [],
-        Relay = RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
-        RelayToken = NodeOptions.RelayTokenOf(parsed),
-        RelayOnly = parsed.GetValue(NodeOptions.RelayOnly),
-        PortMapping = !parsed.GetValue(NodeOptions.NoPortMapping),
-        PortGuessing = !parsed.GetValue(NodeOptions.NoPortGuessing),
+        BootstrapPeers = parseResult.GetValue(NodeOptions.Peers) ?? [],
+        Relay = RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
+        RelayToken = NodeOptions.GetRelayToken(parseResult),
+        RelayOnly = parseResult.GetValue(NodeOptions.RelayOnly),
+        PortMapping = !parseResult.GetValue(NodeOptions.NoPortMapping),
+        PortGuessing = !parseResult.GetValue(NodeOptions.NoPortGuessing),
         ShowsAddress = showsAddress,
-        Goal = "the benchmark finished",
+        CompletionText = "the benchmark finished",
     };
 
     private static async Task<int> ReceiveAsync(Node node, CancellationToken cancellation)
@@ -87,40 +87,40 @@ internal static class BenchStreamsCommand
         var result = await new BenchReceiver(consumer).RunAsync(cancellation).ConfigureAwait(false);
 
         // If the receiver listens on loopback, the sender is on the same host and shares its clock.
-        var isSameHost = node.Parsed.GetValue(NodeOptions.Listen) is [{ Address: var address }] && IPAddress.IsLoopback(address);
-        Console.WriteLine(node.Json ? result.ToJson(null, isSameHost) : result.ToText(null, isSameHost));
+        var isSameHost = node.ParseResult.GetValue(NodeOptions.Listen) is [{ Address: var address }] && IPAddress.IsLoopback(address);
+        Console.WriteLine(node.IsJsonOutput ? result.ToJson(null, isSameHost) : result.ToText(null, isSameHost));
         return ExitCode.Success;
     }
 
     private static async Task<int> SendAsync(Node node, CancellationToken cancellation)
     {
-        using var receiver = node.Parsed.GetValue(NodeOptions.Peers) is { Length: > 0 } ? null : StartReceiver(node.Parsed);
+        using var receiver = node.ParseResult.GetValue(NodeOptions.Peers) is { Length: > 0 } ? null : StartReceiver(node.ParseResult);
         try
         {
             await using var producer = node.Network.Streams.Produce<byte[]>(
                 new ProducerOptions<byte[]> { StreamId = Stream, Lagging = LagPolicy.SlowProducer });
-            var problem = Task.FromResult("");
+            var lastErrorLine = Task.FromResult("");
             if (receiver is not null)
             {
                 var address = await ReadAddressAsync(receiver.StandardError, cancellation).ConfigureAwait(false);
-                problem = ReadLastLineAsync(receiver.StandardError, cancellation);
+                lastErrorLine = ReadLastLineAsync(receiver.StandardError, cancellation);
                 await node.Network.SyncWithAsync(address, cancellation).ConfigureAwait(false);
             }
 
             await producer.When.Subscribed().WaitAsync(cancellation).ConfigureAwait(false);
-            var rate = node.Parsed.GetValue(Rate) ?? 0;
-            var cpu = await new BenchSender(producer, node.Parsed.GetValue(Size) ?? DefaultSize, rate)
-                .RunAsync(node.Parsed.GetValue(Duration) ?? DefaultDuration, cancellation).ConfigureAwait(false);
+            var rate = node.ParseResult.GetValue(Rate) ?? 0;
+            var senderCpuUs = await new BenchSender(producer, node.ParseResult.GetValue(Size) ?? DefaultSize, rate)
+                .RunAsync(node.ParseResult.GetValue(Duration) ?? DefaultDuration, cancellation).ConfigureAwait(false);
             if (receiver is null)
             {
                 Console.Error.WriteLine("all messages were sent; the receiver prints the result");
                 return ExitCode.Success;
             }
 
-            var answer = await receiver.StandardOutput.ReadLineAsync(cancellation).AsTask().WaitAsync(ResultTimeout, cancellation).ConfigureAwait(false)
-                ?? throw new ToolException("the receiver failed: " + await problem.ConfigureAwait(false));
-            var result = BenchResult.Parse(answer);
-            Console.WriteLine(node.Json ? result.ToJson(cpu, isSameHost: true) : result.ToText(cpu, rate > 0));
+            var resultLine = await receiver.StandardOutput.ReadLineAsync(cancellation).AsTask().WaitAsync(ResultTimeout, cancellation).ConfigureAwait(false)
+                ?? throw new ToolException("the receiver failed: " + await lastErrorLine.ConfigureAwait(false));
+            var result = BenchResult.Parse(resultLine);
+            Console.WriteLine(node.IsJsonOutput ? result.ToJson(senderCpuUs, isSameHost: true) : result.ToText(senderCpuUs, rate > 0));
             return ExitCode.Success;
         }
         catch (TimeoutException)
@@ -135,46 +135,46 @@ internal static class BenchStreamsCommand
     }
 
     /// <summary>Reads the address that the receiver prints, skipping any log lines before it.</summary>
-    private static async Task<EndpointAddress> ReadAddressAsync(StreamReader errors, CancellationToken cancellation)
+    private static async Task<EndpointAddress> ReadAddressAsync(StreamReader stderr, CancellationToken cancellation)
     {
-        var last = "";
-        while (await errors.ReadLineAsync(cancellation).ConfigureAwait(false) is { } line)
+        var lastLine = "";
+        while (await stderr.ReadLineAsync(cancellation).ConfigureAwait(false) is { } line)
         {
             if (EndpointAddress.TryParse(line, out var address, out _))
                 return address;
-            last = line;
+            lastLine = line;
         }
 
-        throw new ToolException($"the receiver did not start: {last}");
+        throw new ToolException($"the receiver did not start: {lastLine}");
     }
 
     /// <summary>
     /// Drains stderr, because a full pipe would block the receiver. Returns the last line, which says why the receiver exited.
     /// </summary>
-    private static async Task<string> ReadLastLineAsync(StreamReader errors, CancellationToken cancellation)
+    private static async Task<string> ReadLastLineAsync(StreamReader stderr, CancellationToken cancellation)
     {
-        var last = "";
-        while (await errors.ReadLineAsync(cancellation).ConfigureAwait(false) is { } line)
-            last = line;
-        return last;
+        var lastLine = "";
+        while (await stderr.ReadLineAsync(cancellation).ConfigureAwait(false) is { } line)
+            lastLine = line;
+        return lastLine;
     }
 
     /// <summary>Starts another instance of this program as the receiver, on loopback.</summary>
-    private static Process StartReceiver(ParseResult parsed)
+    private static Process StartReceiver(ParseResult parseResult)
     {
         var program = Environment.ProcessPath
             ?? throw new ToolException("cannot start a local receiver; start one with --receive and pass it to --peer");
-        var start = new ProcessStartInfo(program)
+        var startInfo = new ProcessStartInfo(program)
         {
             UseShellExecute = false,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
         if (Path.GetFileNameWithoutExtension(program) == "dotnet")
-            start.ArgumentList.Add(Environment.GetCommandLineArgs()[0]);
-        string[] arguments = ["bench", "streams", "--receive", "--json", "--listen", "127.0.0.1:0", "--network", parsed.GetRequiredValue(Network)];
+            startInfo.ArgumentList.Add(Environment.GetCommandLineArgs()[0]);
+        string[] arguments = ["bench", "streams", "--receive", "--json", "--listen", "127.0.0.1:0", "--network", parseResult.GetRequiredValue(Network)];
         foreach (var argument in arguments)
-            start.ArgumentList.Add(argument);
-        return Process.Start(start) ?? throw new ToolException("the receiver process could not be started");
+            startInfo.ArgumentList.Add(argument);
+        return Process.Start(startInfo) ?? throw new ToolException("the receiver process could not be started");
     }
 }

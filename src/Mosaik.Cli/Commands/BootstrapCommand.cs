@@ -33,7 +33,7 @@ internal static class BootstrapCommand
         DefaultValueFactory = _ => ["bootstrap"],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
-        CustomParser = static result => [.. NodeOptions.ItemsOf(result).Select(tag => NodeOptions.Read(result, tag, SettingText.Read))],
+        CustomParser = static result => [.. NodeOptions.SplitValues(result).Select(tag => NodeOptions.ParseValue(result, tag, SettingText.Read))],
     };
 
     public static readonly Option<bool> NoRelay = new("--no-relay")
@@ -49,7 +49,7 @@ internal static class BootstrapCommand
             "Runs a seed node through which other nodes join a network. Options can also be set as environment "
             + "variables named MOSAIK_BOOTSTRAP_<OPTION>.")
         {
-            Network, Peers, Tags, NodeOptions.Listen, NodeOptions.Name, NodeOptions.Data, NoRelay,
+            Network, Peers, Tags, NodeOptions.Listen, NodeOptions.Name, NodeOptions.DataDirectory, NoRelay,
         };
         NodeOptions.Secret.AddTo(command);
         NodeOptions.PreviousKey.AddTo(command);
@@ -57,62 +57,62 @@ internal static class BootstrapCommand
         NodeOptions.AddDiscoveryTo(command);
         command.Validators.Add(static result =>
         {
-            if (result.GetResult(NodeOptions.Data) is not null && result.GetResult(Network) is null)
+            if (result.GetResult(NodeOptions.DataDirectory) is not null && result.GetResult(Network) is null)
                 result.AddError("--data requires --network-id, because a data directory belongs to one network");
         });
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, Settings(parsed), RunAsync, cancellation));
+        command.SetAction((parseResult, cancellation) => Node.RunAsync(parseResult, CreateSettings(parseResult), RunAsync, cancellation));
         return command;
     }
 
-    private static NodeSettings Settings(ParseResult parsed) => new()
+    private static NodeSettings CreateSettings(ParseResult parseResult) => new()
     {
-        Network = parsed.GetValue(Network) is { } network
+        Network = parseResult.GetValue(Network) is { } network
             ? NetworkId.From(network)
             : (NetworkId)UniqueId.Random(RandomSource.Cryptographic),
-        Name = parsed.GetValue(NodeOptions.Name),
-        Secret = NodeOptions.Secret.ValueOf(parsed),
-        Key = NodeOptions.Key.ValueOf(parsed),
-        PreviousKey = NodeOptions.PreviousKey.ValueOf(parsed),
-        DataDirectory = parsed.GetValue(NodeOptions.Data),
-        Listen = parsed.GetValue(NodeOptions.Listen) ?? [],
-        BootstrapPeers = parsed.GetValue(Peers) ?? [],
-        Mdns = parsed.GetValue(NodeOptions.Mdns),
-        DhtNodes = parsed.GetValue(NodeOptions.Dht) ?? [],
-        DhtScheme = parsed.GetValue(NodeOptions.Scheme),
-        Relay = parsed.GetValue(NoRelay) ? RelayMode.Disabled : RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
-        RelayToken = NodeOptions.RelayTokenOf(parsed),
-        RelayOnly = parsed.GetValue(NodeOptions.RelayOnly) && !parsed.GetValue(NoRelay),
-        PortMapping = !parsed.GetValue(NodeOptions.NoPortMapping),
-        PortGuessing = !parsed.GetValue(NodeOptions.NoPortGuessing),
-        Discovery = NodeSettings.DiscoveryOf(parsed) with
+        Name = parseResult.GetValue(NodeOptions.Name),
+        Secret = NodeOptions.Secret.ReadValue(parseResult),
+        NetworkKey = NodeOptions.NetworkKeyOption.ReadValue(parseResult),
+        PreviousKey = NodeOptions.PreviousKey.ReadValue(parseResult),
+        DataDirectory = parseResult.GetValue(NodeOptions.DataDirectory),
+        BindAddresses = parseResult.GetValue(NodeOptions.Listen) ?? [],
+        BootstrapPeers = parseResult.GetValue(Peers) ?? [],
+        Mdns = parseResult.GetValue(NodeOptions.Mdns),
+        DhtNodes = parseResult.GetValue(NodeOptions.Dht) ?? [],
+        DhtScheme = parseResult.GetValue(NodeOptions.Scheme),
+        Relay = parseResult.GetValue(NoRelay) ? RelayMode.Disabled : RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
+        RelayToken = NodeOptions.GetRelayToken(parseResult),
+        RelayOnly = parseResult.GetValue(NodeOptions.RelayOnly) && !parseResult.GetValue(NoRelay),
+        PortMapping = !parseResult.GetValue(NodeOptions.NoPortMapping),
+        PortGuessing = !parseResult.GetValue(NodeOptions.NoPortGuessing),
+        Discovery = NodeSettings.ReadDiscoveryOptions(parseResult) with
         {
-            Tags = [.. (parsed.GetValue(Tags) ?? []).Select(Tag.From)],
+            Tags = [.. (parseResult.GetValue(Tags) ?? []).Select(Tag.From)],
         },
-        LogLevel = Verbosity.LevelOf(parsed),
+        LogLevel = Verbosity.GetLogLevel(parseResult),
         // The node's address must be the first line of output. These log categories would write before the address is printed, and the
         // startup messages contain the same information.
-        QuietCategories = Verbosity.IsVerbose(parsed) ? [] : ["Mosaik.Quic", "Mosaik.Networking"],
-        ShowsAddress = !Verbosity.IsQuiet(parsed),
+        QuietCategories = Verbosity.IsVerbose(parseResult) ? [] : ["Mosaik.Quic", "Mosaik.Networking"],
+        ShowsAddress = !Verbosity.IsQuiet(parseResult),
     };
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        var (network, parsed, logger) = (node.Network, node.Parsed, node.Logging.CreateLogger("Mosaik.Bootstrap"));
+        var (network, parseResult, logger) = (node.Network, node.ParseResult, node.Logging.CreateLogger("Mosaik.Bootstrap"));
         await node.AddressPrinted.WaitAsync(cancellation).ConfigureAwait(false);
         if (node.Settings is { Secret: null, DataDirectory: null })
             BootstrapLog.RandomKey(logger);
-        if (parsed.GetValue(Network) is null)
+        if (parseResult.GetValue(Network) is null)
             BootstrapLog.RandomNetwork(logger);
         BootstrapLog.Started(logger);
         BootstrapLog.PublicId(logger, network.Local.Id);
         BootstrapLog.Network(logger, network.NetworkId);
-        BootstrapLog.Tags(logger, Text((parsed.GetValue(Tags) ?? []).Select(t => $"{t} = {Tag.From(t)}")));
-        BootstrapLog.Peers(logger, Text(node.Settings.BootstrapPeers));
-        BootstrapLog.Addresses(logger, Text(network.Local.Address.EndPoints.Select(static e => e.ToString())));
-        BootstrapLog.Relays(logger, parsed.GetValue(NoRelay) ? "disabled" : Text(network.Local.Address.Relays));
+        BootstrapLog.Tags(logger, FormatList((parseResult.GetValue(Tags) ?? []).Select(t => $"{t} = {Tag.From(t)}")));
+        BootstrapLog.Peers(logger, FormatList(node.Settings.BootstrapPeers));
+        BootstrapLog.Addresses(logger, FormatList(network.Local.Address.EndPoints.Select(static e => e.ToString())));
+        BootstrapLog.Relays(logger, parseResult.GetValue(NoRelay) ? "disabled" : FormatList(network.Local.Address.Relays));
         await network.Completion.WaitAsync(cancellation).ConfigureAwait(false);
         return ExitCode.Success;
     }
 
-    private static string Text(IEnumerable<string> items) => string.Join(", ", items) is { Length: > 0 } text ? text : "none";
+    private static string FormatList(IEnumerable<string> items) => string.Join(", ", items) is { Length: > 0 } text ? text : "none";
 }

@@ -39,9 +39,9 @@ internal static class CompletionCommand
         {
             Shell,
         };
-        command.SetAction(static parsed =>
+        command.SetAction(static parseResult =>
         {
-            Console.WriteLine(parsed.GetRequiredValue(Shell) switch
+            Console.WriteLine(parseResult.GetRequiredValue(Shell) switch
             {
                 "bash" => Bash,
                 "zsh" => Zsh,

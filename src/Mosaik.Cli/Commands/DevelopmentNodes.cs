@@ -11,15 +11,15 @@ internal static class DevelopmentNodes
 
     /// <summary>Returns the arguments that select the development node, or no arguments if the command does not need or find a node.</summary>
     /// <exception cref="UsageException">Nodes of several networks are running, and the command does not name a network.</exception>
-    public static string[] GetArguments(ParseResult parsed, string directory)
+    public static string[] GetArguments(ParseResult parseResult, string directory)
     {
-        if (!parsed.CommandResult.Command.Options.Contains(NodeOptions.Peers) || !Directory.Exists(directory)
-            || IsAnyGiven(NodeOptions.Peers, NodeOptions.Mdns, NodeOptions.Dht, NodeOptions.Relays, NodeOptions.Listen, NodeOptions.Data))
+        if (!parseResult.CommandResult.Command.Options.Contains(NodeOptions.Peers) || !Directory.Exists(directory)
+            || IsAnySpecified(NodeOptions.Peers, NodeOptions.Mdns, NodeOptions.Dht, NodeOptions.Relays, NodeOptions.Listen, NodeOptions.DataDirectory))
         {
             return [];
         }
 
-        var name = parsed.GetResult(NodeOptions.Network)?.Tokens is [var token] ? token.Value : null;
+        var name = parseResult.GetResult(NodeOptions.Network)?.Tokens is [var token] ? token.Value : null;
         var nodes = Find(new DirectoryInfo(directory)).Where(node => name is null || node.Network == name).DistinctBy(static node => (node.Network, node.Key)).ToList();
         if (nodes.Count > 1)
         {
@@ -27,16 +27,16 @@ internal static class DevelopmentNodes
                 + "select one with --network, or run the command in its project's directory");
         }
 
-        if (nodes is not [var found])
+        if (nodes is not [var selectedNode])
             return [];
-        List<string> arguments = [$"{NodeOptions.Peers.Name}={found.Peer}"];
+        List<string> arguments = [$"{NodeOptions.Peers.Name}={selectedNode.Peer}"];
         if (name is null)
-            arguments.Add($"{NodeOptions.Network.Name}={found.Network}");
-        if (found.Key.Length > 0 && !IsAnyGiven(NodeOptions.Key.Text, NodeOptions.Key.File))
-            arguments.Add($"{NodeOptions.Key.Text.Name}={found.Key}");
+            arguments.Add($"{NodeOptions.Network.Name}={selectedNode.Network}");
+        if (selectedNode.Key.Length > 0 && !IsAnySpecified(NodeOptions.NetworkKeyOption.ValueOption, NodeOptions.NetworkKeyOption.FileOption))
+            arguments.Add($"{NodeOptions.NetworkKeyOption.ValueOption.Name}={selectedNode.Key}");
         return [.. arguments];
 
-        bool IsAnyGiven(params Option[] options) => options.Any(option => parsed.GetResult(option) is { Implicit: false });
+        bool IsAnySpecified(params Option[] options) => options.Any(option => parseResult.GetResult(option) is { Implicit: false });
     }
 
     private static IEnumerable<DevelopmentNodeFile> Find(DirectoryInfo start)
@@ -52,7 +52,7 @@ internal static class DevelopmentNodes
     }
 
     private static List<DevelopmentNodeFile> ReadRunningNodes(DirectoryInfo project) =>
-        new DirectoryInfo(Path.Combine(project.FullName, DevelopmentNodeFile.RootName)) is { Exists: true } root
+        new DirectoryInfo(Path.Combine(project.FullName, DevelopmentNodeFile.RootDirectoryName)) is { Exists: true } root
             ? [.. root.EnumerateDirectories("*", new EnumerationOptions()).Select(ReadIfRunning).OfType<DevelopmentNodeFile>()]
             : [];
 

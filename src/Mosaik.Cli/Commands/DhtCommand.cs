@@ -15,13 +15,13 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik dht</c>: lists the nodes that a network publishes in the DHT, and checks whether they respond.</summary>
 internal static class DhtCommand
 {
-    private const string Shared = "shared", Slots = "slots";
+    private const string SharedScheme = "shared", SlotsScheme = "slots";
 
     private static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(10);
 
     private static readonly Option<string> Scheme = new("--scheme", "--dht-scheme")
     {
-        HelpName = $"{Shared}|{Slots}",
+        HelpName = $"{SharedScheme}|{SlotsScheme}",
         Description = NodeOptions.SchemeHelp,
     };
 
@@ -35,7 +35,7 @@ internal static class DhtCommand
         Description = "Lists the nodes without pinging them.",
     };
 
-    private static readonly Option<TimeSpan?> Timeout = NodeOptions.Timer(
+    private static readonly Option<TimeSpan?> Timeout = NodeOptions.CreateTimeoutOption(
         "--timeout", "The longest time to wait for each node to answer a ping, such as 500ms or 30s. Default: 10s.");
 
     public static Command Create()
@@ -52,8 +52,8 @@ internal static class DhtCommand
             if (result.GetResult(NodeOptions.Dht) is not { Tokens.Count: > 0 })
                 result.AddError(
                     "--dht is required; give a DHT node as HOST:PORT, or 'public' for the well-known nodes");
-            if (result.GetValue(Scheme) is not (null or Shared or Slots) and var other)
-                result.AddError($"--scheme must be {Shared} or {Slots}, not '{other}'");
+            if (result.GetValue(Scheme) is not (null or SharedScheme or SlotsScheme) and var scheme)
+                result.AddError($"--scheme must be {SharedScheme} or {SlotsScheme}, not '{scheme}'");
             if (result.GetValue(CheckStatus) && result.GetValue(NoCheckStatus))
                 result.AddError("--check-status and --no-check-status cannot be used together");
         });
@@ -61,17 +61,17 @@ internal static class DhtCommand
         return command;
     }
 
-    private static async Task<int> RunAsync(ParseResult parsed, CancellationToken cancellation)
+    private static async Task<int> RunAsync(ParseResult parseResult, CancellationToken cancellation)
     {
         try
         {
-            var network = NetworkId.From(parsed.GetRequiredValue(NodeOptions.Network));
-            var isShared = parsed.GetValue(Scheme) != Slots;
-            var entries = await ReadAsync(network, isShared, parsed.GetValue(NodeOptions.Dht) ?? [], cancellation);
-            var states = parsed.GetValue(NoCheckStatus)
+            var network = NetworkId.From(parseResult.GetRequiredValue(NodeOptions.Network));
+            var isSharedScheme = parseResult.GetValue(Scheme) != SlotsScheme;
+            var entries = await ReadEntriesAsync(network, isSharedScheme, parseResult.GetValue(NodeOptions.Dht) ?? [], cancellation);
+            var statuses = parseResult.GetValue(NoCheckStatus)
                 ? null
-                : await CheckAsync(network, entries, parsed, cancellation);
-            Print(network, isShared, entries, states);
+                : await CheckHealthAsync(network, entries, parseResult, cancellation);
+            Print(network, isSharedScheme, entries, statuses);
             return ExitCode.Success;
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -84,28 +84,28 @@ internal static class DhtCommand
         }
     }
 
-    private static async Task<DhtListingEntry[]> ReadAsync(
-        NetworkId network, bool isShared, IReadOnlyList<string> nodes, CancellationToken cancellation)
+    private static async Task<DhtListingEntry[]> ReadEntriesAsync(
+        NetworkId network, bool isSharedScheme, IReadOnlyList<string> nodes, CancellationToken cancellation)
     {
         await using var dht = new DhtNode(new DhtOptions { BootstrapNodes = nodes });
         if (await dht.JoinAsync(cancellation) == 0)
             throw new ToolException(
                 "no DHT node answers; allow outbound UDP to all ports, or give other nodes with --dht");
-        return isShared
+        return isSharedScheme
             ? await DhtListingEntry.ReadSharedAsync(dht, network, cancellation)
             : await DhtListingEntry.ReadSlotsAsync(dht, network, cancellation);
     }
 
     /// <summary>Pings all nodes concurrently from a temporary node that is not announced.</summary>
-    private static async Task<Health[]> CheckAsync(NetworkId id, DhtListingEntry[] entries, ParseResult parsed, CancellationToken cancellation)
+    private static async Task<PingStatus[]> CheckHealthAsync(NetworkId id, DhtListingEntry[] entries, ParseResult parseResult, CancellationToken cancellation)
     {
         if (!Array.Exists(entries, static p => p.Node is not null))
-            return new Health[entries.Length];
-        var timeout = parsed.GetValue(Timeout) ?? DefaultTimeout;
+            return new PingStatus[entries.Length];
+        var timeout = parseResult.GetValue(Timeout) ?? DefaultTimeout;
         var options = new NetworkOptions
         {
-            Relay = RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
-            RelayToken = NodeOptions.RelayTokenOf(parsed),
+            Relay = RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
+            RelayToken = NodeOptions.GetRelayToken(parseResult),
         };
         await using var network = await Network.StartAsync(id, options, cancellation);
         return await Task.WhenAll(entries.Select(async entry =>
@@ -116,16 +116,16 @@ internal static class DhtCommand
             deadline.CancelAfter(timeout);
             try
             {
-                var answer = await PingAsync(network, node, deadline.Token);
-                return new Health(true, $"healthy (uptime: {FormatUptime(answer.Entry.Entry.UptimeAt(DateTimeOffset.UtcNow))})");
+                var response = await PingAsync(network, node, deadline.Token);
+                return new PingStatus(true, $"healthy (uptime: {FormatUptime(response.Entry.Entry.UptimeAt(DateTimeOffset.UtcNow))})");
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {
-                return new Health(false, $"unhealthy (no answer within {DurationText.Format(timeout)})");
+                return new PingStatus(false, $"unhealthy (no answer within {DurationText.Format(timeout)})");
             }
             catch (MosaikException error)
             {
-                return new Health(false, $"unhealthy ({error.Message.TrimEnd('.')})");
+                return new PingStatus(false, $"unhealthy ({error.Message.TrimEnd('.')})");
             }
         }));
     }
@@ -146,9 +146,9 @@ internal static class DhtCommand
         }
     }
 
-    private static void Print(NetworkId network, bool isShared, DhtListingEntry[] entries, Health[]? states)
+    private static void Print(NetworkId network, bool isSharedScheme, DhtListingEntry[] entries, PingStatus[]? statuses)
     {
-        Console.WriteLine($"DHT bootstrap {(isShared ? "record" : "chain")} for network {network}:");
+        Console.WriteLine($"DHT bootstrap {(isSharedScheme ? "record" : "chain")} for network {network}:");
         Console.WriteLine();
         foreach (var (number, entry) in entries.Index())
         {
@@ -159,19 +159,19 @@ internal static class DhtCommand
                 Console.WriteLine($"      timestamp: {time.ToString("R", CultureInfo.InvariantCulture)}");
             foreach (var address in node.Addresses)
                 Console.WriteLine($"      {(address is TransportAddress.Relay ? "relay    " : "address  ")}: {UntrustedText.SanitizeLine($"{address}")}");
-            if (entry.Peers is { } peers)
+            if (entry.PeerCount is { } peers)
                 Console.WriteLine($"      peers    : {peers}");
-            if (states is not null)
-                Console.WriteLine($"      status   : {UntrustedText.SanitizeLine(states[number].Text ?? "")}");
+            if (statuses is not null)
+                Console.WriteLine($"      status   : {UntrustedText.SanitizeLine(statuses[number].Text ?? "")}");
         }
 
-        var occupied = entries.Count(static p => p.Node is not null);
+        var occupiedCount = entries.Count(static p => p.Node is not null);
         Console.WriteLine();
-        Console.WriteLine(isShared ? $"  summary: {occupied}/{SharedRecord.MaxEntries} peers" : $"  summary: {occupied}/{SlotRecord.Count} slots occupied");
-        if (states is not null && occupied > 0)
+        Console.WriteLine(isSharedScheme ? $"  summary: {occupiedCount}/{SharedRecord.MaxEntries} peers" : $"  summary: {occupiedCount}/{SlotRecord.SlotCount} slots occupied");
+        if (statuses is not null && occupiedCount > 0)
         {
-            var healthy = states.Count(static s => s.IsHealthy);
-            Console.WriteLine($"           {healthy} healthy, {occupied - healthy} unhealthy");
+            var healthyCount = statuses.Count(static s => s.IsHealthy);
+            Console.WriteLine($"           {healthyCount} healthy, {occupiedCount - healthyCount} unhealthy");
         }
     }
 
@@ -179,5 +179,5 @@ internal static class DhtCommand
         ? $"{(long)uptime.TotalHours}h {uptime.Minutes}m"
         : $"{uptime.Minutes}m {uptime.Seconds}s";
 
-    private readonly record struct Health(bool IsHealthy, string? Text);
+    private readonly record struct PingStatus(bool IsHealthy, string? Text);
 }

@@ -11,13 +11,13 @@ namespace Mosaik.Cli.Commands;
 internal static class EventsCommand
 {
     /// <summary>How many overview updates an event is delayed by, because a new node's name arrives after its join event.</summary>
-    private const int DelayUpdates = 3;
+    private const int DelayUpdateCount = 3;
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
 
     private static readonly Option<bool> Follow = new("--follow", "-f") { Description = "Keeps running and prints each new event." };
 
-    private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
+    private static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption(
         "--wait", "The longest time to wait for the nodes to answer. Default: 5s.");
 
     public static Command Create()
@@ -27,57 +27,57 @@ internal static class EventsCommand
             NodeOptions.Network, Follow, Wait,
         };
         WatchOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = parsed.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
+        command.SetAction(static (parseResult, cancellation) => Node.RunAsync(
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = parseResult.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
         return command;
     }
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.Watch(node);
-        var (wait, follows) = (node.Parsed.GetValue(Wait) ?? DefaultWait, node.Parsed.GetValue(Follow));
-        var overview = follows ? await watcher.SettleAsync(wait, cancellation) : await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
-        var printed = LastEventNumber(overview);
-        await PrintAsync(node, overview with { TransientEvents = [] }, 0, printed);
-        var delayed = new Queue<long>();
-        while (follows)
+        await using var watcher = WatchOptions.StartWatcher(node);
+        var (timeout, isFollowing) = (node.ParseResult.GetValue(Wait) ?? DefaultWait, node.ParseResult.GetValue(Follow));
+        var overview = isFollowing ? await watcher.WaitUntilSettledAsync(timeout, cancellation) : await WatchOptions.WaitForOverviewAsync(node, watcher, timeout, cancellation);
+        var lastPrintedNumber = GetLastEventNumber(overview);
+        await PrintAsync(node, overview with { TransientEvents = [] }, 0, lastPrintedNumber);
+        var delayedNumbers = new Queue<long>();
+        while (isFollowing)
         {
-            overview = await watcher.NextAsync(cancellation);
-            delayed.Enqueue(LastEventNumber(overview));
-            if (delayed.Count < DelayUpdates)
+            overview = await watcher.WaitForNextAsync(cancellation);
+            delayedNumbers.Enqueue(GetLastEventNumber(overview));
+            if (delayedNumbers.Count < DelayUpdateCount)
                 continue;
-            var printable = Math.Max(printed, delayed.Dequeue());
-            await PrintAsync(node, overview, printed, printable);
-            printed = printable;
+            var lastPrintableNumber = Math.Max(lastPrintedNumber, delayedNumbers.Dequeue());
+            await PrintAsync(node, overview, lastPrintedNumber, lastPrintableNumber);
+            lastPrintedNumber = lastPrintableNumber;
         }
 
         return ExitCode.Success;
     }
 
-    private static long LastEventNumber(NetworkOverview overview) => overview.Events.Concat(overview.TransientEvents).Select(static item => item.Number).DefaultIfEmpty().Max();
+    private static long GetLastEventNumber(NetworkOverview overview) => overview.Events.Concat(overview.TransientEvents).Select(static item => item.Number).DefaultIfEmpty().Max();
 
-    private static async Task PrintAsync(Node node, NetworkOverview overview, long after, long upTo)
+    private static async Task PrintAsync(Node node, NetworkOverview overview, long afterNumber, long lastNumber)
     {
-        foreach (var item in overview.Events.Concat(overview.TransientEvents).Where(item => item.Number > after && item.Number <= upTo).OrderBy(static item => (item.At, item.Number)))
-            await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(node.Json ? JsonOf(item) : HealthText.Of(item, overview.At));
+        foreach (var item in overview.Events.Concat(overview.TransientEvents).Where(item => item.Number > afterNumber && item.Number <= lastNumber).OrderBy(static item => (item.At, item.Number)))
+            await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync(node.IsJsonOutput ? FormatJson(item) : HealthText.FormatEvent(item, overview.At));
     }
 
     /// <summary>
     /// Formats an event as JSON. The fields <c>kind</c> and <c>type</c> are older forms of <c>event</c>, and <c>level</c> is the older form
     /// of <c>health</c>. The older fields keep their original values for backward compatibility.
     /// </summary>
-    internal static string JsonOf(EventView item)
+    internal static string FormatJson(EventView item)
     {
         var kind = JsonNamingPolicy.CamelCase.ConvertName(item.Data.Kind.ToString());
-        return JsonLine.Of(
-            ("at", OverviewJson.TextOf(item.At)), ("kind", kind), ("level", OverviewJson.NameOf(item.Level)),
+        return JsonLine.Format(
+            ("at", OverviewJson.FormatTime(item.At)), ("kind", kind), ("level", OverviewJson.GetJsonValue(item.Level)),
             ("text", item.Text), ("event.cause", item.Reason.Length > 0 ? item.Reason : null), ("node", item.Data.Peer),
             ("subject", item.Data.Subject), ("event.reportedBy", item.Reporters.Select(static reporter => reporter.ToString())),
             ("type", item.Data.Kind == NodeEventKind.TakenBack ? "rolledBack" : kind),
-            ("health", OverviewJson.HealthOf(item.Level)), ("event", CurrentNameOf(kind)));
+            ("health", OverviewJson.FormatHealth(item.Level)), ("event", GetCurrentEventName(kind)));
     }
 
-    private static string CurrentNameOf(string kind) => kind switch
+    private static string GetCurrentEventName(string kind) => kind switch
     {
         "forgotten" => "expired",
         "silent" => "unresponsive",

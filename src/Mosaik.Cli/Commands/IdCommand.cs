@@ -21,11 +21,11 @@ internal static class IdCommand
         NodeOptions.Secret.AddTo(command);
         command.Options.Add(Name);
         command.Options.Add(NodeOptions.Json);
-        command.SetAction(static parsed =>
+        command.SetAction(static parseResult =>
         {
-            var (id, newSecret) = parsed.GetValue(Name) is { } name ? (UniqueId.From(name).ToString(), null) : IdentityOf(parsed);
-            parsed.InvocationConfiguration.Output.WriteLine(
-                parsed.GetValue(NodeOptions.Json) ? JsonLine.Of(("id", id), ("secret", newSecret))
+            var (id, newSecret) = parseResult.GetValue(Name) is { } name ? (UniqueId.From(name).ToString(), null) : GetOrCreateIdentity(parseResult);
+            parseResult.InvocationConfiguration.Output.WriteLine(
+                parseResult.GetValue(NodeOptions.Json) ? JsonLine.Format(("id", id), ("secret", newSecret))
                 : newSecret is null ? id
                 : $"id:     {id}\nsecret: {newSecret}");
             return ExitCode.Success;
@@ -34,10 +34,10 @@ internal static class IdCommand
     }
 
     /// <summary>Returns the peer id, and the secret only if it was generated here. The CLI never prints any other secret.</summary>
-    private static (string Id, string? NewSecret) IdentityOf(ParseResult parsed)
+    private static (string Id, string? NewSecret) GetOrCreateIdentity(ParseResult parseResult)
     {
-        var given = NodeOptions.Secret.ValueOf(parsed);
-        var secret = given is null ? SecretKey.Generate() : SecretKey.FromText(given);
-        return (secret.PeerId.ToString(), given is null ? Convert.ToHexStringLower(secret.ExportSeed()) : null);
+        var secretText = NodeOptions.Secret.ReadValue(parseResult);
+        var secret = secretText is null ? SecretKey.Generate() : SecretKey.FromText(secretText);
+        return (secret.PeerId.ToString(), secretText is null ? Convert.ToHexStringLower(secret.ExportSeed()) : null);
     }
 }

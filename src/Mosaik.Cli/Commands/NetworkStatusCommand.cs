@@ -12,7 +12,7 @@ internal static class NetworkStatusCommand
 {
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(10);
 
-    private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
+    private static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption(
         "--wait", "The longest time to wait for the nodes to answer. Default: 10s.");
 
     public static Command Create()
@@ -22,35 +22,35 @@ internal static class NetworkStatusCommand
             NodeOptions.Network, Wait,
         };
         WatchOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = "the nodes answered" }, RunAsync, cancellation));
+        command.SetAction(static (parseResult, cancellation) => Node.RunAsync(
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the nodes answered" }, RunAsync, cancellation));
         return command;
     }
 
-    private static IEnumerable<string> CapacityOf(NetworkOverview overview)
+    private static IEnumerable<string> FormatCapacity(NetworkOverview overview)
     {
-        var largest = overview.Groups.Where(static group => group.StateBytes > 0).OrderByDescending(static group => group.StateBytes).Take(5).ToList();
-        if (largest.Count == 0)
+        var largestGroups = overview.Groups.Where(static group => group.StateBytes > 0).OrderByDescending(static group => group.StateBytes).Take(5).ToList();
+        if (largestGroups.Count == 0)
             yield break;
-        foreach (var (node, resource, usage) in OverviewJson.QuotasOf(overview)
-            .GroupBy(static quota => quota.Resource, static (_, all) => all.MaxBy(static quota => quota.Usage.Percent), StringComparer.Ordinal))
+        foreach (var (node, resource, usage) in OverviewJson.GetQuotas(overview)
+            .GroupBy(static quota => quota.Resource, static (_, quotas) => quotas.MaxBy(static quota => quota.Usage.Percent), StringComparer.Ordinal))
             yield return $"The fullest {resource} quota is at {usage.Percent}%: {usage} on {node}.";
-        yield return $"Data in memory: {string.Join(", ", largest.Select(static group => $"{group.Name} {Usage.TextOf(group.StateBytes ?? 0)}"))}.";
+        yield return $"Data in memory: {string.Join(", ", largestGroups.Select(static group => $"{group.Name} {Usage.FormatBytes(group.StateBytes ?? 0)}"))}.";
     }
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.Watch(node);
-        var overview = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation);
+        await using var watcher = WatchOptions.StartWatcher(node);
+        var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, node.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation);
 
         // An incomplete view must not be reported as a healthy network.
         if (overview is { IsSettled: false, Health.Level: Level.Healthy })
             throw new ToolException("not all nodes have answered yet, so the health of the network is unknown; allow more time with --wait");
-        var cluster = node.Network.Groups.Context.Cluster.Id;
-        foreach (var line in node.Json ? [OverviewJson.Of(overview, isHealthOnly: true, cluster)] : HealthText.Lines(overview, int.MaxValue, isShort: false).Concat(CapacityOf(overview)))
-            await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
-        if (cluster is not null && !node.Json)
-            await node.Parsed.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {cluster}");
+        var clusterId = node.Network.Groups.Context.Cluster.Id;
+        foreach (var line in node.IsJsonOutput ? [OverviewJson.Format(overview, isHealthOnly: true, clusterId)] : HealthText.RenderLines(overview, int.MaxValue, isCompact: false).Concat(FormatCapacity(overview)))
+            await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
+        if (clusterId is not null && !node.IsJsonOutput)
+            await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {clusterId}");
         return overview.Health.Level switch { Level.Healthy => ExitCode.Success, Level.Degraded => ExitCode.Degraded, _ => ExitCode.Unhealthy };
     }
 }

@@ -63,19 +63,19 @@ internal static class NodeOptions
         + "Default: the key in the data directory, or a new key.",
         "-s");
 
-    public static readonly SecretOption Key = new(
-        "--network-key", "MOSAIK_KEY", NetworkKey.Read, "The network key, if the nodes use one (Mosaik:Key).");
+    public static readonly SecretOption NetworkKeyOption = new(
+        "--network-key", "MOSAIK_KEY", NetworkKey.Parse, "The network key, if the nodes use one (Mosaik:Key).");
 
     public static readonly SecretOption PreviousKey = new(
-        "--previous-network-key", "MOSAIK_PREVIOUS_KEY", NetworkKey.Read,
+        "--previous-network-key", "MOSAIK_PREVIOUS_KEY", NetworkKey.Parse,
         "The previous network key, which is still accepted during a key rotation.");
 
-    public static readonly Option<string?> Data = new("--data")
+    public static readonly Option<string?> DataDirectory = new("--data")
     {
         HelpName = "DIR",
         Description = "The data directory in which the node stores its identity and collections. Default: none, "
             + "so nothing is persisted.",
-        CustomParser = static result => Read(result, result.Tokens[0].Value, PathText.Read), // the option requires one value
+        CustomParser = static result => ParseValue(result, result.Tokens[0].Value, PathText.Read), // the option requires one value
     };
 
     public static readonly Option<bool> Mdns = new("--mdns")
@@ -142,11 +142,11 @@ internal static class NodeOptions
         Description = "Writes debug logs to stderr, like MOSAIK_LOG=debug.",
     };
 
-    public static readonly Option<TimeSpan?> PurgeAfter = Duration(
+    public static readonly Option<TimeSpan?> PurgeAfter = CreateDurationOption(
         "--purge-after",
         "Removes a peer from the catalog after it has been silent for this long, such as 90s or 5m. Default: 300s.");
 
-    public static readonly Option<TimeSpan?> AnnounceInterval = Duration(
+    public static readonly Option<TimeSpan?> AnnounceInterval = CreateDurationOption(
         "--announce-interval", "The average time between this node's announcements to its peers. Default: 15s.");
 
     public static readonly Option<string[]> Tags = new("--tag", "-t")
@@ -163,7 +163,7 @@ internal static class NodeOptions
         HelpName = "TEXT",
         Description =
             "The display name of this node in top, ui and logs. Default: the command and host name, such as sub@web-1.",
-        CustomParser = static result => Read(result, result.Tokens[0].Value, static text => SettingText.Read(text) is var name && RecentNames.IsValidName(name)
+        CustomParser = static result => ParseValue(result, result.Tokens[0].Value, static text => SettingText.Read(text) is var name && RecentNames.IsValidName(name)
             ? name
             : throw new FormatException(
                 $"The name must have at most {RecentNames.MaxLength} characters, all of them visible.")),
@@ -179,14 +179,14 @@ internal static class NodeOptions
         foreach (var option in (Option[])[Peers, Listen, Name, Tags, Json, Verbose])
             command.Options.Add(option);
         if (hasDataOption)
-            command.Options.Add(Data);
+            command.Options.Add(DataDirectory);
         Secret.AddTo(command);
         AddDiscoveryTo(command);
     }
 
     public static void AddDiscoveryTo(Command command)
     {
-        Key.AddTo(command);
+        NetworkKeyOption.AddTo(command);
         command.Options.Add(Mdns);
         command.Options.Add(Dht);
         command.Options.Add(Scheme);
@@ -210,13 +210,13 @@ internal static class NodeOptions
         command.Validators.Add(static result =>
         {
             var defaults = new DiscoveryOptions();
-            var purge = TryGetDuration(result, PurgeAfter) ?? defaults.PurgeAfter;
-            var longest = (TryGetDuration(result, AnnounceInterval) ?? defaults.AnnounceInterval) * (1 + defaults.AnnounceJitter);
-            if (purge <= longest)
+            var purgeAfter = TryGetDuration(result, PurgeAfter) ?? defaults.PurgeAfter;
+            var maxAnnounceInterval = (TryGetDuration(result, AnnounceInterval) ?? defaults.AnnounceInterval) * (1 + defaults.AnnounceJitter);
+            if (purgeAfter <= maxAnnounceInterval)
             {
                 result.AddError(
-                    $"--purge-after {DurationText.Format(purge)} is too short: announcements can be up to "
-                    + $"{DurationText.Format(longest)} apart; increase it, or use a shorter --announce-interval "
+                    $"--purge-after {DurationText.Format(purgeAfter)} is too short: announcements can be up to "
+                    + $"{DurationText.Format(maxAnnounceInterval)} apart; increase it, or use a shorter --announce-interval "
                         + "on all nodes");
             }
         });
@@ -226,17 +226,17 @@ internal static class NodeOptions
     /// Returns the relay access token, or null unless private relays are configured. An environment variable may hold a token for a private
     /// relay, and that token must not leak to the public relays.
     /// </summary>
-    public static string? RelayTokenOf(ParseResult parsed) =>
-        parsed.GetValue(Relays) is null or [] or ["public"] ? null : RelayToken.ValueOf(parsed);
+    public static string? GetRelayToken(ParseResult parseResult) =>
+        parseResult.GetValue(Relays) is null or [] or ["public"] ? null : RelayToken.ReadValue(parseResult);
 
-    public static void NotEmpty(OptionResult result)
+    public static void ValidateNotEmpty(OptionResult result)
     {
         if (result.Tokens is [{ Value: "" }])
             result.AddError($"{result.Option.Name} must not be empty");
     }
 
     /// <summary>The option's value is null if it is omitted.</summary>
-    public static Option<TimeSpan?> Duration(string name, string description) => new(name)
+    public static Option<TimeSpan?> CreateDurationOption(string name, string description) => new(name)
     {
         HelpName = "DURATION",
         Description = description,
@@ -244,13 +244,13 @@ internal static class NodeOptions
     };
 
     /// <summary>Creates a duration option that is capped at 49 days, the limit of system timers.</summary>
-    public static Option<TimeSpan?> Timer(string name, string description)
+    public static Option<TimeSpan?> CreateTimeoutOption(string name, string description)
     {
-        var option = Duration(name, description);
+        var option = CreateDurationOption(name, description);
         option.CustomParser = static result =>
         {
-            var given = ParseDuration(result);
-            return given > MaxTimerDuration ? MaxTimerDuration : given;
+            var duration = ParseDuration(result);
+            return duration > MaxTimerDuration ? MaxTimerDuration : duration;
         };
         return option;
     }
@@ -260,48 +260,48 @@ internal static class NodeOptions
         result.GetResult(option)?.Tokens is [var token] && DurationText.TryParse(token.Value, out var duration) ? duration : null;
 
     /// <summary>Names are validated because they are hashed into ids, so a stray character would silently change the id.</summary>
-    public static string ParseName(ArgumentResult result) => Read(result, result.Tokens[0].Value, SettingText.Read); // the option requires one value
+    public static string ParseName(ArgumentResult result) => ParseValue(result, result.Tokens[0].Value, SettingText.Read); // the option requires one value
 
     /// <summary>Applies the rules of <see cref="ParseName"/> to each value of a repeated option.</summary>
-    public static string[] ParseNames(ArgumentResult result) => [.. result.Tokens.Select(token => Read(result, token.Value, SettingText.Read))];
+    public static string[] ParseNames(ArgumentResult result) => [.. result.Tokens.Select(token => ParseValue(result, token.Value, SettingText.Read))];
 
-    /// <summary>Parses a value with <paramref name="read"/>, and reports a format error to the command-line parser.</summary>
-    public static string Read(ArgumentResult result, string text, Func<string, string> read)
+    /// <summary>Parses a value with <paramref name="parse"/>, and reports a format error to the command-line parser.</summary>
+    public static string ParseValue(ArgumentResult result, string text, Func<string, string> parse)
     {
         try
         {
-            return read(text);
+            return parse(text);
         }
         catch (FormatException error)
         {
-            result.AddError($"{NameOf(result)}: {error.Message}");
+            result.AddError($"{GetOptionName(result)}: {error.Message}");
             return text;
         }
     }
 
     /// <summary>Returns the values of an option that is repeated or comma-separated.</summary>
-    public static string[] ItemsOf(ArgumentResult result, Func<string, IEnumerable<string>>? split = null)
+    public static string[] SplitValues(ArgumentResult result, Func<string, IEnumerable<string>>? split = null)
     {
         string[] items = [.. result.Tokens.SelectMany(token => (split ?? ListText.Split)(token.Value))];
         if (items.Length == 0)
-            result.AddError($"{NameOf(result)} must not be empty");
+            result.AddError($"{GetOptionName(result)} must not be empty");
         return items;
     }
 
     /// <summary>Validates peer addresses and returns them unchanged. The node resolves host names later.</summary>
     public static string[] ParsePeers(ArgumentResult result)
     {
-        var peers = ItemsOf(result, ListText.SplitPeers);
+        var peers = SplitValues(result, ListText.SplitPeers);
         foreach (var peer in peers)
         {
             if (PeerSetting.Validate(peer) is { } problem)
-                result.AddError($"{NameOf(result)} must have the form {PeerSyntax}: {problem}");
+                result.AddError($"{GetOptionName(result)} must have the form {PeerSyntax}: {problem}");
         }
 
         return peers;
     }
 
-    private static string NameOf(ArgumentResult result) => ((OptionResult)result.Parent!).Option.Name; // these parsers are used only for options
+    private static string GetOptionName(ArgumentResult result) => ((OptionResult)result.Parent!).Option.Name; // these parsers are used only for options
 
     private static DhtScheme ParseScheme(ArgumentResult result)
     {
@@ -311,15 +311,15 @@ internal static class NodeOptions
                 return DhtScheme.SharedRecord;
             case "slots":
                 return DhtScheme.SlotChain;
-            case var other:
-                result.AddError($"--dht-scheme must be shared or slots, not '{other}'");
+            case var text:
+                result.AddError($"--dht-scheme must be shared or slots, not '{text}'");
                 return default;
         }
     }
 
     private static string[] ParseDhtNodes(ArgumentResult result)
     {
-        string[] nodes = [.. ItemsOf(result).SelectMany(static node => node == "public" ? NetworkOptions.PublicDhtNodes : [node])];
+        string[] nodes = [.. SplitValues(result).SelectMany(static node => node == "public" ? NetworkOptions.PublicDhtNodes : [node])];
         try
         {
             new NetworkOptions { DhtNodes = nodes }.Validate();
@@ -334,7 +334,7 @@ internal static class NodeOptions
 
     private static string[] ParseRelays(ArgumentResult result)
     {
-        var urls = ItemsOf(result);
+        var urls = SplitValues(result);
         try
         {
             new NetworkOptions { Relay = RelayMode.FromSetting(urls) }.Validate();
@@ -360,7 +360,7 @@ internal static class NodeOptions
     internal static IPEndPoint[] ParseEndPoints(ArgumentResult result)
     {
         var endPoints = new List<IPEndPoint>();
-        foreach (var text in ItemsOf(result))
+        foreach (var text in SplitValues(result))
         {
             try
             {

@@ -18,7 +18,7 @@ internal static class PubCommand
 
     private const int StdinDescriptor = 0;
 
-    private static readonly Option<int?> WaitFor = StreamOptions.Number<int>(
+    private static readonly Option<int?> MinSubscribers = StreamOptions.CreateIntegerOption<int>(
         "--wait-for", "Waits for this many subscribers before publishing. Default: 1.", 1, null, "-w");
 
     private static readonly Option<LagPolicy?> Lagging = new("--lagging")
@@ -29,18 +29,18 @@ internal static class PubCommand
         CustomParser = ParseLagging,
     };
 
-    private static readonly Option<int?> Buffer = StreamOptions.Number<int>(
+    private static readonly Option<int?> Buffer = StreamOptions.CreateIntegerOption<int>(
         "--buffer", "How many lines a subscriber may fall behind before --lagging applies. Default: 1024.", 1);
 
-    private static readonly Option<long?> BufferBytes = StreamOptions.Number<long>(
+    private static readonly Option<long?> BufferBytes = StreamOptions.CreateIntegerOption<long>(
         "--buffer-bytes",
         "How many bytes a subscriber may fall behind before --lagging applies. Default: 67108864 (64 MiB).", 1);
 
-    private static readonly Option<int?> MaxSubscribers = StreamOptions.Number<int>(
+    private static readonly Option<int?> MaxSubscribers = StreamOptions.CreateIntegerOption<int>(
         "--max-subscribers",
         "The maximum number of subscribers. Further subscribers are rejected and retry. Default: unlimited.", 1);
 
-    private static readonly Option<TimeSpan?> Stall = NodeOptions.Duration(
+    private static readonly Option<TimeSpan?> StallTimeout = NodeOptions.CreateDurationOption(
         "--stall",
         "Disconnects a subscriber that blocks the publisher and makes no progress for this long. Default: 5s.");
 
@@ -56,21 +56,21 @@ internal static class PubCommand
         Lagging.CompletionSources.Add("slow", "disconnect", "skip");
         var command = new Command("pub", "Publishes the lines of stdin to all subscribers of a stream.")
         {
-            NodeOptions.Network, NodeOptions.Stream, WaitFor, Lagging, Buffer, BufferBytes, MaxSubscribers, Stall, Text,
+            NodeOptions.Network, NodeOptions.Stream, MinSubscribers, Lagging, Buffer, BufferBytes, MaxSubscribers, StallTimeout, Text,
         };
         StreamOptions.AddTo(command);
         command.Validators.Add(static result =>
         {
-            if (result.GetResult(MaxSubscribers)?.Tokens is [var max] && int.TryParse(max.Value, out var n)
-                && result.GetResult(WaitFor)?.Tokens is [var min] && int.TryParse(min.Value, out var m) && m > n)
+            if (result.GetResult(MaxSubscribers)?.Tokens is [var max] && int.TryParse(max.Value, out var maxCount)
+                && result.GetResult(MinSubscribers)?.Tokens is [var min] && int.TryParse(min.Value, out var minCount) && minCount > maxCount)
                 result.AddError(
                     "--wait-for must not be greater than --max-subscribers, or publishing would never start");
         });
-        command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed,
-            NodeSettings.Of(parsed) with { Goal = "all lines of stdin were delivered" },
+        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+            parseResult,
+            NodeSettings.FromCommandLine(parseResult) with { CompletionText = "all lines of stdin were delivered" },
             // Bytes and strings have the same wire format, so lines are sent unchanged in any encoding.
-            parsed.GetValue(Text)
+            parseResult.GetValue(Text)
                 ? static (node, token) => PublishAsync(node, static line => Utf8.IsValid(line) ? Encoding.UTF8.GetString(line) : null, token)
                 : static (node, token) => PublishAsync(node, static line => line, token),
             cancellation));
@@ -87,68 +87,68 @@ internal static class PubCommand
                 return LagPolicy.Disconnect;
             case "skip":
                 return LagPolicy.Skip;
-            case var other:
-                result.AddError($"--lagging must be slow, disconnect or skip, not '{other}'");
+            case var text:
+                result.AddError($"--lagging must be slow, disconnect or skip, not '{text}'");
                 return null;
         }
     }
 
-    private static ProducerOptions<T> OptionsOf<T>(Node node, ChannelWriter<T> undelivered)
+    private static ProducerOptions<T> CreateProducerOptions<T>(Node node, ChannelWriter<T> undeliveredSink)
     {
-        var (parsed, defaults) = (node.Parsed, new ProducerOptions<T>());
+        var (parseResult, defaults) = (node.ParseResult, new ProducerOptions<T>());
         return defaults with
         {
             StreamId = node.Stream,
-            Lagging = parsed.GetValue(Lagging) ?? LagPolicy.SlowProducer,
-            BufferSize = parsed.GetValue(Buffer) ?? defaults.BufferSize,
-            MaxBufferedBytes = parsed.GetValue(BufferBytes) ?? defaults.MaxBufferedBytes,
-            MaxConsumers = parsed.GetValue(MaxSubscribers) ?? defaults.MaxConsumers,
-            StallTimeout = parsed.GetValue(Stall) ?? defaults.StallTimeout,
-            AcceptIf = StreamOptions.PeerFilterOf(parsed),
-            UndeliveredSink = undelivered,
+            Lagging = parseResult.GetValue(Lagging) ?? LagPolicy.SlowProducer,
+            BufferSize = parseResult.GetValue(Buffer) ?? defaults.BufferSize,
+            MaxBufferedBytes = parseResult.GetValue(BufferBytes) ?? defaults.MaxBufferedBytes,
+            MaxConsumers = parseResult.GetValue(MaxSubscribers) ?? defaults.MaxConsumers,
+            StallTimeout = parseResult.GetValue(StallTimeout) ?? defaults.StallTimeout,
+            AcceptIf = StreamOptions.CreatePeerFilter(parseResult),
+            UndeliveredSink = undeliveredSink,
         };
     }
 
-    private static async Task<int> PublishAsync<T>(Node node, Func<byte[], T?> read, CancellationToken cancellation)
+    private static async Task<int> PublishAsync<T>(Node node, Func<byte[], T?> decode, CancellationToken cancellation)
         where T : class
     {
         if (StartupEnvironment.IsClosed(StdinDescriptor))
             throw new ToolException("standard input is closed, so there is nothing to publish");
-        var undelivered = new CountingWriter<T>();
-        await using var producer = node.Network.Streams.Produce(OptionsOf(node, undelivered));
-        await producer.When.Subscribed().AtLeast(node.Parsed.GetValue(WaitFor) ?? 1).WaitAsync(cancellation).ConfigureAwait(false);
+        var undeliveredSink = new CountingWriter<T>();
+        await using var producer = node.Network.Streams.Produce(CreateProducerOptions(node, undeliveredSink));
+        await producer.When.Subscribed().AtLeast(node.ParseResult.GetValue(MinSubscribers) ?? 1).WaitAsync(cancellation).ConfigureAwait(false);
 
-        var sent = 0L;
+        var sentCount = 0L;
         try
         {
             await foreach (var line in ReadLinesAsync(cancellation).ConfigureAwait(false))
             {
-                if (read(line) is not { } message)
+                if (decode(line) is not { } message)
                 {
                     await producer.FlushAsync(cancellation).ConfigureAwait(false);
                     throw new ToolException(
-                        $"line {sent + 1} of stdin is not UTF-8, so only the lines before it were sent; "
+                        $"line {sentCount + 1} of stdin is not UTF-8, so only the lines before it were sent; "
                         + "convert the input with iconv, or omit --text");
                 }
 
                 await producer.WriteAsync(message, cancellation).ConfigureAwait(false);
-                sent++;
+                sentCount++;
             }
 
             await producer.FlushAsync(cancellation).ConfigureAwait(false);
         }
         finally
         {
-            if (node.Parsed.GetValue(StreamOptions.Stats))
+            if (node.ParseResult.GetValue(StreamOptions.Stats))
             {
-                var total = string.Create(
-                    CultureInfo.InvariantCulture, $"sent: {sent} lines, {undelivered.Count} of them to no subscriber");
-                await StreamOptions.WriteStatsAsync(total, producer.Consumers, static c => c.ConsumerId).ConfigureAwait(false);
+                var summary = string.Create(
+                    CultureInfo.InvariantCulture, $"sent: {sentCount} lines, {undeliveredSink.Count} of them to no subscriber");
+                await StreamOptions.WriteStatsAsync(summary, producer.Consumers, static c => c.ConsumerId).ConfigureAwait(false);
             }
         }
 
-        if (node.Json)
-            Console.WriteLine(JsonLine.Of(("sent", sent)));
+        if (node.IsJsonOutput)
+            Console.WriteLine(JsonLine.Format(("sent", sentCount)));
         return ExitCode.Success;
     }
 
@@ -172,7 +172,7 @@ internal static class PubCommand
     }
 
     /// <summary>Consumes one line and strips its newline. At the end of the input, the newline is optional.</summary>
-    private static bool TryReadLine(ref ReadOnlySequence<byte> buffer, bool atEnd, out byte[] line)
+    private static bool TryReadLine(ref ReadOnlySequence<byte> buffer, bool isEndOfInput, out byte[] line)
     {
         if (buffer.PositionOf((byte)'\n') is { } end)
         {
@@ -183,8 +183,8 @@ internal static class PubCommand
             return true;
         }
 
-        line = atEnd ? buffer.ToArray() : [];
-        if (!atEnd || buffer.IsEmpty)
+        line = isEndOfInput ? buffer.ToArray() : [];
+        if (!isEndOfInput || buffer.IsEmpty)
             return false;
         buffer = buffer.Slice(buffer.End);
         return true;

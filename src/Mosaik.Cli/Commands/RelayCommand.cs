@@ -15,7 +15,7 @@ internal static class RelayCommand
     public const string Name = "relay";
 
     public static readonly SecretOption Token = new(
-        "--token", NodeOptions.RelayToken.Variable, TokenText.Read,
+        "--token", NodeOptions.RelayToken.VariableName, TokenText.Read,
         "The access token that nodes must present to use the relay. Default: no token is required.");
 
     private static readonly RelayServerOptions Defaults = new();
@@ -35,7 +35,7 @@ internal static class RelayCommand
         HelpName = "FILE",
         Description = "A PEM file with the TLS certificate and its chain. The file is reloaded when it changes. "
             + "Default: none, so the relay serves plain HTTP.",
-        Validators = { NodeOptions.NotEmpty },
+        Validators = { NodeOptions.ValidateNotEmpty },
     };
 
     private static readonly Option<string?> Key = new("--key")
@@ -43,7 +43,7 @@ internal static class RelayCommand
         HelpName = "FILE",
         Description =
             "A PEM file with the private key of --certificate. Default: the key is read from the certificate file.",
-        Validators = { NodeOptions.NotEmpty },
+        Validators = { NodeOptions.ValidateNotEmpty },
     };
 
     private static readonly Option<string[]> Allow = new("--allow")
@@ -51,12 +51,12 @@ internal static class RelayCommand
         HelpName = "PEER",
         Description =
             "The id of a node that may use the relay. Can be repeated or comma-separated. Default: all nodes.",
-        CustomParser = ParseAllowed,
+        CustomParser = ParseAllowedPeers,
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
     };
 
-    private static readonly Option<int?> StunPort = Number(
+    private static readonly Option<int?> StunPort = CreateIntegerOption(
         "--stun-port", RelayServerOptions.DefaultAddressPort, 1, ushort.MaxValue,
         "The UDP port for STUN, which nodes use to discover their public address.");
 
@@ -66,7 +66,7 @@ internal static class RelayCommand
             + "path and keep using the relay.",
     };
 
-    private static readonly Option<int?> QuicAddressPort = QuicPortOption("--quic-address-port");
+    private static readonly Option<int?> QuicAddressPort = CreateQuicPortOption("--quic-address-port");
 
     private static readonly Option<bool> NoQuicAddress = new("--no-quic-address")
     {
@@ -74,25 +74,25 @@ internal static class RelayCommand
     };
 
     // The former names of the two options above. They are separate options because an alias cannot be hidden.
-    private static readonly Option<int?> RefusalPort = QuicPortOption("--refusal-port", isHidden: true);
+    private static readonly Option<int?> LegacyQuicAddressPort = CreateQuicPortOption("--refusal-port", isHidden: true);
 
-    private static readonly Option<bool> NoRefusal = new("--no-refusal") { Hidden = true };
+    private static readonly Option<bool> LegacyNoQuicAddress = new("--no-refusal") { Hidden = true };
 
-    private static readonly Option<int?> MaxConnections = Number(
+    private static readonly Option<int?> MaxConnections = CreateIntegerOption(
         "--max-connections", Defaults.MaxConnections, 1, int.MaxValue, "The maximum number of connections.");
 
-    private static readonly Option<int?> MaxPerAddress = Number(
+    private static readonly Option<int?> MaxPerAddress = CreateIntegerOption(
         "--max-per-address", Defaults.MaxConnectionsPerAddress, 1, int.MaxValue,
         "The maximum number of connections from one IP address.");
 
-    private static readonly Option<int?> MaxRate = Number(
+    private static readonly Option<int?> MaxRate = CreateIntegerOption(
         "--max-rate", null, 64 * 1024, int.MaxValue, "The maximum number of bytes per second that each node may send.");
 
     public static Command Create()
     {
         var command = new Command(Name, "Runs a relay server for nodes that cannot reach each other directly.")
         {
-            Listen, Certificate, Key, Allow, StunPort, NoStun, QuicAddressPort, NoQuicAddress, RefusalPort, NoRefusal,
+            Listen, Certificate, Key, Allow, StunPort, NoStun, QuicAddressPort, NoQuicAddress, LegacyQuicAddressPort, LegacyNoQuicAddress,
             MaxConnections, MaxPerAddress, MaxRate,
         };
         Token.AddTo(command);
@@ -103,23 +103,23 @@ internal static class RelayCommand
                 result.AddError("--key requires --certificate");
             if (result.GetResult(NoStun) is not null && result.GetResult(StunPort) is not null)
                 result.AddError("--no-stun and --stun-port cannot be used together");
-            Option[] quic = [NoQuicAddress, NoRefusal, QuicAddressPort, RefusalPort];
-            if (Array.FindAll(quic, option => result.GetResult(option) is { Implicit: false }) is [var first, var second, ..])
+            Option[] quicOptions = [NoQuicAddress, LegacyNoQuicAddress, QuicAddressPort, LegacyQuicAddressPort];
+            if (Array.FindAll(quicOptions, option => result.GetResult(option) is { Implicit: false }) is [var first, var second, ..])
                 result.AddError($"{first.Name} and {second.Name} cannot be used together");
         });
         command.SetAction(RunAsync);
         return command;
     }
 
-    private static async Task<int> RunAsync(ParseResult parsed, CancellationToken cancellation)
+    private static async Task<int> RunAsync(ParseResult parseResult, CancellationToken cancellation)
     {
         try
         {
-            using var logging = Logging.Create(Verbosity.LevelOf(parsed));
-            var options = Settings(parsed, logging);
+            using var logging = Logging.Create(Verbosity.GetLogLevel(parseResult));
+            var options = CreateServerOptions(parseResult, logging);
             await using var relay = await RelayServer.StartAsync(options, cancellation);
-            foreach (var url in Verbosity.IsQuiet(parsed) ? [] : relay.Urls)
-                await parsed.InvocationConfiguration.Error.WriteLineAsync(url.AbsoluteUri);
+            foreach (var url in Verbosity.IsQuiet(parseResult) ? [] : relay.Urls)
+                await parseResult.InvocationConfiguration.Error.WriteLineAsync(url.AbsoluteUri);
             LogStartup(logging.CreateLogger("Mosaik.Relay"), relay, options);
             await Task.Delay(Timeout.Infinite, cancellation);
         }
@@ -129,26 +129,26 @@ internal static class RelayCommand
         }
         catch (Exception error) when (error is RelayServerException or ToolException)
         {
-            await parsed.InvocationConfiguration.Error.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik {Name}: {error.Message}"));
+            await parseResult.InvocationConfiguration.Error.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik {Name}: {error.Message}"));
         }
 
         return ExitCode.Failure;
     }
 
-    private static RelayServerOptions Settings(ParseResult parsed, ILoggerFactory logging) => new()
+    private static RelayServerOptions CreateServerOptions(ParseResult parseResult, ILoggerFactory logging) => new()
     {
-        Listen = parsed.GetValue(Listen) is { Length: > 0 } listen ? listen : Defaults.Listen,
-        CertificateFile = parsed.GetValue(Certificate),
-        KeyFile = parsed.GetValue(Key),
-        AllowedPeers = parsed.GetValue(Allow) is { Length: > 0 } allowed ? allowed : null,
-        AccessToken = Token.ValueOf(parsed),
-        QuicAddressPort = parsed.GetValue(NoQuicAddress) || parsed.GetValue(NoRefusal)
+        Listen = parseResult.GetValue(Listen) is { Length: > 0 } listen ? listen : Defaults.Listen,
+        CertificateFile = parseResult.GetValue(Certificate),
+        KeyFile = parseResult.GetValue(Key),
+        AllowedPeers = parseResult.GetValue(Allow) is { Length: > 0 } allowedPeers ? allowedPeers : null,
+        AccessToken = Token.ReadValue(parseResult),
+        QuicAddressPort = parseResult.GetValue(NoQuicAddress) || parseResult.GetValue(LegacyNoQuicAddress)
             ? null
-            : parsed.GetValue(QuicAddressPort) ?? parsed.GetValue(RefusalPort) ?? Defaults.QuicAddressPort,
-        AddressPort = parsed.GetValue(NoStun) ? null : parsed.GetValue(StunPort) ?? Defaults.AddressPort,
-        MaxConnections = parsed.GetValue(MaxConnections) ?? Defaults.MaxConnections,
-        MaxConnectionsPerAddress = parsed.GetValue(MaxPerAddress) ?? Defaults.MaxConnectionsPerAddress,
-        MaxBytesPerSecond = parsed.GetValue(MaxRate),
+            : parseResult.GetValue(QuicAddressPort) ?? parseResult.GetValue(LegacyQuicAddressPort) ?? Defaults.QuicAddressPort,
+        AddressPort = parseResult.GetValue(NoStun) ? null : parseResult.GetValue(StunPort) ?? Defaults.AddressPort,
+        MaxConnections = parseResult.GetValue(MaxConnections) ?? Defaults.MaxConnections,
+        MaxConnectionsPerAddress = parseResult.GetValue(MaxPerAddress) ?? Defaults.MaxConnectionsPerAddress,
+        MaxBytesPerSecond = parseResult.GetValue(MaxRate),
         LoggerFactory = logging,
     };
 
@@ -164,14 +164,14 @@ internal static class RelayCommand
         };
         RelayLog.Access(logger, access);
         if (relay.AddressPort is { } port)
-            RelayLog.Addresses(logger, port);
+            RelayLog.ServingStun(logger, port);
         if (options.CertificateFile is null)
             RelayLog.NoCertificate(logger);
     }
 
-    private static Option<int?> QuicPortOption(string name, bool isHidden = false)
+    private static Option<int?> CreateQuicPortOption(string name, bool isHidden = false)
     {
-        var option = Number(
+        var option = CreateIntegerOption(
             name, RelayServerOptions.DefaultQuicAddressPort, 1, ushort.MaxValue,
             "The UDP port for QUIC address discovery, which iroh (Rust) nodes use to discover their public address. "
             + "Without --certificate, the relay rejects these requests immediately, "
@@ -180,10 +180,10 @@ internal static class RelayCommand
         return option;
     }
 
-    private static Option<int?> Number(string name, int? value, int min, int max, string description) => new(name)
+    private static Option<int?> CreateIntegerOption(string name, int? defaultValue, int min, int max, string description) => new(name)
     {
         HelpName = "N",
-        Description = $"{description} Default: {value?.ToString() ?? "unlimited"}.",
+        Description = $"{description} Default: {defaultValue?.ToString() ?? "unlimited"}.",
         Validators =
         {
             result =>
@@ -197,10 +197,10 @@ internal static class RelayCommand
         },
     };
 
-    private static string[] ParseAllowed(ArgumentResult result)
+    private static string[] ParseAllowedPeers(ArgumentResult result)
     {
         var peers = new List<string>();
-        foreach (var text in NodeOptions.ItemsOf(result))
+        foreach (var text in NodeOptions.SplitValues(result))
         {
             if (PeerId.TryParse(text.ToLowerInvariant(), null, out var peer))
                 peers.Add(peer.ToString());

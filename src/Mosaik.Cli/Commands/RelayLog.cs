@@ -11,8 +11,8 @@ internal static partial class RelayLog
     [LoggerMessage(9102, LogLevel.Information, "Open to: {Nodes}")]
     public static partial void Access(ILogger logger, string nodes);
 
-    [LoggerMessage(9103, LogLevel.Information, "Serving STUN on UDP port {Port}")]
-    public static partial void Addresses(ILogger logger, int port);
+    [LoggerMessage(9103, LogLevel.Information, "Serving STUN on UDP port {Port}", EventName = "Addresses")]
+    public static partial void ServingStun(ILogger logger, int port);
 
     [LoggerMessage(9104, LogLevel.Information,
         "No certificate was given, so nodes connect over plain HTTP. Traffic between nodes is still encrypted "

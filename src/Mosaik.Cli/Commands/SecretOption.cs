@@ -11,57 +11,57 @@ internal sealed class SecretOption
 {
     private const int MaxCharacters = 4096;
 
-    private readonly Func<string, string> _read;
+    private readonly Func<string, string> _parse;
 
     /// <param name="name">The name of the option.</param>
     /// <param name="variable">The environment variable for the value. The variable for the file path adds <c>_FILE</c>.</param>
-    /// <param name="read">Validates and normalizes the value, or throws <see cref="FormatException"/>.</param>
+    /// <param name="parse">Validates and normalizes the value, or throws <see cref="FormatException"/>.</param>
     /// <param name="description">The help text.</param>
     /// <param name="aliases">Other names of the option.</param>
-    public SecretOption(string name, string variable, Func<string, string> read, string description, params string[] aliases)
+    public SecretOption(string name, string variable, Func<string, string> parse, string description, params string[] aliases)
     {
-        (Variable, _read) = (variable, read);
-        Text = new(name, aliases)
+        (VariableName, _parse) = (variable, parse);
+        ValueOption = new(name, aliases)
         {
             HelpName = "TEXT",
             Description = $"{description} Other users can see the command line, so prefer {name}-file or the "
                 + $"environment variable {variable}.",
-            CustomParser = result => NodeOptions.Read(result, result.Tokens[0].Value, read), // the option requires one value
+            CustomParser = result => NodeOptions.ParseValue(result, result.Tokens[0].Value, parse), // the option requires one value
         };
-        File = new($"{name}-file")
+        FileOption = new($"{name}-file")
         {
             HelpName = "FILE",
             Description = $"A file that contains the value of {name}. Environment variable: {variable}_FILE.",
-            Validators = { NodeOptions.NotEmpty },
+            Validators = { NodeOptions.ValidateNotEmpty },
         };
     }
 
-    public Option<string?> Text { get; }
+    public Option<string?> ValueOption { get; }
 
-    public Option<string?> File { get; }
+    public Option<string?> FileOption { get; }
 
-    public string Variable { get; }
+    public string VariableName { get; }
 
     public void AddTo(Command command)
     {
-        command.Options.Add(Text);
-        command.Options.Add(File);
+        command.Options.Add(ValueOption);
+        command.Options.Add(FileOption);
         command.Validators.Add(result =>
         {
-            if (result.GetResult(Text) is not null && result.GetResult(File) is not null)
-                result.AddError($"{Text.Name} and {File.Name} cannot be used together");
+            if (result.GetResult(ValueOption) is not null && result.GetResult(FileOption) is not null)
+                result.AddError($"{ValueOption.Name} and {FileOption.Name} cannot be used together");
         });
     }
 
     /// <summary>Returns the value, or null if none is given. Call it only once, because the file may be a pipe.</summary>
     /// <exception cref="UsageException">The file cannot be read, or its content is invalid.</exception>
-    public string? ValueOf(ParseResult parsed)
+    public string? ReadValue(ParseResult parseResult)
     {
-        if (parsed.GetValue(File) is not { } path)
-            return parsed.GetValue(Text);
+        if (parseResult.GetValue(FileOption) is not { } path)
+            return parseResult.GetValue(ValueOption);
         try
         {
-            var text = _read(ReadFile(path));
+            var text = _parse(ReadFile(path));
             return text.Any(static c => c is '\n' or '\r') ? throw new FormatException(
                 "The file must contain a single line.")
                 : text.Any(static c => c is '\0' or '\uFFFD') ? throw new FormatException(
@@ -70,7 +70,7 @@ internal sealed class SecretOption
         }
         catch (Exception error) when (error is FormatException or IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"{File.Name} {path}: {(Directory.Exists(path) ? "The path is a directory, not a file." : error.Message)}");
+            throw new UsageException($"{FileOption.Name} {path}: {(Directory.Exists(path) ? "The path is a directory, not a file." : error.Message)}");
         }
     }
 

@@ -33,7 +33,7 @@ internal static class StreamOptions
     }
 
     /// <summary>Creates an integer option with bounds, whose value is null if it is omitted.</summary>
-    public static Option<T?> Number<T>(string name, string description, T min, T? max = null, params string[] aliases)
+    public static Option<T?> CreateIntegerOption<T>(string name, string description, T min, T? max = null, params string[] aliases)
         where T : struct, IBinaryInteger<T>
     {
         var option = new Option<T?>(name, aliases) { HelpName = "N", Description = description };
@@ -52,22 +52,22 @@ internal static class StreamOptions
     }
 
     /// <summary>Returns the peer filter for <see cref="PeerTags"/>, or null if no tag is given.</summary>
-    public static Func<PeerInfo, bool>? PeerFilterOf(ParseResult parsed)
+    public static Func<PeerInfo, bool>? CreatePeerFilter(ParseResult parseResult)
     {
-        var tags = (parsed.GetValue(PeerTags) ?? []).Select(Tag.From).ToArray();
+        var tags = (parseResult.GetValue(PeerTags) ?? []).Select(Tag.From).ToArray();
         return tags.Length == 0 ? null : peer => tags.All(tag => peer.Tags.Contains(tag));
     }
 
     public static async ValueTask WriteStatsAsync(
-        string total, IEnumerable<ChannelInfo> channels, Func<ChannelInfo, PeerId> peerOf)
+        string summary, IEnumerable<ChannelInfo> channels, Func<ChannelInfo, PeerId> getPeer)
     {
-        await Console.Error.WriteLineAsync(total).ConfigureAwait(false);
+        await Console.Error.WriteLineAsync(summary).ConfigureAwait(false);
         foreach (var channel in channels)
         {
-            var missed = channel.Dropped > 0
+            var missedText = channel.Dropped > 0
                 ? string.Create(CultureInfo.InvariantCulture, $", missed: {channel.Dropped}")
                 : "";
-            await Console.Error.WriteLineAsync($"{peerOf(channel):S} {channel.State}: {channel.Stats}{missed}").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync($"{getPeer(channel):S} {channel.State}: {channel.Stats}{missedText}").ConfigureAwait(false);
         }
     }
 }

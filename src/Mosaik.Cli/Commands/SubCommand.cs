@@ -11,10 +11,10 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik sub</c>: prints each message of a stream as a line on stdout.</summary>
 internal static class SubCommand
 {
-    private static readonly Option<long?> Count = StreamOptions.Number<long>(
+    private static readonly Option<long?> Count = StreamOptions.CreateIntegerOption<long>(
         "--count", "Exits after this many lines. Default: unlimited.", 1, null, "-c");
 
-    private static readonly Option<int?> Queue = StreamOptions.Number<int>(
+    private static readonly Option<int?> Queue = StreamOptions.CreateIntegerOption<int>(
         "--queue", "The maximum number of received lines that are queued for output. Default: 1024.", 1);
 
     private static readonly Option<bool> DropOldest = new("--drop-oldest")
@@ -40,11 +40,11 @@ internal static class SubCommand
         Description = "Prints only lines that sort at or before this text (ordinal comparison).",
     };
 
-    private static readonly Option<TimeSpan?> InitialBackoff = NodeOptions.Duration(
+    private static readonly Option<TimeSpan?> InitialBackoff = NodeOptions.CreateDurationOption(
         "--backoff",
         "The initial delay before reconnecting to a publisher. It grows by 50% with each attempt. Default: 500ms.");
 
-    private static readonly Option<TimeSpan?> MaxBackoff = NodeOptions.Duration(
+    private static readonly Option<TimeSpan?> MaxBackoff = NodeOptions.CreateDurationOption(
         "--max-backoff", "The maximum delay before reconnecting to a publisher. Default: 60s.");
 
     public static Command Create()
@@ -57,16 +57,16 @@ internal static class SubCommand
         command.Validators.Add(static result =>
         {
             // Count the tokens, because GetValue throws for an invalid value.
-            var values = result.GetResult(Equal)?.Tokens.Count ?? 0;
-            if (values > Criteria.MaxValues)
+            var valueCount = result.GetResult(Equal)?.Tokens.Count ?? 0;
+            if (valueCount > Criteria.MaxValues)
                 result.AddError($"--equal must not be given more than {Criteria.MaxValues} times");
             var defaultBackoff = new ExponentialBackoff();
             if ((NodeOptions.TryGetDuration(result, MaxBackoff) ?? defaultBackoff.Cap) < (NodeOptions.TryGetDuration(result, InitialBackoff) ?? defaultBackoff.Initial))
                 result.AddError("--max-backoff must not be less than --backoff");
         });
-        command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed,
-            NodeSettings.Of(parsed) with { Goal = parsed.GetValue(Count) is { } count ? $"line {count} arrived" : null },
+        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+            parseResult,
+            NodeSettings.FromCommandLine(parseResult) with { CompletionText = parseResult.GetValue(Count) is { } count ? $"line {count} arrived" : null },
             SubscribeAsync,
             cancellation));
         return command;
@@ -74,51 +74,51 @@ internal static class SubCommand
 
     private static Task<int> SubscribeAsync(Node node, CancellationToken cancellation)
     {
-        var criteria = CriteriaOf(node.Parsed);
+        var criteria = CreateCriteria(node.ParseResult);
 
         // Filters need strings. Without a filter, lines are passed through as bytes, in any encoding.
         return criteria.MatchesAll
-            ? SubscribeAsync(node, OptionsOf<byte[]>(node), static line => line, cancellation)
+            ? SubscribeAsync(node, CreateConsumerOptions<byte[]>(node), static line => line, cancellation)
             : SubscribeAsync(
-                node, OptionsOf<string>(node) with { Criteria = criteria }, static line => Encoding.UTF8.GetBytes(line), cancellation);
+                node, CreateConsumerOptions<string>(node) with { Criteria = criteria }, static line => Encoding.UTF8.GetBytes(line), cancellation);
     }
 
-    private static ConsumerOptions<T> OptionsOf<T>(Node node)
+    private static ConsumerOptions<T> CreateConsumerOptions<T>(Node node)
     {
-        var (parsed, defaults, defaultBackoff) = (node.Parsed, new ConsumerOptions<T>(), new ExponentialBackoff());
-        var first = parsed.GetValue(InitialBackoff) ?? defaultBackoff.Initial;
-        var longest = parsed.GetValue(MaxBackoff) ?? defaultBackoff.Cap;
+        var (parseResult, defaults, defaultBackoff) = (node.ParseResult, new ConsumerOptions<T>(), new ExponentialBackoff());
+        var initialBackoff = parseResult.GetValue(InitialBackoff) ?? defaultBackoff.Initial;
+        var maxBackoff = parseResult.GetValue(MaxBackoff) ?? defaultBackoff.Cap;
         return defaults with
         {
             StreamId = node.Stream,
-            QueueSize = parsed.GetValue(Queue) ?? defaults.QueueSize,
-            QueueFullMode = parsed.GetValue(DropOldest) ? QueueFullMode.DropOldest : QueueFullMode.Wait,
-            SubscribeIf = StreamOptions.PeerFilterOf(parsed),
+            QueueSize = parseResult.GetValue(Queue) ?? defaults.QueueSize,
+            QueueFullMode = parseResult.GetValue(DropOldest) ? QueueFullMode.DropOldest : QueueFullMode.Wait,
+            SubscribeIf = StreamOptions.CreatePeerFilter(parseResult),
             SkipUndecodable = true, // a line that is not valid UTF-8 cannot match a filter
-            Backoff = () => new ExponentialBackoff { Initial = first, Cap = longest },
+            Backoff = () => new ExponentialBackoff { Initial = initialBackoff, Cap = maxBackoff },
         };
     }
 
     /// <summary>Formats a line as JSON. A line that is not valid UTF-8 is also included in Base64.</summary>
-    internal static string JsonOf(byte[] line) =>
-        JsonLine.Of(("line", Encoding.UTF8.GetString(line)), ("base64", Utf8.IsValid(line) ? null : Convert.ToBase64String(line)));
+    internal static string FormatJson(byte[] line) =>
+        JsonLine.Format(("line", Encoding.UTF8.GetString(line)), ("base64", Utf8.IsValid(line) ? null : Convert.ToBase64String(line)));
 
-    private static Criteria CriteriaOf(ParseResult parsed)
+    private static Criteria CreateCriteria(ParseResult parseResult)
     {
         var criteria = Criteria.Default;
         try
         {
-            if (parsed.GetValue(Equal) is { Length: > 0 } equal)
-                criteria = criteria.WhereEqual<string>("", equal);
-            if (parsed.GetValue(From) is { } from)
+            if (parseResult.GetValue(Equal) is { Length: > 0 } allowedValues)
+                criteria = criteria.WhereEqual<string>("", allowedValues);
+            if (parseResult.GetValue(From) is { } from)
                 criteria = criteria.WhereAtLeast("", from);
-            if (parsed.GetValue(To) is { } to)
+            if (parseResult.GetValue(To) is { } to)
                 criteria = criteria.WhereAtMost("", to);
             return criteria;
         }
-        catch (ArgumentException tooLong)
+        catch (ArgumentException error)
         {
-            throw new ToolException($"the filter given by --equal, --from and --to is too large: {tooLong.Message}");
+            throw new ToolException($"the filter given by --equal, --from and --to is too large: {error.Message}");
         }
     }
 
@@ -126,20 +126,20 @@ internal static class SubCommand
         Node node, ConsumerOptions<T> options, Func<T, byte[]> encode, CancellationToken cancellation)
     {
         await using var consumer = node.Network.Streams.Consume(options);
-        Func<byte[], byte[]> format = node.Json ? static line => Encoding.UTF8.GetBytes(JsonOf(line))
+        Func<byte[], byte[]> format = node.IsJsonOutput ? static line => Encoding.UTF8.GetBytes(FormatJson(line))
             : Console.IsOutputRedirected ? static line => line
             : static line => Encoding.UTF8.GetBytes(UntrustedText.Sanitize(Encoding.UTF8.GetString(line).TrimEnd('\r')));
-        var left = node.Parsed.GetValue(Count) ?? long.MaxValue;
+        var remainingCount = node.ParseResult.GetValue(Count) ?? long.MaxValue;
         await using var output = new BufferedStream(StandardOutput.Open(), 64 * 1024);
         try
         {
-            while (left > 0 && await consumer.WaitToReadAsync(cancellation).ConfigureAwait(false))
+            while (remainingCount > 0 && await consumer.WaitToReadAsync(cancellation).ConfigureAwait(false))
             {
-                while (left > 0 && consumer.TryRead(out var message))
+                while (remainingCount > 0 && consumer.TryRead(out var message))
                 {
                     output.Write(format(encode(message)));
                     output.WriteByte((byte)'\n');
-                    left--;
+                    remainingCount--;
                 }
 
                 // Flush whenever the queue is drained, so that output is batched only under load.
@@ -148,10 +148,10 @@ internal static class SubCommand
         }
         finally
         {
-            if (node.Parsed.GetValue(StreamOptions.Stats))
+            if (node.ParseResult.GetValue(StreamOptions.Stats))
             {
-                var total = string.Create(CultureInfo.InvariantCulture, $"received: {consumer.Datums} lines");
-                await StreamOptions.WriteStatsAsync(total, consumer.Producers, static c => c.ProducerId).ConfigureAwait(false);
+                var summary = string.Create(CultureInfo.InvariantCulture, $"received: {consumer.Datums} lines");
+                await StreamOptions.WriteStatsAsync(summary, consumer.Producers, static c => c.ProducerId).ConfigureAwait(false);
             }
         }
 

@@ -11,14 +11,14 @@ namespace Mosaik.Cli.Commands;
 internal static class TopCommand
 {
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Refresh = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(100);
 
     private static readonly Option<bool> Once = new("--once")
     {
         Description = "Prints the tables once and exits. This is the default when the output is not a terminal, except with --json.",
     };
 
-    private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
+    private static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption(
         "--wait", "With --once: the longest time to wait for the nodes to answer. Default: 5s.");
 
     public static Command Create()
@@ -28,29 +28,29 @@ internal static class TopCommand
             NodeOptions.Network, Once, Wait,
         };
         WatchOptions.AddTo(command);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.ForObserver(parsed).WithRttProbes() with { Goal = IsOnce(parsed) ? "the report was printed" : null }, RunAsync, cancellation));
+        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+            parseResult, NodeSettings.CreateForObserver(parseResult).WithRttProbes() with { CompletionText = ShouldPrintOnce(parseResult) ? "the report was printed" : null }, RunAsync, cancellation));
         return command;
     }
 
-    private static bool IsOnce(ParseResult parsed) => parsed.GetValue(Once) || (!Terminal.CanDraw && !parsed.GetValue(NodeOptions.Json));
+    private static bool ShouldPrintOnce(ParseResult parseResult) => parseResult.GetValue(Once) || (!Terminal.SupportsCursorControl && !parseResult.GetValue(NodeOptions.Json));
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.Watch(node);
-        if (IsOnce(node.Parsed))
+        await using var watcher = WatchOptions.StartWatcher(node);
+        if (ShouldPrintOnce(node.ParseResult))
         {
-            var overview = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
-            var width = Console.IsOutputRedirected ? int.MaxValue : Size().Width;
-            Console.WriteLine(node.Json ? OverviewJson.Of(overview) : string.Join('\n', Screen.Lines(overview, width)));
+            var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, node.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
+            var width = Console.IsOutputRedirected ? int.MaxValue : GetTerminalSize().Width;
+            Console.WriteLine(node.IsJsonOutput ? OverviewJson.Format(overview) : string.Join('\n', OverviewRenderer.RenderLines(overview, width)));
             return ExitCode.Success;
         }
 
-        if (!node.Json)
+        if (!node.IsJsonOutput)
             return await ShowAsync(watcher, cancellation).ConfigureAwait(false);
-        using var timer = new PeriodicTimer(WatchOptions.IntervalOf(node.Parsed));
+        using var timer = new PeriodicTimer(WatchOptions.GetInterval(node.ParseResult));
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false))
-            Console.WriteLine(OverviewJson.Of(watcher.Overview));
+            Console.WriteLine(OverviewJson.Format(watcher.Overview));
         return ExitCode.Success;
     }
 
@@ -62,16 +62,16 @@ internal static class TopCommand
         Console.Write(enterScreen);
         try
         {
-            using var timer = new PeriodicTimer(Refresh);
-            object? drawn = null;
+            using var timer = new PeriodicTimer(RefreshInterval);
+            object? lastFrameKey = null;
             for (var screen = new ScreenState(); screen is not null && await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false); screen = HandleKeys(screen))
             {
-                var (overview, (width, height)) = (watcher.Overview, Size());
-                if ((overview.At, screen, width, height).Equals(drawn))
+                var (overview, (width, height)) = (watcher.Overview, GetTerminalSize());
+                if ((overview.At, screen, width, height).Equals(lastFrameKey))
                     continue;
-                drawn = (overview.At, screen, width, height);
-                var lines = Screen.Lines(overview, width, Math.Max(1, height - 1), screen);
-                Console.Write(Frame(lines, isStyled ? overview.Health.Level : null) + (height > 1 ? $"\e[{height};1H{TextWidth.Truncate(screen.Footer, width)}" : ""));
+                lastFrameKey = (overview.At, screen, width, height);
+                var lines = OverviewRenderer.RenderLines(overview, width, Math.Max(1, height - 1), screen);
+                Console.Write(RenderFrame(lines, isStyled ? overview.Health.Level : null) + (height > 1 ? $"\e[{height};1H{TextWidth.Truncate(screen.Footer, width)}" : ""));
             }
 
             return ExitCode.Success;
@@ -84,7 +84,7 @@ internal static class TopCommand
 
     /// <param name="lines">The lines to draw.</param>
     /// <param name="level">Selects the color of the headline. Null disables all styling.</param>
-    private static string Frame(IReadOnlyList<string> lines, Level? level)
+    private static string RenderFrame(IReadOnlyList<string> lines, Level? level)
     {
         var frame = new StringBuilder("\e[H");
         for (var i = 0; i < lines.Count; i++)
@@ -104,7 +104,7 @@ internal static class TopCommand
         return frame.Append("\e[J").ToString();
     }
 
-    private static (int Width, int Height) Size()
+    private static (int Width, int Height) GetTerminalSize()
     {
         const int defaultWidth = 80, defaultHeight = 24;
         var (width, height) = (Console.WindowWidth, Console.WindowHeight);

@@ -6,7 +6,7 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik ui</c>: serves the web dashboard on localhost.</summary>
 internal static class UiCommand
 {
-    private static readonly Option<int?> Port = StreamOptions.Number<int>(
+    private static readonly Option<int?> Port = StreamOptions.CreateIntegerOption<int>(
         "--port", "The local port of the dashboard. Default: a free port.", 0, ushort.MaxValue);
 
     public static Command Create()
@@ -18,15 +18,15 @@ internal static class UiCommand
         };
         WatchOptions.AddTo(command);
         command.Options.Remove(NodeOptions.Json);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, NodeSettings.ForObserver(parsed).WithRttProbes(), RunAsync, cancellation));
+        command.SetAction((parseResult, cancellation) => Node.RunAsync(parseResult, NodeSettings.CreateForObserver(parseResult).WithRttProbes(), RunAsync, cancellation));
         return command;
     }
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.Watch(node);
-        await using var page = new DashboardServer(watcher, PeerText.Of(node.Network.Local.Address), node.Parsed.GetValue(Port) ?? 0);
-        Console.WriteLine(page.Url);
+        await using var watcher = WatchOptions.StartWatcher(node);
+        await using var server = new DashboardServer(watcher, PeerText.Format(node.Network.Local.Address), node.ParseResult.GetValue(Port) ?? 0);
+        Console.WriteLine(server.Url);
         await Task.Delay(Timeout.Infinite, cancellation).ConfigureAwait(false);
         return ExitCode.Success;
     }

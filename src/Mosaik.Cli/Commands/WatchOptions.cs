@@ -9,7 +9,7 @@ internal static class WatchOptions
 {
     private static readonly TimeSpan DefaultInterval = TimeSpan.FromMilliseconds(500);
 
-    private static readonly Option<TimeSpan?> Interval = NodeOptions.Timer(
+    private static readonly Option<TimeSpan?> Interval = NodeOptions.CreateTimeoutOption(
         "--interval", "How often each node is polled; at least 100ms. Default: 500ms.");
 
     private static readonly Option<string[]> Names = new("--name")
@@ -35,15 +35,15 @@ internal static class WatchOptions
         });
     }
 
-    public static TimeSpan IntervalOf(ParseResult parsed) => parsed.GetValue(Interval) ?? DefaultInterval;
+    public static TimeSpan GetInterval(ParseResult parseResult) => parseResult.GetValue(Interval) ?? DefaultInterval;
 
-    public static Watcher Watch(Node node) =>
-        node.Network.Monitor.Watch(new WatchSettings { Interval = IntervalOf(node.Parsed), Names = node.Parsed.GetValue(Names) ?? [] });
+    public static Watcher StartWatcher(Node node) =>
+        node.Network.Monitor.CreateWatcher(new WatchSettings { Interval = GetInterval(node.ParseResult), Names = node.ParseResult.GetValue(Names) ?? [] });
 
-    /// <summary>Returns the network overview as soon as it is complete, or after <paramref name="wait"/>.</summary>
+    /// <summary>Returns the network overview as soon as it is complete, or after <paramref name="timeout"/>.</summary>
     /// <exception cref="ToolException">No node was found.</exception>
-    public static async Task<NetworkOverview> SettleAsync(Node node, Watcher watcher, TimeSpan wait, CancellationToken cancellation) =>
-        await watcher.SettleAsync(wait, cancellation) is { Nodes.Count: > 0 } overview
+    public static async Task<NetworkOverview> WaitForOverviewAsync(Node node, Watcher watcher, TimeSpan timeout, CancellationToken cancellation) =>
+        await watcher.WaitUntilSettledAsync(timeout, cancellation) is { Nodes.Count: > 0 } overview
             ? overview
-            : throw await SeedDiagnostics.NoPeersErrorAsync(node, wait, cancellation);
+            : throw await SeedDiagnostics.CreateNoPeersErrorAsync(node, timeout, cancellation);
 }

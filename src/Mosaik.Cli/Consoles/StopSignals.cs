@@ -8,22 +8,22 @@ namespace Mosaik.Cli.Consoles;
 /// </summary>
 internal static class StopSignals
 {
-    private static readonly CancellationTokenSource Stop = new();
+    private static readonly CancellationTokenSource StopSource = new();
 
     // Never disposed: Windows cannot remove a handler while one is running, and a handler may run until the process exits.
     private static readonly List<PosixSignalRegistration> Registrations = [];
 
     /// <summary>Registers the handlers for the lifetime of the process.</summary>
-    public static CancellationToken Listen()
+    public static CancellationToken Register()
     {
         Registrations.AddRange(SystemConsole.Current.StopSignals.Select(static signal => PosixSignalRegistration.Create(signal, OnSignal)));
-        return Stop.Token;
+        return StopSource.Token;
     }
 
     private static void OnSignal(PosixSignalContext context)
     {
         context.Cancel = true;
-        Stop.Cancel();
+        StopSource.Cancel();
         if (SystemConsole.Current.TerminatesAfterHandler(context.Signal))
             Thread.Sleep(Timeout.Infinite); // until Main returns, or the OS kills the process after about 5 s
     }

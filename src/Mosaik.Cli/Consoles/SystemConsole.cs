@@ -11,7 +11,7 @@ internal class SystemConsole
 {
     private const int StdoutDescriptor = 1;
     private const int BrokenPipe = 32; // EPIPE
-    private const int TerminalGone = 5; // EIO on a terminal
+    private const int TerminalClosed = 5; // EIO on a terminal
 
     public static SystemConsole Current { get; } = OperatingSystem.IsWindows() ? new WindowsConsole() : new SystemConsole();
 
@@ -24,18 +24,18 @@ internal class SystemConsole
     public virtual Encoding ErrorEncoding => Console.Error.Encoding;
 
     /// <summary>Called once, before anything is read or written.</summary>
-    public virtual void Prepare()
+    public virtual void Initialize()
     {
         // Unix terminals need no setup.
     }
 
-    public virtual void Restore()
+    public virtual void RestoreSettings()
     {
         // Nothing was changed.
     }
 
     /// <summary>Enables escape sequences on stdout. Returns false if the terminal does not support them.</summary>
-    public virtual bool TryUseEscapes() => true;
+    public virtual bool TryEnableEscapeSequences() => true;
 
     /// <summary>Whether the OS terminates the process as soon as the signal's handler returns.</summary>
     public virtual bool TerminatesAfterHandler(PosixSignal signal) => false;
@@ -48,8 +48,8 @@ internal class SystemConsole
     public virtual Stream OpenOutput() => Console.OpenStandardOutput();
 
     /// <summary>Returns the OS handle of stdout. Disposing the handle does not close stdout.</summary>
-    public virtual SafeFileHandle OutputHandle() => new(StdoutDescriptor, ownsHandle: false);
+    public virtual SafeFileHandle GetOutputHandle() => new(StdoutDescriptor, ownsHandle: false);
 
-    public virtual bool HasNoReader(IOException error) =>
-        error.HResult == BrokenPipe || (error.HResult == TerminalGone && !Console.IsOutputRedirected && !Console.IsInputRedirected);
+    public virtual bool IsOutputClosedError(IOException error) =>
+        error.HResult == BrokenPipe || (error.HResult == TerminalClosed && !Console.IsOutputRedirected && !Console.IsInputRedirected);
 }

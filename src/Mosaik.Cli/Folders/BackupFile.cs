@@ -16,7 +16,7 @@ namespace Mosaik.Cli.Folders;
 /// <param name="Files">The files, verified against the backup's checksums.</param>
 internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSecret, FrozenFolder Files) : IDisposable
 {
-    private const uint Format = 1;
+    private const uint FormatVersion = 1;
     private const int HeaderBytes = 96, HeaderChecksumOffset = 88, NameBytes = 24, FileHeaderBytes = NameBytes + sizeof(long), ChecksumBytes = sizeof(ulong);
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAK1"u8;
@@ -27,8 +27,8 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
         NewFile.Write(path, "a backup", target =>
         {
-            var length = files.Aggregate((long)HeaderBytes, (at, file) =>
-                Append(target, at, file.Name, file.Name == StoredGroup.MetadataFileName ? WithClusterId(file.File, node) : file.File, cancellation));
+            var length = files.Aggregate((long)HeaderBytes, (position, file) =>
+                Append(target, position, file.Name, file.Name == StoredGroup.MetadataFileName ? WithClusterId(file.File, node) : file.File, cancellation));
             target.Write(0, CreateHeader(node, group, length));
             return length;
         });
@@ -46,7 +46,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         }
         catch (NotSupportedException)
         {
-            throw NotARegularFile(path);
+            throw CreateNotRegularFileError(path);
         }
 
         try
@@ -62,7 +62,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         {
             source.Dispose();
             if (error is NotSupportedException)
-                throw NotARegularFile(path);
+                throw CreateNotRegularFileError(path);
             throw;
         }
     }
@@ -84,8 +84,8 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
     {
         var header = new byte[HeaderBytes];
         Magic.CopyTo(header);
-        BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(8), Format);
-        header[12] = node.HasKey ? (byte)0 : (byte)1;
+        BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(8), FormatVersion);
+        header[12] = node.HasIdentityKey ? (byte)0 : (byte)1;
         group.CopyTo(header.AsSpan(16));
         node.Network.CopyTo(header.AsSpan(48));
         BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(80), length);
@@ -93,23 +93,23 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         return header;
     }
 
-    private static long Append(IDiskFile target, long at, string name, FrozenFile file, CancellationToken cancellation)
+    private static long Append(IDiskFile target, long position, string name, FrozenFile file, CancellationToken cancellation)
     {
         var (header, checksum) = (new byte[FileHeaderBytes], new XxHash3());
         Encoding.ASCII.GetBytes(name, header);
         BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(NameBytes), file.Length);
         checksum.Append(header);
-        target.Write(at, header);
-        at += header.Length;
+        target.Write(position, header);
+        position += header.Length;
         foreach (var (offset, chunk) in file.ReadChunks(cancellation))
         {
             checksum.Append(chunk.Span);
-            target.Write(at + offset, chunk.Span);
+            target.Write(position + offset, chunk.Span);
         }
 
         BinaryPrimitives.WriteUInt64LittleEndian(header, checksum.GetCurrentHashAsUInt64());
-        target.Write(at + file.Length, header.AsSpan(0, ChecksumBytes));
-        return at + file.Length + ChecksumBytes;
+        target.Write(position + file.Length, header.AsSpan(0, ChecksumBytes));
+        return position + file.Length + ChecksumBytes;
     }
 
     private static byte[] ReadHeader(SystemFile source, string path)
@@ -122,8 +122,8 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
             throw new ToolException(
                 $"'{path}' is truncated: it has only {source.Length} bytes; copy it again, or use another backup");
         if (BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(HeaderChecksumOffset)) != XxHash3.HashToUInt64(header.AsSpan(0, HeaderChecksumOffset)))
-            throw Corrupted(path, "in its header");
-        if (BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(8)) is not Format and var format)
+            throw CreateCorruptionError(path, "in its header");
+        if (BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(8)) is not FormatVersion and var format)
             throw new ToolException(
                 $"'{path}' has format {format}, which was written by a later version of Mosaik; "
                 + "restore it with that version");
@@ -132,48 +132,48 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
             throw new ToolException(
                 $"'{path}' is truncated: it has {source.Length} of {length} bytes; copy it again, "
                 + "or use another backup");
-        return source.Length == length ? header : throw Corrupted(path, "by extra bytes at its end");
+        return source.Length == length ? header : throw CreateCorruptionError(path, "by extra bytes at its end");
     }
 
     private static Dictionary<string, FrozenFile> ReadFiles(SystemFile source, string path, CancellationToken cancellation)
     {
         var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
         var header = new byte[FileHeaderBytes];
-        for (long at = HeaderBytes; at < source.Length;)
+        for (long position = HeaderBytes; position < source.Length;)
         {
-            source.Read(at, header);
+            source.Read(position, header);
             var name = Encoding.ASCII.GetString(header, 0, NameBytes).TrimEnd('\0');
             var length = BinaryPrimitives.ReadInt64LittleEndian(header.AsSpan(NameBytes));
 
             // Validate the name, because it becomes part of a path.
-            if (!(name == StoredGroup.MetadataFileName || FrozenFolder.IsJournalFile(name)) || length < 0 || length > source.Length - at - FileHeaderBytes - ChecksumBytes)
-                throw Corrupted(path, $"at byte {at}");
-            var (file, checksum) = (new FrozenFile(source, at + FileHeaderBytes, length), new XxHash3());
+            if (!(name == StoredGroup.MetadataFileName || FrozenFolder.IsJournalFile(name)) || length < 0 || length > source.Length - position - FileHeaderBytes - ChecksumBytes)
+                throw CreateCorruptionError(path, $"at byte {position}");
+            var (file, checksum) = (new FrozenFile(source, position + FileHeaderBytes, length), new XxHash3());
             checksum.Append(header);
             foreach (var (_, chunk) in file.ReadChunks(cancellation))
                 checksum.Append(chunk.Span);
-            source.Read(at += FileHeaderBytes + length, header.AsSpan(0, ChecksumBytes));
-            if (BinaryPrimitives.ReadUInt64LittleEndian(header) != checksum.GetCurrentHashAsUInt64() || !files.TryAdd(name, WithUnusedBlocks(file)))
-                throw Corrupted(path, $"in its copy of '{name}'");
-            at += ChecksumBytes;
+            source.Read(position += FileHeaderBytes + length, header.AsSpan(0, ChecksumBytes));
+            if (BinaryPrimitives.ReadUInt64LittleEndian(header) != checksum.GetCurrentHashAsUInt64() || !files.TryAdd(name, RestorePadding(file)))
+                throw CreateCorruptionError(path, $"in its copy of '{name}'");
+            position += ChecksumBytes;
         }
 
         return files;
     }
 
     /// <summary>Restores a log segment's trailing zeros, which backups omit. Without them the segment would appear truncated.</summary>
-    private static FrozenFile WithUnusedBlocks(FrozenFile file)
+    private static FrozenFile RestorePadding(FrozenFile file)
     {
         var block = new byte[JournalBlock.Size];
         file.Read(0, block);
         return SegmentHeader.TryRead(block, out var header) && header.Length > file.Length ? new FrozenFile(file, 0, header.Length) : file;
     }
 
-    private static ToolException NotARegularFile(string path) =>
+    private static ToolException CreateNotRegularFileError(string path) =>
         new(
             $"'{path}' is a pipe, but a backup must be a regular file because it is read twice; "
             + "save it to a file first");
 
-    private static ToolException Corrupted(string path, string where) =>
-        new($"'{path}' is corrupted {where}; copy it again, or use another backup");
+    private static ToolException CreateCorruptionError(string path, string location) =>
+        new($"'{path}' is corrupted {location}; copy it again, or use another backup");
 }

@@ -20,16 +20,16 @@ internal sealed class FrozenFile : IDiskFile
 
     public long Length { get; }
 
-    public void Read(long at, Span<byte> into)
+    public void Read(long offset, Span<byte> destination)
     {
-        var count = (int)Math.Clamp(Length - at, 0, into.Length);
-        into[count..].Clear();
+        var count = (int)Math.Clamp(Length - offset, 0, destination.Length);
+        destination[count..].Clear();
         if (count == 0)
             return;
         if (_source is null)
-            _bytes.Span.Slice((int)at, count).CopyTo(into);
+            _bytes.Span.Slice((int)offset, count).CopyTo(destination);
         else
-            _source.Read(_start + at, into[..count]);
+            _source.Read(_start + offset, destination[..count]);
     }
 
     public byte[] ReadAll()
@@ -46,16 +46,16 @@ internal sealed class FrozenFile : IDiskFile
     public IEnumerable<(long At, ReadOnlyMemory<byte> Bytes)> ReadChunks(CancellationToken cancellation)
     {
         var buffer = new byte[Math.Min(Length, ChunkBytes)];
-        for (long at = 0; at < Length; at += buffer.Length)
+        for (long offset = 0; offset < Length; offset += buffer.Length)
         {
             cancellation.ThrowIfCancellationRequested();
-            var chunk = buffer.AsMemory(0, (int)Math.Min(buffer.Length, Length - at));
-            Read(at, chunk.Span);
-            yield return (at, chunk);
+            var chunk = buffer.AsMemory(0, (int)Math.Min(buffer.Length, Length - offset));
+            Read(offset, chunk.Span);
+            yield return (offset, chunk);
         }
     }
 
-    public void Write(long at, ReadOnlySpan<byte> bytes)
+    public void Write(long offset, ReadOnlySpan<byte> bytes)
     {
         // Safe to ignore: the only write occurs when a journal is opened, and it rewrites the last batch with the same bytes.
     }

@@ -25,12 +25,12 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
-            List<IDisposable> opened = [];
-            FrozenFolder? frozen = null;
+            List<IDisposable> openFiles = [];
+            FrozenFolder? view = null;
             try
             {
-                if ((frozen = TryFreeze(path, opened)) is not null)
-                    return frozen;
+                if ((view = TryCapture(path, openFiles)) is not null)
+                    return view;
             }
             catch (FileNotFoundException) when (attempt + 1 < MaxAttempts)
             {
@@ -38,8 +38,8 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             }
             finally
             {
-                if (frozen is null)
-                    opened.ForEach(static file => file.Dispose());
+                if (view is null)
+                    openFiles.ForEach(static file => file.Dispose());
             }
         }
 
@@ -98,28 +98,28 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             source.Dispose();
     }
 
-    private static FrozenFolder? TryFreeze(string path, List<IDisposable> opened)
+    private static FrozenFolder? TryCapture(string path, List<IDisposable> openFiles)
     {
         // Read the metadata before listing the segments. The node creates the first segment before the metadata, so this order ensures that
         // a view with metadata also has a segment.
         var metadata = ReadText(path, StoredGroup.MetadataFileName);
-        var names = NamesIn(path);
+        var names = ListJournalFiles(path);
         var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
         foreach (var name in names)
         {
             var file = new SystemFile(System.IO.Path.Combine(path, name), FileAccess.Read);
-            opened.Add(file);
+            openFiles.Add(file);
             files[name] = new FrozenFile(file, 0, file.Length);
         }
 
         // Listing a directory is not atomic, so list it again and retry if it has changed.
-        if (!names.SequenceEqual(NamesIn(path), StringComparer.Ordinal))
+        if (!names.SequenceEqual(ListJournalFiles(path), StringComparer.Ordinal))
             return null;
-        if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } last)
-            files[last] = CopyActiveSegment(files[last]);
+        if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } activeSegment)
+            files[activeSegment] = CopyActiveSegment(files[activeSegment]);
         if (metadata is not null)
             files[StoredGroup.MetadataFileName] = metadata;
-        return new FrozenFolder(path, files, opened);
+        return new FrozenFolder(path, files, openFiles);
     }
 
     /// <summary>
@@ -130,8 +130,8 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     internal static FrozenFile CopyActiveSegment(FrozenFile segment)
     {
         var bytes = segment.ReadAll();
-        if (SegmentScan.Of(bytes) is { HasGap: true } first && SegmentScan.Of(segment.ReadAll())?.End > first.End)
-            bytes.AsSpan((int)first.End).Clear();
+        if (SegmentScan.Scan(bytes) is { HasGap: true } firstScan && SegmentScan.Scan(segment.ReadAll())?.EndOffset > firstScan.EndOffset)
+            bytes.AsSpan((int)firstScan.EndOffset).Clear();
         return new FrozenFile(bytes);
     }
 
@@ -142,7 +142,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     private static bool IsReadAtStart(string name) =>
         IsJournalFile(name) || name == JournalFiles.PreallocatedName || name.EndsWith(JournalFiles.MarkerExtension, StringComparison.Ordinal);
 
-    private static string[] NamesIn(string path) =>
+    private static string[] ListJournalFiles(string path) =>
         [.. Directory.EnumerateFiles(path).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsReadAtStart).Order(StringComparer.Ordinal)];
 
     private static FrozenFile? ReadText(string path, string name)

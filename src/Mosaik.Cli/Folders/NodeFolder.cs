@@ -12,7 +12,7 @@ namespace Mosaik.Cli.Folders;
 internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
 {
     /// <summary>Whether the directory stores a generated identity key. Otherwise the key comes from the node's configuration.</summary>
-    public bool HasKey => File.Exists(System.IO.Path.Combine(Path, "key"));
+    public bool HasIdentityKey => File.Exists(System.IO.Path.Combine(Path, "key"));
 
     /// <summary>Whether a process holds the directory's lock.</summary>
     public bool IsInUse
@@ -33,7 +33,7 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
     }
 
     /// <summary>The ids of the stored groups, in ascending order.</summary>
-    public IReadOnlyList<GroupId> Groups => System.IO.Path.Combine(Path, DataFolder.GroupsName) is var groups && Directory.Exists(groups)
+    public IReadOnlyList<GroupId> GroupIds => System.IO.Path.Combine(Path, DataFolder.GroupsName) is var groups && Directory.Exists(groups)
         ? [.. Directory.EnumerateDirectories(groups).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsId).Select(GroupId.From).Order()]
         : [];
 
@@ -56,7 +56,7 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
             IsId(values["network"]) ? NetworkId.From(values["network"]) : throw TextFile.InvalidLineError(name, "network"));
     }
 
-    public string PathOf(GroupId group) => System.IO.Path.Combine(Path, DataFolder.GroupsName, group.ToString());
+    public string GetGroupPath(GroupId group) => System.IO.Path.Combine(Path, DataFolder.GroupsName, group.ToString());
 
     /// <summary>Locks the directory, which prevents the node from starting.</summary>
     public IDisposable Lock() =>
@@ -67,14 +67,14 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
     public GroupId ResolveGroup(string text)
     {
         var store = StoreId.From(text).ToString();
-        return Groups.Where(id => GroupIdPrefix.Matches(id, text) || (TryReadMetadata(id) is { } metadata
+        return GroupIds.Where(id => GroupIdPrefix.Matches(id, text) || (TryReadMetadata(id) is { } metadata
                 && (metadata.Name == text || metadata.Label == text || metadata.Label.Contains(store, StringComparison.Ordinal))))
             .ToArray() switch
         {
-            [var one] => one,
+            [var match] => match,
             [] => throw new ToolException($"'{Path}' has no group '{text}'; run 'mosaik group list' to see its groups"),
-            var several => throw new ToolException(
-                $"'{text}' matches several groups; use one of these ids: {string.Join(", ", several)}"),
+            var matches => throw new ToolException(
+                $"'{text}' matches several groups; use one of these ids: {string.Join(", ", matches)}"),
         };
     }
 
@@ -83,7 +83,7 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
     {
         try
         {
-            using var folder = FrozenFolder.CaptureTextFile(PathOf(group), StoredGroup.MetadataFileName);
+            using var folder = FrozenFolder.CaptureTextFile(GetGroupPath(group), StoredGroup.MetadataFileName);
             return GroupFile.Read(folder);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

@@ -17,28 +17,28 @@ internal static class Recovery
     private const string StagingName = "restoring.tmp";
 
     /// <summary>Throws if the peer cannot become the only voter with this data.</summary>
-    public static void Check(StoredGroup group, PeerId peer)
+    public static void ValidateSoleVoter(StoredGroup group, PeerId peer)
     {
         if (group.Log.Last.Index.IsZero)
             throw new ToolException("this member has no log entries for the group; use another member");
-        if (!group.Safety.Admits(peer))
+        if (!group.Safety.AllowsVoter(peer))
             throw new ToolException(
                 $"node {peer} is not a voter of {group.Metadata.Safety}; use the identity of one of these voters");
     }
 
     public static void MakeSoleVoter(NodeFolder node, StoredGroup group) =>
-        MakeSoleVoter(new SystemDisk(node.PathOf(group.Id)), group, group.Metadata, node.Peer, isRestore: false);
+        MakeSoleVoter(new SystemDisk(node.GetGroupPath(group.Id)), group, group.Metadata, node.Peer, isRestore: false);
 
     /// <summary>Atomically restores a backup into a group directory that is missing or empty.</summary>
     public static void Restore(NodeFolder node, BackupFile backup, StoredGroup group, CancellationToken cancellation)
     {
-        var (root, target) = (new SystemDisk(node.Path), node.PathOf(group.Id));
+        var (root, target) = (new SystemDisk(node.Path), node.GetGroupPath(group.Id));
         if (Directory.Exists(target) && Directory.EnumerateFileSystemEntries(target).Any())
             throw new ToolException(
                 $"'{target}' is not empty, and a restore never overwrites data; move that directory away, "
                 + "or restore into another data directory");
-        var staging = Path.Combine(root.Path, StagingName);
-        Remove(staging);
+        var stagingPath = Path.Combine(root.Path, StagingName);
+        DeleteDirectory(stagingPath);
         try
         {
             var folder = root.Open(StagingName);
@@ -53,14 +53,14 @@ internal static class Recovery
             if (group.HasVoterSet)
                 MakeSoleVoter(folder, group, metadata, node.Peer, isRestore: true);
             var groups = root.Open(DataFolder.GroupsName);
-            Remove(target);
-            Directory.Move(staging, target);
+            DeleteDirectory(target);
+            Directory.Move(stagingPath, target);
             groups.FlushDirectory();
             root.FlushDirectory();
         }
         finally
         {
-            Remove(staging);
+            DeleteDirectory(stagingPath);
         }
     }
 
@@ -78,8 +78,8 @@ internal static class Recovery
     private static void Copy(FrozenFile source, IDisk folder, string name, Incarnation incarnation, CancellationToken cancellation)
     {
         using var file = folder.CreateFile(name);
-        foreach (var (at, chunk) in source.ReadChunks(cancellation))
-            file.Write(at, chunk.Span);
+        foreach (var (offset, chunk) in source.ReadChunks(cancellation))
+            file.Write(offset, chunk.Span);
         var block = new byte[JournalBlock.Size];
         source.Read(0, block);
         if (SegmentHeader.TryRead(block, out var header))
@@ -91,7 +91,7 @@ internal static class Recovery
         file.Flush();
     }
 
-    private static void Remove(string folder)
+    private static void DeleteDirectory(string folder)
     {
         if (Directory.Exists(folder))
             Directory.Delete(folder, recursive: true);

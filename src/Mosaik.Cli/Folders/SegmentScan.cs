@@ -4,17 +4,17 @@ namespace Mosaik.Cli.Folders;
 
 /// <summary>The result of scanning the batches of a log segment.</summary>
 /// <param name="Header">The segment header.</param>
-/// <param name="End">The offset after the last consecutive valid batch.</param>
-/// <param name="NextBatch">The sequence number of the batch that is expected at <paramref name="End"/>.</param>
+/// <param name="EndOffset">The offset after the last consecutive valid batch.</param>
+/// <param name="NextBatch">The sequence number of the batch that is expected at <paramref name="EndOffset"/>.</param>
 /// <param name="HasGap">
-/// Whether valid batches exist beyond <paramref name="End"/>, which means that a batch in between is missing or corrupted.
+/// Whether valid batches exist beyond <paramref name="EndOffset"/>, which means that a batch in between is missing or corrupted.
 /// </param>
 /// <param name="IsTruncated">Whether the file is shorter than when it was created.</param>
-internal sealed record SegmentScan(SegmentHeader Header, long End, ulong NextBatch, bool HasGap, bool IsTruncated)
+internal sealed record SegmentScan(SegmentHeader Header, long EndOffset, ulong NextBatch, bool HasGap, bool IsTruncated)
 {
     /// <summary>Verifies all checksums. Returns null if the header is corrupted.</summary>
     /// <exception cref="JournalFormatException">A later version wrote the segment.</exception>
-    public static SegmentScan? Of(ReadOnlySpan<byte> bytes)
+    public static SegmentScan? Scan(ReadOnlySpan<byte> bytes)
     {
         if (!SegmentHeader.TryRead(bytes, out var header))
             return null;

@@ -12,19 +12,19 @@ namespace Mosaik.Cli.Folders;
 /// <param name="Metadata">The group's metadata.</param>
 /// <param name="Safety">The parsed safety mode.</param>
 /// <param name="Log">The log entries after the snapshot, which are readable while the folder is open.</param>
-/// <param name="Restored">The term, commit index and snapshot.</param>
-internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety, ILogStore Log, RestoredLog Restored)
+/// <param name="RestoredState">The term, commit index and snapshot.</param>
+internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety, ILogStore Log, RestoredLog RestoredState)
 {
     public const string MetadataFileName = "group";
 
-    /// <summary>The prefix of the text that <see cref="ProblemOf"/> returns for corrupted data.</summary>
-    public const string Corrupted = "corrupted: ";
+    /// <summary>The prefix of the text that <see cref="DescribeError"/> returns for corrupted data.</summary>
+    public const string CorruptedPrefix = "corrupted: ";
 
     /// <summary>Whether the group has a voter set, and therefore needs a quorum.</summary>
     public bool HasVoterSet => Safety.VoterCount > 0;
 
     /// <summary>The index of the last entry that is known to be committed.</summary>
-    public ulong Committed => Math.Min(Restored.HardState.Committed.Value, Log.Last.Index.Value);
+    public ulong CommitIndex => Math.Min(RestoredState.HardState.CommitIndex.Value, Log.Last.Index.Value);
 
     /// <summary>Reads and verifies a group's files in the same way as a node does at startup.</summary>
     /// <exception cref="IOException">The files are corrupted, or were written by a later version.</exception>
@@ -35,31 +35,31 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
             throw new JournalDamagedException("the node detected this at an earlier start");
         JournalFiles.CheckNewest(folder);
         var (log, random) = (new StoredLog(folder), RandomSource.Cryptographic);
-        using var files = JournalFiles.Open(folder, id, Incarnation.Random(random), random, log, out var restored);
+        using var files = JournalFiles.Open(folder, id, Incarnation.Random(random), random, log, out var restoredState);
         return files.SegmentNumber > 0
-            ? new StoredGroup(id, metadata, SafetyOf(metadata), log, restored)
+            ? new StoredGroup(id, metadata, ParseSafety(metadata), log, restoredState)
             : throw new JournalDamagedException("all log segments are missing");
     }
 
     /// <summary>Describes a read error, without a trailing period so that the text can be embedded in another message.</summary>
-    public static string ProblemOf(Exception error) =>
-        error is JournalDamagedException ? Corrupted + error.Message : error.Message.TrimEnd('.');
+    public static string DescribeError(Exception error) =>
+        error is JournalDamagedException ? CorruptedPrefix + error.Message : error.Message.TrimEnd('.');
 
     /// <summary>Returns the files that a node needs to start. Segments omit the unused space after their last batch.</summary>
-    public IEnumerable<(string Name, FrozenFile File)> RequiredFiles(FrozenFolder folder)
+    public IEnumerable<(string Name, FrozenFile File)> GetRequiredFiles(FrozenFolder folder)
     {
         yield return (MetadataFileName, folder[MetadataFileName]);
-        var firstBatch = Restored.Snapshot?.Header.FirstBatch ?? 1;
-        if (Restored.Snapshot is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenFolder.SnapshotExtension}") is var state)
-            yield return (state, folder[state]);
+        var firstBatch = RestoredState.Snapshot?.Header.FirstBatch ?? 1;
+        if (RestoredState.Snapshot is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenFolder.SnapshotExtension}") is var snapshotName)
+            yield return (snapshotName, folder[snapshotName]);
         foreach (var name in folder.List(FrozenFolder.SegmentExtension))
         {
-            if (SegmentScan.Of(folder[name].ReadAll()) is { } scan && scan.Header.FirstBatch >= firstBatch)
-                yield return (name, new FrozenFile(folder[name], 0, scan.End));
+            if (SegmentScan.Scan(folder[name].ReadAll()) is { } scan && scan.Header.FirstBatch >= firstBatch)
+                yield return (name, new FrozenFile(folder[name], 0, scan.EndOffset));
         }
     }
 
-    private static Safety SafetyOf(GroupFile metadata)
+    private static Safety ParseSafety(GroupFile metadata)
     {
         try
         {

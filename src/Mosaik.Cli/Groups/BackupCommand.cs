@@ -11,33 +11,33 @@ namespace Mosaik.Cli.Groups;
 internal static class BackupCommand
 {
     private static readonly Argument<string> Target =
-        GroupCommands.NonEmptyArgument("FILE", "The backup file to create. It must not exist.");
+        GroupCommands.CreateNonEmptyArgument("FILE", "The backup file to create. It must not exist.");
 
     public static Command Create()
     {
         var command = new Command(
             "backup", "Writes one member's copy of a group to a backup file. Safe to use while the node is running.")
         {
-            GroupCommands.Group, Target, GroupCommands.Data,
+            GroupCommands.Group, Target, GroupCommands.DataDirectory,
         };
-        command.SetAction(static (parsed, cancellation) => GroupCommands.RunAsync("the backup was written", () => RunAsync(parsed, cancellation)));
+        command.SetAction(static (parseResult, cancellation) => GroupCommands.RunAsync("the backup was written", () => RunAsync(parseResult, cancellation)));
         return command;
     }
 
-    private static async Task RunAsync(ParseResult parsed, CancellationToken cancellation)
+    private static async Task RunAsync(ParseResult parseResult, CancellationToken cancellation)
     {
-        var (node, id) = GroupCommands.ResolveGroup(parsed);
-        var before = ReadMigrations(node, id, cancellation);
-        using var folder = FrozenFolder.Capture(node.PathOf(id));
+        var (node, id) = GroupCommands.ResolveGroup(parseResult);
+        var migrationsBeforeCapture = ReadMigrations(node, id, cancellation);
+        using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
 
         // A partly copied collection that is restored without its source would open as if it were complete.
-        if (ReadMigrations(node, id, cancellation).Exists(record => !record.IsComplete || !before.Contains(record)))
+        if (ReadMigrations(node, id, cancellation).Exists(record => !record.IsComplete || !migrationsBeforeCapture.Contains(record)))
             throw new ToolException("a migration has not finished copying into this collection; try again later, or use 'mosaik group backup-all', which includes the source");
-        var group = GroupCommands.Read(folder, id);
+        var group = GroupCommands.ReadGroup(folder, id);
         if (group.Log.Last.Index.IsZero)
             throw new ToolException("this member has no log entries for the group, so there is nothing to back up");
-        var bytes = BackupFile.Write(parsed.GetRequiredValue(Target), node, id, group.RequiredFiles(folder), cancellation);
-        await parsed.InvocationConfiguration.Output.WriteLineAsync(
+        var bytes = BackupFile.Write(parseResult.GetRequiredValue(Target), node, id, group.GetRequiredFiles(folder), cancellation);
+        await parseResult.InvocationConfiguration.Output.WriteLineAsync(
             $"backed up group {id:S} up to entry {group.Log.Last.Index} ({GroupCommands.FormatSize(bytes)})");
     }
 
@@ -46,13 +46,13 @@ internal static class BackupCommand
     {
         List<MigrationRecord> records = [];
         var prefix = $"{node.TryReadMetadata(target)?.Name}.migration-";
-        foreach (var id in node.Groups.Where(id => node.TryReadMetadata(id)?.Name?.StartsWith(prefix, StringComparison.Ordinal) == true))
+        foreach (var id in node.GroupIds.Where(id => node.TryReadMetadata(id)?.Name?.StartsWith(prefix, StringComparison.Ordinal) == true))
         {
-            using var folder = FrozenFolder.Capture(node.PathOf(id));
+            using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
             var register = new Replica(new RegisterCore(null), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero);
-            foreach (var item in ExportCommand.ItemsOf(GroupCommands.Read(folder, id), register, cancellation))
+            foreach (var item in ExportCommand.RebuildItems(GroupCommands.ReadGroup(folder, id), register, cancellation))
             {
-                if (new PostcardReader(item.Part(0)).TryReadString(out var text))
+                if (new PostcardReader(item.GetPart(0)).TryReadString(out var text))
                     records.Add(MigrationRecord.Parse(text));
             }
         }

@@ -23,47 +23,47 @@ internal static class ExportCommand
         var command = new Command(
             "export", "Writes one member's copy of a collection or work queue as JSON Lines, without a network. Safe to use while the node is running.")
         {
-            GroupCommands.Group, ItemExport.Target, GroupCommands.Data,
+            GroupCommands.Group, ItemExport.DestinationArgument, GroupCommands.DataDirectory,
         };
-        command.SetAction(static (parsed, cancellation) =>
-            GroupCommands.RunAsync("the export was written", () => Task.Run(() => Run(parsed, cancellation), cancellation)));
+        command.SetAction(static (parseResult, cancellation) =>
+            GroupCommands.RunAsync("the export was written", () => Task.Run(() => Run(parseResult, cancellation), cancellation)));
         return command;
     }
 
-    private static void Run(ParseResult parsed, CancellationToken cancellation)
+    private static void Run(ParseResult parseResult, CancellationToken cancellation)
     {
-        var (node, id) = GroupCommands.ResolveGroup(parsed);
-        using var folder = FrozenFolder.Capture(node.PathOf(id));
-        var group = GroupCommands.Read(folder, id);
+        var (node, id) = GroupCommands.ResolveGroup(parseResult);
+        using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
+        var group = GroupCommands.ReadGroup(folder, id);
         var shape = CollectionShape.Parse(GroupFile.DescriptionOf(group.Metadata.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
         shape.ApplyLayout(group.Metadata.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
-        var state = shape.Kind.CreateOfflineReplica() is { } replica ? StateOf(group, replica, shape.Kind.AgreesOnTime, cancellation)
+        var state = shape.Kind.CreateOfflineReplica() is { } replica ? RebuildState(group, replica, shape.Kind.UsesLeaderTimestamps, cancellation)
             : shape.Kind is CollectionKind kind
-                ? kind.Export(ItemsOf(group, new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation))
+                ? kind.Export(RebuildItems(group, new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation))
             : throw new ToolException($"the directory of a {shape.Kind.Name} cannot be exported; use 'mosaik group backup'");
-        ItemExport.Write(parsed, state.Items.Select(shape.RowOf), state.Count, cancellation);
+        ItemExport.Write(parseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
     }
 
     private static CollectionCore CreateCore(CollectionShape shape)
     {
-        var keys = ValueForm<RawBytes>.Instance;
-        var compared = JsonForm.IsFormat(shape.WireNames[^1]) ? null : keys;
-        return shape.Kind == CollectionKind.Map ? new MapCore(keys, compared)
-            : shape.Kind == CollectionKind.Set ? new SetCore(keys)
+        var keyCodec = CanonicalCodec<RawBytes>.Instance;
+        var valueCodec = JsonTranscoder.IsFormatName(shape.WireNames[^1]) ? null : keyCodec;
+        return shape.Kind == CollectionKind.Map ? new MapCore(keyCodec, valueCodec)
+            : shape.Kind == CollectionKind.Set ? new SetCore(keyCodec)
             : shape.Kind == CollectionKind.Vec ? new VecCore()
             : shape.Kind == CollectionKind.Once ? new OnceCore()
-            : shape.Kind != CollectionKind.PriorityQueue ? new RegisterCore(compared)
+            : shape.Kind != CollectionKind.PriorityQueue ? new RegisterCore(valueCodec)
             : throw new ToolException("the directory of a queue does not record its capacity and order; use 'mosaik queue export' with a running member");
     }
 
-    public static Tree<StoredItem> ItemsOf(StoredGroup group, Replica replica, CancellationToken cancellation)
+    public static Tree<StoredItem> RebuildItems(StoredGroup group, Replica replica, CancellationToken cancellation)
     {
         Replay(group, (chunks, cursor) => new ItemSnapshotStore(replica).Restore(chunks, cursor), command => replica.Core.Apply(command.ToArray()), cancellation);
         return replica.Core.FreezeItems();
     }
 
-    private static ExportedState StateOf(StoredGroup group, OfflineReplica replica, bool agreesOnTime, CancellationToken cancellation)
+    private static ExportedState RebuildState(StoredGroup group, OfflineReplica replica, bool agreesOnTime, CancellationToken cancellation)
     {
         // If the group has a replicated clock (agreesOnTime), the first snapshot chunk holds the clock's time, and each command starts with
         // a timestamp.
@@ -95,7 +95,7 @@ internal static class ExportCommand
         try
         {
             var index = new LogIndex(1);
-            if (group.Restored.Snapshot is { Header.IsEntries: false } state)
+            if (group.RestoredState.Snapshot is { Header.IsEntries: false } state)
             {
                 restore(state.MachinePieces, state.Header.Cursor);
                 index = state.Header.Cursor.Index.Next;
@@ -104,7 +104,7 @@ internal static class ExportCommand
             for (; index <= group.Log.Last.Index; index = index.Next)
             {
                 cancellation.ThrowIfCancellationRequested();
-                var entry = group.Log.TryGet(index, out var found) ? found.Bytes : throw new InvalidDataException($"Entry {index} is missing.");
+                var entry = group.Log.TryGet(index, out var logEntry) ? logEntry.Bytes : throw new InvalidDataException($"Entry {index} is missing.");
                 if (!group.HasVoterSet || entry.Span is [(byte)EntryKind.Command, ..])
                     apply(entry.Span[(group.HasVoterSet ? 1 : 0)..]);
             }

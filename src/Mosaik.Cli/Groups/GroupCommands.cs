@@ -14,15 +14,15 @@ internal static partial class GroupCommands
     public const string GroupHelp =
         "The group's id (at least the first 6 digits), the name that the application gave it, or the type of a state machine.";
 
-    public static readonly Option<string> Data = new("--data")
+    public static readonly Option<string> DataDirectory = new("--data")
     {
         HelpName = "DIR",
         Description = "The data directory of a node.",
         Required = true,
-        CustomParser = static result => NodeOptions.Read(result, result.Tokens[0].Value, PathText.Read), // the option requires one value
+        CustomParser = static result => NodeOptions.ParseValue(result, result.Tokens[0].Value, PathText.Read), // the option requires one value
     };
 
-    public static readonly Argument<string> Group = NonEmptyArgument("GROUP", GroupHelp);
+    public static readonly Argument<string> Group = CreateNonEmptyArgument("GROUP", GroupHelp);
 
     public static Command Create() => new("group", "Checks, backs up and recovers groups and collections.")
     {
@@ -30,7 +30,7 @@ internal static partial class GroupCommands
         RestoreCommand.Create(), RecoverCommand.Create(), ExportCommand.Create(),
     };
 
-    public static Argument<string> NonEmptyArgument(string name, string description) => new(name)
+    public static Argument<string> CreateNonEmptyArgument(string name, string description) => new(name)
     {
         Description = description,
         Validators =
@@ -43,14 +43,14 @@ internal static partial class GroupCommands
         },
     };
 
-    public static (NodeFolder Node, GroupId Id) ResolveGroup(ParseResult parsed)
+    public static (NodeFolder Node, GroupId Id) ResolveGroup(ParseResult parseResult)
     {
-        var node = NodeFolder.Open(parsed.GetRequiredValue(Data));
-        return (node, node.ResolveGroup(parsed.GetRequiredValue(Group)));
+        var node = NodeFolder.Open(parseResult.GetRequiredValue(DataDirectory));
+        return (node, node.ResolveGroup(parseResult.GetRequiredValue(Group)));
     }
 
     /// <summary>Reads a group, or throws a <see cref="ToolException"/> if its files are unusable.</summary>
-    public static StoredGroup Read(FrozenFolder folder, GroupId id)
+    public static StoredGroup ReadGroup(FrozenFolder folder, GroupId id)
     {
         try
         {
@@ -59,12 +59,12 @@ internal static partial class GroupCommands
         catch (IOException error)
         {
             throw new ToolException(
-                $"'{folder.Path}' cannot be used ({StoredGroup.ProblemOf(error)}); use another member or backup");
+                $"'{folder.Path}' cannot be used ({StoredGroup.DescribeError(error)}); use another member or backup");
         }
     }
 
     /// <summary>Sanitizes text from a file for the terminal, and shortens the ids in it.</summary>
-    public static string ForDisplay(string text) => UntrustedText.SanitizeLine(LongId().Replace(text, static id => UniqueId.From(id.Value).ToString("S", null)));
+    public static string FormatForDisplay(string text) => UntrustedText.SanitizeLine(LongId().Replace(text, static id => UniqueId.From(id.Value).ToString("S", null)));
 
     public static string FormatSize(long bytes) => bytes switch
     {
@@ -74,8 +74,8 @@ internal static partial class GroupCommands
         _ => $"{bytes / 1073741824.0:0.#} GiB",
     };
 
-    /// <summary>Runs a long operation, and reports a cancellation as "interrupted before <paramref name="goal"/>".</summary>
-    public static async Task<int> RunAsync(string goal, Func<Task> work)
+    /// <summary>Runs a long operation, and reports a cancellation as "interrupted before <paramref name="completionText"/>".</summary>
+    public static async Task<int> RunAsync(string completionText, Func<Task> work)
     {
         try
         {
@@ -84,7 +84,7 @@ internal static partial class GroupCommands
         }
         catch (OperationCanceledException)
         {
-            throw new ToolException($"interrupted before {goal}");
+            throw new ToolException($"interrupted before {completionText}");
         }
     }
 

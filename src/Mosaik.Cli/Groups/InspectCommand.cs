@@ -11,7 +11,7 @@ namespace Mosaik.Cli.Groups;
 /// <summary><c>mosaik group inspect</c>: verifies the checksums of a group's files, and prints log entries.</summary>
 internal static class InspectCommand
 {
-    private const int ShownBytes = 32;
+    private const int MaxPreviewBytes = 32;
 
     private static readonly Option<LogRange?> Entries = new("--entries")
     {
@@ -27,57 +27,57 @@ internal static class InspectCommand
             "Verifies the checksums of a group's files, and exits with code 1 if a file is corrupted. "
             + "Safe to use while the node is running.")
         {
-            GroupCommands.Group, GroupCommands.Data, Entries,
+            GroupCommands.Group, GroupCommands.DataDirectory, Entries,
         };
         command.SetAction(Run);
         return command;
     }
 
-    private static int Run(ParseResult parsed)
+    private static int Run(ParseResult parseResult)
     {
-        var ((node, id), output) = (GroupCommands.ResolveGroup(parsed), parsed.InvocationConfiguration.Output);
-        using var folder = FrozenFolder.Capture(node.PathOf(id));
+        var ((node, id), output) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Output);
+        using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
         var checks = FileCheck.CheckAll(folder).ToList();
         var table = new TextTable(("FILE", 0), ("BYTES", 0), ("CONTENT", 0));
         foreach (var check in checks)
-            table.Add(check.Name, check.Bytes.ToString(), GroupCommands.ForDisplay(check.Content));
-        foreach (var line in table.Lines(int.MaxValue, table.Count))
+            table.Add(check.Name, check.Bytes.ToString(), GroupCommands.FormatForDisplay(check.Description));
+        foreach (var line in table.RenderLines(int.MaxValue, table.RowCount))
             output.WriteLine(line);
 
-        var group = GroupCommands.Read(folder, id);
+        var group = GroupCommands.ReadGroup(folder, id);
         output.WriteLine();
         output.WriteLine($"group:      {id}");
-        output.WriteLine($"label:      {GroupCommands.ForDisplay(group.Metadata.Label)}");
-        output.WriteLine($"safety:     {GroupCommands.ForDisplay(group.Metadata.Safety)}");
-        output.WriteLine($"condition:  {ListCommand.ConditionOf(group)}");
+        output.WriteLine($"label:      {GroupCommands.FormatForDisplay(group.Metadata.Label)}");
+        output.WriteLine($"safety:     {GroupCommands.FormatForDisplay(group.Metadata.Safety)}");
+        output.WriteLine($"condition:  {ListCommand.GetCondition(group)}");
         output.WriteLine(
-            $"term:       {group.Restored.HardState.Term}, voted for {group.Restored.HardState.Vote?.ToString() ?? "no node"}");
+            $"term:       {group.RestoredState.HardState.Term}, voted for {group.RestoredState.HardState.Vote?.ToString() ?? "no node"}");
         output.WriteLine($"last entry: {group.Log.Last.Index} (term {group.Log.Last.Term})");
-        output.WriteLine($"committed:  at least {group.Committed}");
-        if (parsed.GetValue(Entries) is { } range)
-            Show(group, range, output);
-        return checks.Find(static check => !check.IsIntact) is { } corrupted
+        output.WriteLine($"committed:  at least {group.CommitIndex}");
+        if (parseResult.GetValue(Entries) is { } range)
+            PrintEntries(group, range, output);
+        return checks.Find(static check => !check.IsIntact) is { } corruptedFile
             ? throw new ToolException(
-                $"'{corrupted.Name}' is corrupted. The node does not need this file to start, so no data is lost, "
+                $"'{corruptedFile.Name}' is corrupted. The node does not need this file to start, so no data is lost, "
                 + "but check the disk")
             : ExitCode.Success;
     }
 
-    private static void Show(StoredGroup group, LogRange wanted, TextWriter output)
+    private static void PrintEntries(StoredGroup group, LogRange requestedRange, TextWriter output)
     {
-        var available = group.Log.Available;
-        var (first, last) = (Math.Max(Math.Max(wanted.Start.Value, available.Start.Value), 1), Math.Min(wanted.End.Value, available.End.Value));
+        var availableRange = group.Log.Available;
+        var (first, last) = (Math.Max(Math.Max(requestedRange.Start.Value, availableRange.Start.Value), 1), Math.Min(requestedRange.End.Value, availableRange.End.Value));
         output.WriteLine();
-        if (group.Restored.Snapshot is { Header: { IsEntries: false } state } && wanted.Start <= state.Cursor.Index)
-            output.WriteLine($"entries up to {state.Cursor.Index} have been compacted into the snapshot");
+        if (group.RestoredState.Snapshot is { Header: { IsEntries: false } header } && requestedRange.Start <= header.Cursor.Index)
+            output.WriteLine($"entries up to {header.Cursor.Index} have been compacted into the snapshot");
         for (var index = first; index <= last; index++)
         {
             if (group.Log.TryGet(new LogIndex(index), out var entry))
-                output.WriteLine($"{index}  term {entry.Term}  {TextOf(entry.Bytes.Span, group)}");
+                output.WriteLine($"{index}  term {entry.Term}  {FormatEntry(entry.Bytes.Span, group)}");
         }
     }
 
-    private static string TextOf(ReadOnlySpan<byte> entry, StoredGroup group)
+    private static string FormatEntry(ReadOnlySpan<byte> entry, StoredGroup group)
     {
         if (group.HasVoterSet)
         {
@@ -89,7 +89,7 @@ internal static class InspectCommand
             entry = entry[Math.Min(entry.Length, 1)..];
         }
 
-        return $"command of {entry.Length} bytes: {Convert.ToHexStringLower(entry[..Math.Min(entry.Length, ShownBytes)])}{(entry.Length > ShownBytes ? "..." : "")}";
+        return $"command of {entry.Length} bytes: {Convert.ToHexStringLower(entry[..Math.Min(entry.Length, MaxPreviewBytes)])}{(entry.Length > MaxPreviewBytes ? "..." : "")}";
     }
 
     private static LogRange? ParseRange(ArgumentResult result)
@@ -97,11 +97,11 @@ internal static class InspectCommand
         var text = result.Tokens[0].Value; // the option requires one value
         var bounds = text.Split("..", StringSplitOptions.TrimEntries);
         if (text.Trim().Length > 0 && bounds.Length <= 2 && ParseBound(bounds[0], 0) is { } first && ParseBound(bounds[^1], ulong.MaxValue) is { } last && first <= last)
-            return LogRange.Of(first, last);
+            return LogRange.FromBounds(first, last);
         result.AddError($"--entries must be an index or a range, such as 10, 10..20 or 10.., not '{text}'");
         return null;
 
-        static ulong? ParseBound(string digits, ulong open) =>
-            digits.Length == 0 ? open : ulong.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var index) ? index : null;
+        static ulong? ParseBound(string digits, ulong defaultValue) =>
+            digits.Length == 0 ? defaultValue : ulong.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var index) ? index : null;
     }
 }

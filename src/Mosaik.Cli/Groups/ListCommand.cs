@@ -17,55 +17,55 @@ internal static class ListCommand
         var command = new Command(
             "list", "Lists the groups and collections in a data directory. Safe to use while the node is running.")
         {
-            GroupCommands.Data, NodeOptions.Json,
+            GroupCommands.DataDirectory, NodeOptions.Json,
         };
         command.SetAction(Run);
         return command;
     }
 
     /// <summary>Returns the condition of a group whose files are readable.</summary>
-    public static string ConditionOf(StoredGroup group) => group.Metadata.Condition == FolderCondition.StaleCopy ? StaleCopy : Intact;
+    public static string GetCondition(StoredGroup group) => group.Metadata.Condition == FolderCondition.StaleCopy ? StaleCopy : Intact;
 
     /// <summary>Maps a condition to its legacy value in the JSON field <c>condition</c>, which existing scripts depend on.</summary>
-    private static string JsonValueOf(string condition) => condition switch
+    private static string ToLegacyJsonValue(string condition) => condition switch
     {
         Intact => "whole",
         StaleCopy => "old copy",
-        _ when condition.StartsWith(StoredGroup.Corrupted, StringComparison.Ordinal) =>
-            $"damaged: {condition[StoredGroup.Corrupted.Length..]}",
+        _ when condition.StartsWith(StoredGroup.CorruptedPrefix, StringComparison.Ordinal) =>
+            $"damaged: {condition[StoredGroup.CorruptedPrefix.Length..]}",
         _ => condition,
     };
 
-    private static int Run(ParseResult parsed)
+    private static int Run(ParseResult parseResult)
     {
-        var (node, output) = (NodeFolder.Open(parsed.GetRequiredValue(GroupCommands.Data)), parsed.InvocationConfiguration.Output);
-        var (isRunning, isJson) = (node.IsInUse, parsed.GetValue(NodeOptions.Json));
+        var (node, output) = (NodeFolder.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.InvocationConfiguration.Output);
+        var (isRunning, isJson) = (node.IsInUse, parseResult.GetValue(NodeOptions.Json));
         var table = new TextTable(
             ("ID", 0), ("NAME", 0), ("LABEL", 0), ("SAFETY", 0), ("SIZE", 0), ("TERM", 0), ("LAST", 0), ("COMMITTED", 0), ("CONDITION", 0));
-        foreach (var id in node.Groups)
+        foreach (var id in node.GroupIds)
         {
             var (group, bytes, condition) = TryRead(node, id);
             var metadata = group?.Metadata ?? node.TryReadMetadata(id);
             if (isJson)
             {
-                output.WriteLine(JsonLine.Of(
+                output.WriteLine(JsonLine.Format(
                     ("id", id), ("name", metadata?.Name), ("label", metadata?.Label), ("safety", group?.Metadata.Safety), ("bytes", bytes),
                     ("term", group?.Log.Last.Term.Value),
-                    ("last", group?.Log.Last.Index.Value), ("committed", group?.Committed),
-                    ("condition", JsonValueOf(condition)), ("running", isRunning), ("integrity", condition)));
+                    ("last", group?.Log.Last.Index.Value), ("committed", group?.CommitIndex),
+                    ("condition", ToLegacyJsonValue(condition)), ("running", isRunning), ("integrity", condition)));
             }
 
             table.Add(
-                id.ToString("S", null), GroupCommands.ForDisplay(metadata?.Name ?? "-"), GroupCommands.ForDisplay(metadata?.Label ?? "-"),
-                GroupCommands.ForDisplay(group?.Metadata.Safety ?? "-"), GroupCommands.FormatSize(bytes),
-                group?.Log.Last.Term.ToString() ?? "-", group?.Log.Last.Index.ToString() ?? "-", group?.Committed.ToString() ?? "-",
-                GroupCommands.ForDisplay(condition));
+                id.ToString("S", null), GroupCommands.FormatForDisplay(metadata?.Name ?? "-"), GroupCommands.FormatForDisplay(metadata?.Label ?? "-"),
+                GroupCommands.FormatForDisplay(group?.Metadata.Safety ?? "-"), GroupCommands.FormatSize(bytes),
+                group?.Log.Last.Term.ToString() ?? "-", group?.Log.Last.Index.ToString() ?? "-", group?.CommitIndex.ToString() ?? "-",
+                GroupCommands.FormatForDisplay(condition));
         }
 
         if (isJson)
             return ExitCode.Success;
         output.WriteLine($"node {node.Peer:S} of network {node.Network:S}, {(isRunning ? "running" : "not running")}");
-        output.WriteLine(table.Count == 0 ? "no groups" : string.Join(output.NewLine, table.Lines(int.MaxValue, table.Count)));
+        output.WriteLine(table.RowCount == 0 ? "no groups" : string.Join(output.NewLine, table.RenderLines(int.MaxValue, table.RowCount)));
         return ExitCode.Success;
     }
 
@@ -75,16 +75,16 @@ internal static class ListCommand
         long bytes = 0;
         try
         {
-            using var folder = FrozenFolder.Capture(node.PathOf(id));
+            using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
             bytes = folder.List().Sum(name => folder[name].Length);
             if (folder.List().Count == 0)
                 return (null, 0, "empty");
             var group = StoredGroup.Read(folder, id);
-            return (group, bytes, ConditionOf(group));
+            return (group, bytes, GetCondition(group));
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return (null, bytes, StoredGroup.ProblemOf(error));
+            return (null, bytes, StoredGroup.DescribeError(error));
         }
     }
 }

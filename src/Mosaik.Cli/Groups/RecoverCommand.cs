@@ -20,19 +20,19 @@ internal static class RecoverCommand
             "Makes a stopped member the only voter of a group that has permanently lost its quorum. "
             + "Acknowledged writes may be lost.")
         {
-            GroupCommands.Group, GroupCommands.Data, Yes,
+            GroupCommands.Group, GroupCommands.DataDirectory, Yes,
         };
-        command.SetAction(static (parsed, cancellation) => GroupCommands.RunAsync("anything was changed", () => RunAsync(parsed, cancellation)));
+        command.SetAction(static (parseResult, cancellation) => GroupCommands.RunAsync("anything was changed", () => RunAsync(parseResult, cancellation)));
         return command;
     }
 
-    private static async Task RunAsync(ParseResult parsed, CancellationToken cancellation)
+    private static async Task RunAsync(ParseResult parseResult, CancellationToken cancellation)
     {
-        var ((node, id), errors) = (GroupCommands.ResolveGroup(parsed), parsed.InvocationConfiguration.Error);
+        var ((node, id), stderr) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Error);
         using var directoryLock = node.Lock();
         StoredGroup group;
-        using (var folder = FrozenFolder.Capture(node.PathOf(id)))
-            group = GroupCommands.Read(folder, id);
+        using (var folder = FrozenFolder.Capture(node.GetGroupPath(id)))
+            group = GroupCommands.ReadGroup(folder, id);
         if (!group.HasVoterSet)
             throw new ToolException(
                 "this group uses Safety.Available and needs no quorum, so there is nothing to recover; "
@@ -41,40 +41,40 @@ internal static class RecoverCommand
             throw new ToolException(
                 "this member's data is a stale copy; use another member, or, if there is none, "
                 + "back up this copy and restore the backup");
-        Recovery.Check(group, node.Peer);
-        await errors.WriteLineAsync(RisksOf(group, node));
-        if (!parsed.GetValue(Yes))
+        Recovery.ValidateSoleVoter(group, node.Peer);
+        await stderr.WriteLineAsync(FormatRisks(group, node));
+        if (!parseResult.GetValue(Yes))
         {
-            await errors.WriteLineAsync("To continue, type the id of the group:");
+            await stderr.WriteLineAsync("To continue, type the id of the group:");
 
             // Reading the console cannot be cancelled.
-            var answer = await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation);
-            if (answer is null)
+            var confirmation = await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation);
+            if (confirmation is null)
                 throw new ToolException("no confirmation was entered, so nothing was changed; use --yes in scripts");
-            if (!GroupIdPrefix.Matches(id, answer.Trim()))
+            if (!GroupIdPrefix.Matches(id, confirmation.Trim()))
                 throw new ToolException("the input does not match the group's id, so nothing was changed");
         }
 
         Recovery.MakeSoleVoter(node, group);
-        await parsed.InvocationConfiguration.Output.WriteLineAsync(
+        await parseResult.InvocationConfiguration.Output.WriteLineAsync(
             $"recovered group {id:S} at entry {group.Log.Last.Index}, with node {node.Peer} as its only voter");
-        await errors.WriteLineAsync(NextSteps);
+        await stderr.WriteLineAsync(NextSteps);
     }
 
-    private static string RisksOf(StoredGroup group, NodeFolder node)
+    private static string FormatRisks(StoredGroup group, NodeFolder node)
     {
-        var last = group.Log.Last;
-        string[] unconfirmed = group.Committed < last.Index.Value
-            ? [$"- Entries {group.Committed + 1} to {last.Index} are not known to be committed. They will be applied, "
+        var lastEntry = group.Log.Last;
+        string[] uncommittedWarning = group.CommitIndex < lastEntry.Index.Value
+            ? [$"- Entries {group.CommitIndex + 1} to {lastEntry.Index} are not known to be committed. They will be applied, "
                 + "even if their callers received an error."]
             : [];
         return string.Join('\n', (string[])
         [
             $"Node {node.Peer:S} will become the only voter of "
-            + $"group {group.Id:S} ({GroupCommands.ForDisplay(group.Metadata.Label)}).",
-            $"- Its last entry is {last.Index} (term {last.Term}). Any later writes that other members acknowledged "
+            + $"group {group.Id:S} ({GroupCommands.FormatForDisplay(group.Metadata.Label)}).",
+            $"- Its last entry is {lastEntry.Index} (term {lastEntry.Term}). Any later writes that other members acknowledged "
             + "will be lost.",
-            .. unconfirmed,
+            .. uncommittedWarning,
             "- Use the member with the highest TERM in 'mosaik group list'. If several have it, "
             + "use the one with the highest LAST.",
             "- If a majority of the old voters restarts with its old data, it serves that data until it reaches this member.",

@@ -11,7 +11,7 @@ namespace Mosaik.Cli.Groups;
 internal static class RestoreCommand
 {
     private static readonly Argument<string> Source =
-        GroupCommands.NonEmptyArgument("FILE", "A backup written by 'mosaik group backup'.");
+        GroupCommands.CreateNonEmptyArgument("FILE", "A backup written by 'mosaik group backup'.");
 
     public static Command Create()
     {
@@ -20,47 +20,47 @@ internal static class RestoreCommand
             "Restores a backup into the data directory of one stopped member. Remove the group's existing data from "
             + "all members first.")
         {
-            Source, GroupCommands.Data,
+            Source, GroupCommands.DataDirectory,
         };
         NodeOptions.Secret.AddTo(command);
-        command.SetAction(static (parsed, cancellation) => GroupCommands.RunAsync("the group was restored", () => RunAsync(parsed, cancellation)));
+        command.SetAction(static (parseResult, cancellation) => GroupCommands.RunAsync("the group was restored", () => RunAsync(parseResult, cancellation)));
         return command;
     }
 
-    private static async Task RunAsync(ParseResult parsed, CancellationToken cancellation)
+    private static async Task RunAsync(ParseResult parseResult, CancellationToken cancellation)
     {
-        var given = NodeOptions.Secret.ValueOf(parsed) is { } secret ? SecretKey.FromText(secret) : null;
-        var path = parsed.GetRequiredValue(GroupCommands.Data);
-        using var backup = BackupFile.Open(parsed.GetRequiredValue(Source), cancellation);
-        var group = GroupCommands.Read(backup.Files, backup.Group);
-        var node = NodeFolder.Find(path) ?? InitializeDirectory(path, backup, group, given);
-        if (given is not null && given.PeerId != node.Peer)
+        var identityKey = NodeOptions.Secret.ReadValue(parseResult) is { } secret ? SecretKey.FromText(secret) : null;
+        var path = parseResult.GetRequiredValue(GroupCommands.DataDirectory);
+        using var backup = BackupFile.Open(parseResult.GetRequiredValue(Source), cancellation);
+        var group = GroupCommands.ReadGroup(backup.Files, backup.Group);
+        var node = NodeFolder.Find(path) ?? InitializeDirectory(path, backup, group, identityKey);
+        if (identityKey is not null && identityKey.PeerId != node.Peer)
             throw new ToolException(
-                $"'{path}' belongs to node {node.Peer}, but the secret belongs to node {given.PeerId}; "
+                $"'{path}' belongs to node {node.Peer}, but the secret belongs to node {identityKey.PeerId}; "
                 + "restore into another directory");
         if (node.Network != backup.Network)
             throw new ToolException(
                 $"'{path}' belongs to network {node.Network}, but the backup belongs to network {backup.Network}; "
                 + "restore into another directory");
-        Recovery.Check(group, node.Peer);
+        Recovery.ValidateSoleVoter(group, node.Peer);
         using (node.Lock())
             Recovery.Restore(node, backup, group, cancellation);
-        await parsed.InvocationConfiguration.Output.WriteLineAsync(
+        await parseResult.InvocationConfiguration.Output.WriteLineAsync(
             $"restored group {group.Id:S} up to entry {group.Log.Last.Index}, for node {node.Peer}");
-        await parsed.InvocationConfiguration.Error.WriteLineAsync(RecoverCommand.NextSteps);
+        await parseResult.InvocationConfiguration.Error.WriteLineAsync(RecoverCommand.NextSteps);
     }
 
     /// <summary>Creates a data directory with a node identity, in the same way as a node does when it first starts.</summary>
-    private static NodeFolder InitializeDirectory(string path, BackupFile backup, StoredGroup group, SecretKey? given)
+    private static NodeFolder InitializeDirectory(string path, BackupFile backup, StoredGroup group, SecretKey? identityKey)
     {
         // An application with a configured identity would reject a directory with a generated key.
-        if (given is null && (backup.NeedsSecret || group.Safety is Mosaik.Groups.Safety.StrictProfile))
+        if (identityKey is null && (backup.NeedsSecret || group.Safety is Mosaik.Groups.Safety.StrictProfile))
             throw new ToolException(
                 "the members of this group have configured identities; use --secret-file or --secret to give the "
                 + $"secret of the node that will use '{path}'");
-        if (given is not null)
-            Recovery.Check(group, given.PeerId);
-        DataFolder.Open(path, new DiskSetup(), backup.Network, given, RandomSource.Cryptographic, TaskScheduler.Default)?.Dispose();
+        if (identityKey is not null)
+            Recovery.ValidateSoleVoter(group, identityKey.PeerId);
+        DataFolder.Open(path, new DiskSetup(), backup.Network, identityKey, RandomSource.Cryptographic, TaskScheduler.Default)?.Dispose();
         return NodeFolder.Open(path);
     }
 }

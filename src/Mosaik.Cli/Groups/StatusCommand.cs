@@ -16,7 +16,7 @@ internal static class StatusCommand
 {
     private const string Unknown = "-";
 
-    private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5), Interval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5), PollInterval = TimeSpan.FromMilliseconds(200);
 
     private static readonly Argument<string?> Group = new("GROUP")
     {
@@ -24,7 +24,7 @@ internal static class StatusCommand
         Arity = ArgumentArity.ZeroOrOne,
     };
 
-    private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
+    private static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption(
         "--wait", "The longest time to wait for the nodes to answer. Default: 5s.");
 
     public static Command Create()
@@ -37,16 +37,16 @@ internal static class StatusCommand
             Group, NodeOptions.Network, Wait,
         };
         NodeOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = "the members answered" }, RunAsync, cancellation));
+        command.SetAction(static (parseResult, cancellation) => Node.RunAsync(
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the members answered" }, RunAsync, cancellation));
         return command;
     }
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        var (filter, wait) = (node.Parsed.GetValue(Group) is { Length: > 0 } given ? given : null, node.Parsed.GetValue(Wait) ?? DefaultWait);
-        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = Interval, ProbesPeers = false, Names = filter is null ? [] : [filter] });
-        var overview = await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
+        var (filter, timeout) = (node.ParseResult.GetValue(Group) is { Length: > 0 } groupName ? groupName : null, node.ParseResult.GetValue(Wait) ?? DefaultWait);
+        await using var watcher = node.Network.Monitor.CreateWatcher(new WatchSettings { Interval = PollInterval, ProbesPeers = false, Names = filter is null ? [] : [filter] });
+        var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, timeout, cancellation);
         var groups = overview.Groups.Where(group => filter is null || GroupIdPrefix.Matches(group.Id, filter) || group.Name == filter || group.Type == filter
             || group.Store == StoreId.From(filter)).ToList();
         if (groups.Count == 0)
@@ -61,35 +61,35 @@ internal static class StatusCommand
             throw new ToolException("not all members have answered yet, so the state of their groups is unknown; allow more time with --wait");
         foreach (var group in groups)
         {
-            var members = MembersOf(group);
-            foreach (var line in node.Json ? JsonOf(group, members, overview) : TextOf(group, members, overview, isFirst: group == groups[0]))
-                await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
+            var members = GetMembers(group);
+            foreach (var line in node.IsJsonOutput ? FormatJson(group, members, overview) : FormatText(group, members, overview, isFirst: group == groups[0]))
+                await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
         }
 
-        return groups.Find(static group => WriteBlockerOf(group) is not null) is { } unavailable
-            ? throw new ToolException($"group {unavailable.Id:S} cannot accept writes: {WriteBlockerOf(unavailable)}")
+        return groups.Find(static group => FindWriteBlocker(group) is not null) is { } unavailableGroup
+            ? throw new ToolException($"group {unavailableGroup.Id:S} cannot accept writes: {FindWriteBlocker(unavailableGroup)}")
             : ExitCode.Success;
     }
 
     /// <summary>Returns why a group cannot accept writes, or null if it can or its state is unknown.</summary>
-    private static string? WriteBlockerOf(GroupView group) =>
-        group.MissingVoters ?? (group is { Leader: null, Committed: not null } ? "it has no leader" : null);
+    private static string? FindWriteBlocker(GroupView group) =>
+        group.MissingVotersText ?? (group is { Leader: null, CommitIndex: not null } ? "it has no leader" : null);
 
     /// <summary>Returns the discovered members, followed by the voters that were not discovered.</summary>
-    private static List<Member> MembersOf(GroupView group) =>
+    private static List<Member> GetMembers(GroupView group) =>
     [
         .. group.Members.Select(static m => new Member(m.Node, m.Role, m.Status)),
         .. group.Voters.Except(group.Members.Select(static m => m.Node)).Select(static voter => new Member(voter, "absent", null)),
     ];
 
-    private static IEnumerable<string> JsonOf(GroupView group, List<Member> members, NetworkOverview overview) => members.Select(m => JsonLine.Of(
-        ("group", group.Id), ("name", OverviewJson.NameOf(group, overview)), ("leader", group.Leader),
-        ("group.unavailableReason", WriteBlockerOf(group)), ("node", m.Node), ("role", m.Role),
+    private static IEnumerable<string> FormatJson(GroupView group, List<Member> members, NetworkOverview overview) => members.Select(m => JsonLine.Format(
+        ("group", group.Id), ("name", OverviewJson.GetJsonValue(group, overview)), ("leader", group.Leader),
+        ("group.unavailableReason", FindWriteBlocker(group)), ("node", m.Node), ("role", m.Role),
         ("voter", m.IsVoter), ("committed", m.Status?.Committed.Value), ("last", m.Status?.LogEnd.Value), ("diskBytes", m.Persistence?.Disk?.Bytes),
-        ("flushes", m.Persistence?.Disk?.Flushes), ("flushMs", m.MeanFlush?.TotalMilliseconds),
-        ("label", group.Name), ("nodeLabel", overview.NameOf(m.Node))));
+        ("flushes", m.Persistence?.Disk?.FlushCount), ("flushMs", m.MeanFlushTime?.TotalMilliseconds),
+        ("label", group.Name), ("nodeLabel", overview.GetNodeName(m.Node))));
 
-    private static IEnumerable<string> TextOf(GroupView group, List<Member> members, NetworkOverview overview, bool isFirst)
+    private static IEnumerable<string> FormatText(GroupView group, List<Member> members, NetworkOverview overview, bool isFirst)
     {
         var table = new TextTable(("MEMBER", 0), ("ROLE", 0), ("VOTER", 0), ("COMMITTED", 0), ("LAST", 0), ("DISK", 0), ("FLUSHES", 0), ("FLUSH", 0), ("NAME", 0));
         foreach (var member in members)
@@ -98,15 +98,15 @@ internal static class StatusCommand
             table.Add(
                 member.Node.ToString("S"), member.Role, member.IsVoter switch { true => "yes", false => "no", null => Unknown },
                 member.Status?.Committed.ToString() ?? Unknown, member.Status?.LogEnd.ToString() ?? Unknown,
-                disk is null ? Unknown : GroupCommands.FormatSize(disk.Bytes), disk?.Flushes.ToString() ?? Unknown,
-                member.MeanFlush is { } mean ? DurationText.Format(mean) : Unknown, overview.NameOf(member.Node));
+                disk is null ? Unknown : GroupCommands.FormatSize(disk.Bytes), disk?.FlushCount.ToString() ?? Unknown,
+                member.MeanFlushTime is { } mean ? DurationText.Format(mean) : Unknown, overview.GetNodeName(member.Node));
         }
 
-        var state = WriteBlockerOf(group) is { } blocker ? $"cannot accept writes: {blocker}"
+        var state = FindWriteBlocker(group) is { } blocker ? $"cannot accept writes: {blocker}"
             : group.Leader is { } leader ? $"is led by {leader:S}"
             : "has no member that sends status reports";
         var title = $"group {group.Id:S} {(group.Type.Length == 0 ? "" : group.Name == group.Type ? $"({group.Type}) " : $"({group.Name}: {group.Type}) ")}{state}";
-        return [.. isFirst ? (string[])[] : [""], title, .. table.Lines(int.MaxValue, table.Count)];
+        return [.. isFirst ? (string[])[] : [""], title, .. table.RenderLines(int.MaxValue, table.RowCount)];
     }
 
     private sealed record Member(PeerId Node, string Role, GroupFigures? Status)
@@ -115,6 +115,6 @@ internal static class StatusCommand
 
         public bool? IsVoter => Role == "absent" ? true : Status is null ? null : Status.Role == Mosaik.Groups.GroupRole.Voter;
 
-        public TimeSpan? MeanFlush => Persistence?.Disk is { Flushes: > 0 } disk ? disk.FlushTime / disk.Flushes : null;
+        public TimeSpan? MeanFlushTime => Persistence?.Disk is { FlushCount: > 0 } disk ? disk.FlushTime / disk.FlushCount : null;
     }
 }

@@ -10,58 +10,58 @@ namespace Mosaik.Cli.Jobs;
 // The commands that find, cancel, requeue and purge jobs, and that restrict the assignment of jobs.
 internal static partial class JobsCommand
 {
-    private static readonly Argument<string> Id = GroupCommands.NonEmptyArgument("ID", "The id that the application has given the job.");
-    private static readonly Argument<string> Concurrency = GroupCommands.NonEmptyArgument("COUNT", "A positive number, or 'none' to remove the limit.");
-    private static readonly Option<string?> SelectedId = new("--id") { HelpName = "ID", Description = "Selects the job with this id." };
-    private static readonly Option<string?> After = new("--after") { HelpName = "TOKEN", Description = "The token that was printed after the previous page." };
+    private static readonly Argument<string> IdArgument = GroupCommands.CreateNonEmptyArgument("ID", "The id that the application has given the job.");
+    private static readonly Argument<string> ConcurrencyArgument = GroupCommands.CreateNonEmptyArgument("COUNT", "A positive number, or 'none' to remove the limit.");
+    private static readonly Option<string?> IdOption = new("--id") { HelpName = "ID", Description = "Selects the job with this id." };
+    private static readonly Option<string?> PageTokenOption = new("--after") { HelpName = "TOKEN", Description = "The token that was printed after the previous page." };
 
-    private static readonly Argument<string> ShownState = new Argument<string>("STATE") { Description = "The state of the jobs. Finished jobs are kept only if they have an id." }
+    private static readonly Argument<string> StateArgument = new Argument<string>("STATE") { Description = "The state of the jobs. Finished jobs are kept only if they have an id." }
         .AcceptOnlyFromAmong(Array.ConvertAll(Enum.GetValues<JobState>(), JobsText.FormatState));
 
     private static JobState ParseState(string name) => Array.Find(Enum.GetValues<JobState>(), state => JobsText.FormatState(state) == name);
 
-    private static Command CreateSelectingCommand(string name, string description, Verb verb, string[] states)
+    private static Command CreateBulkCommand(string name, string description, Verb verb, string[] states)
     {
         var state = new Option<string?>("--state") { Description = "The state of the jobs. Default: dead." }.AcceptOnlyFromAmong(states);
-        var command = new Command(name, description) { Queue, Numbers, All, SelectedId, state, Group };
+        var command = new Command(name, description) { Queue, JobNumbers, All, IdOption, state, Group };
         command.Validators.Add(static result =>
         {
-            var numbers = result.GetValue(Numbers) ?? [];
-            bool[] selectors = [numbers is not [], result.GetResult(SelectedId) is not null, result.GetValue(All)];
-            if (selectors.Count(static isGiven => isGiven) != 1 || numbers.Any(static number => number <= 0))
+            var numbers = result.GetValue(JobNumbers) ?? [];
+            bool[] selectors = [numbers is not [], result.GetResult(IdOption) is not null, result.GetValue(All)];
+            if (selectors.Count(static isSpecified => isSpecified) != 1 || numbers.Any(static number => number <= 0))
                 result.AddError("give either the numbers of jobs, as 'jobs dead' and 'jobs show' print them, --id or --all");
         });
-        return WithQueueAction(command, (node, queue, cancellation) => OperateAsync(node, queue, verb, ParseState(node.Parsed.GetValue(state) ?? "dead"), cancellation));
+        return WithQueueAction(command, (node, queue, cancellation) => RequeueOrRemoveAsync(node, queue, verb, ParseState(node.ParseResult.GetValue(state) ?? "dead"), cancellation));
     }
 
-    private static async Task OperateAsync(Node node, JobDriver queue, Verb verb, JobState state, CancellationToken cancellation)
+    private static async Task RequeueOrRemoveAsync(Node node, JobDriver queue, Verb verb, JobState state, CancellationToken cancellation)
     {
-        var group = RequireGroup(queue, node.Parsed.GetValue(Group)) is { Length: > 0 } named ? named : null;
+        var group = ValidateGroup(queue, node.ParseResult.GetValue(Group)) is { Length: > 0 } groupName ? groupName : null;
         var noun = state == JobState.DeadLetter ? "dead letter" : $"{JobsText.FormatState(state)} job";
-        long[] numbers = node.Parsed.GetValue(SelectedId) is { } id
-            ? [FindJob(queue, id) is { State: <= JobState.DeadLetter } job ? job.Number : throw new ToolException($"the job '{id}' has already left the queue")]
-            : [.. (node.Parsed.GetValue(Numbers) ?? []).Distinct().DefaultIfEmpty()];
+        long[] numbers = node.ParseResult.GetValue(IdOption) is { } id
+            ? [GetRequiredJob(queue, id) is { State: <= JobState.DeadLetter } job ? job.Number : throw new ToolException($"the job '{id}' has already left the queue")]
+            : [.. (node.ParseResult.GetValue(JobNumbers) ?? []).Distinct().DefaultIfEmpty()];
         var counts = await Task.WhenAll(numbers.Select(number => verb == Verb.Requeue
             ? queue.RequeueAsync(state, group, number, cancellation).AsTask()
             : queue.RemoveAsync(state, group, number, cancellation).AsTask()));
-        var (done, total) = (verb == Verb.Requeue ? "requeued" : "removed", (long)counts.Sum());
-        await WriteAsync(node, [node.Json ? JsonLine.Of((done, total)) : $"{done} {total} {noun}{(total == 1 ? "" : "s")}"], "");
-        if (numbers.Where((number, i) => number > 0 && counts[i] == 0).ToList() is [_, ..] missing)
-            throw new ToolException($"no {noun} has the number {string.Join(" or ", missing)}; see 'mosaik jobs show', and select another state with --state");
+        var (action, total) = (verb == Verb.Requeue ? "requeued" : "removed", (long)counts.Sum());
+        await WriteLinesAsync(node, [node.IsJsonOutput ? JsonLine.Format((action, total)) : $"{action} {total} {noun}{(total == 1 ? "" : "s")}"], "");
+        if (numbers.Where((number, i) => number > 0 && counts[i] == 0).ToList() is [_, ..] missingNumbers)
+            throw new ToolException($"no {noun} has the number {string.Join(" or ", missingNumbers)}; see 'mosaik jobs show', and select another state with --state");
     }
 
     // The replica has just caught up with the leader, so a local read is current. Unlike a leader query, it does not raise the queue's
     // feature level.
-    private static JobStatus FindJob(JobDriver queue, string id) => queue.Read(table => JobQueries.FindStatus(table, id))
+    private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(table => JobQueries.FindStatus(table, id))
         ?? throw new ToolException($"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
 
-    private static async Task ShowAsync(Node node, JobDriver queue)
+    private static async Task PrintPageAsync(Node node, JobDriver queue)
     {
-        var (state, group) = (node.Parsed.GetRequiredValue(ShownState), RequireGroup(queue, node.Parsed.GetValue(Group)));
+        var (state, group) = (node.ParseResult.GetRequiredValue(StateArgument), ValidateGroup(queue, node.ParseResult.GetValue(Group)));
         JobPage page;
         try
         {
-            page = queue.GetJobs(ParseState(state), group, node.Parsed.GetValue(Limit) ?? 100, node.Parsed.GetValue(After));
+            page = queue.GetJobs(ParseState(state), group, node.ParseResult.GetValue(Limit) ?? 100, node.ParseResult.GetValue(PageTokenOption));
         }
         catch (ArgumentException)
         {
@@ -70,30 +70,30 @@ internal static partial class JobsCommand
 
         await PrintJobsAsync(node, queue, page.Jobs, $"there are no {state} jobs");
         if (page.ContinuationToken is { } token)
-            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync($"for the next page, add --after {token}");
+            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"for the next page, add --after {token}");
     }
 
-    private static async Task PrintJobsAsync(Node node, JobDriver queue, IEnumerable<JobStatus> jobs, string ifEmpty)
+    private static async Task PrintJobsAsync(Node node, JobDriver queue, IEnumerable<JobStatus> jobs, string emptyMessage)
     {
-        var form = JsonForm.Of(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
-        await WriteAsync(node, [.. jobs.SelectMany(job => JobsText.FormatJob(job, form, node.Json))], ifEmpty);
+        var codec = JsonTranscoder.Create(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
+        await WriteLinesAsync(node, [.. jobs.SelectMany(job => JobsText.FormatJob(job, codec, node.IsJsonOutput))], emptyMessage);
     }
 
-    private static Task PrintStatusAsync(Node node, JobDriver queue) => PrintJobsAsync(node, queue, [FindJob(queue, node.Parsed.GetRequiredValue(Id))], "");
+    private static Task PrintStatusAsync(Node node, JobDriver queue) => PrintJobsAsync(node, queue, [GetRequiredJob(queue, node.ParseResult.GetRequiredValue(IdArgument))], "");
 
     private static async Task CancelAsync(Node node, JobDriver queue, CancellationToken cancellation)
     {
-        var id = node.Parsed.GetRequiredValue(Id);
-        if (FindJob(queue, id).State > JobState.DeadLetter || await queue.CancelAsync(id, cancellation) == 0)
+        var id = node.ParseResult.GetRequiredValue(IdArgument);
+        if (GetRequiredJob(queue, id).State > JobState.DeadLetter || await queue.CancelAsync(id, cancellation) == 0)
             throw new ToolException($"the job '{id}' has finished, or was already canceled");
     }
 
     private static async Task SetPausedAsync(Node node, JobDriver queue, bool isPaused, CancellationToken cancellation) =>
-        await queue.SetPausedAsync(isPaused, RequireGroup(queue, node.Parsed.GetValue(Group)), cancellation);
+        await queue.SetPausedAsync(isPaused, ValidateGroup(queue, node.ParseResult.GetValue(Group)), cancellation);
 
     private static async Task SetLimitAsync(Node node, JobDriver queue, CancellationToken cancellation)
     {
-        var text = node.Parsed.GetRequiredValue(Concurrency);
+        var text = node.ParseResult.GetRequiredValue(ConcurrencyArgument);
         int? limit = text == "none" ? null : int.TryParse(text, null, out var count) && count > 0 ? count
             : throw new ToolException("COUNT must be a positive number or 'none'; use 'jobs pause' to run no jobs");
         await queue.SetConcurrencyLimitAsync(limit, cancellation);

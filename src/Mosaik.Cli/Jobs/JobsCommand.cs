@@ -15,10 +15,10 @@ namespace Mosaik.Cli.Jobs;
 /// <summary><c>mosaik jobs</c>: inspects, exports and manages work queues and their schedules.</summary>
 internal static partial class JobsCommand
 {
-    private static readonly Argument<string> Queue = GroupCommands.NonEmptyArgument("QUEUE", "The name of the work queue.");
-    private static readonly Argument<string> RetiredGroup = GroupCommands.NonEmptyArgument("GROUP", "The name of the consumer group.");
+    private static readonly Argument<string> Queue = GroupCommands.CreateNonEmptyArgument("QUEUE", "The name of the work queue.");
+    private static readonly Argument<string> GroupToRemove = GroupCommands.CreateNonEmptyArgument("GROUP", "The name of the consumer group.");
 
-    private static readonly Argument<long[]> Numbers = new("JOB")
+    private static readonly Argument<long[]> JobNumbers = new("JOB")
     {
         Description = "The numbers of the jobs, as 'jobs dead' and 'jobs show' print them.",
         Arity = ArgumentArity.ZeroOrMore,
@@ -27,43 +27,43 @@ internal static partial class JobsCommand
 
     private static readonly Option<bool> All = new("--all") { Description = "Selects all jobs in the state." };
     private static readonly Option<string?> Group = new("--group") { HelpName = "NAME", Description = "The consumer group. Default: all groups." };
-    private static readonly Option<int?> Limit = StreamOptions.Number("--limit", "The maximum number of jobs to print. Default: 100.", 1);
-    private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer("--wait", "The longest time to wait for the nodes and their data. Default: 15s.");
+    private static readonly Option<int?> Limit = StreamOptions.CreateIntegerOption("--limit", "The maximum number of jobs to print. Default: 100.", 1);
+    private static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption("--wait", "The longest time to wait for the nodes and their data. Default: 15s.");
 
     public static Command Create() => new("jobs", "Inspects and manages work queues, their jobs and their schedules.")
     {
-        List(),
-        WithQueueAction(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: false)),
-        WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, Group, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: true)),
-        WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.") { Queue, ItemExport.Target, StaleExport.From }, ExportAsync),
-        WithQueueAction(new("show", "Prints one page of the jobs in a state.") { Queue, ShownState, Group, Limit, After }, static (node, queue, _) => ShowAsync(node, queue)),
-        WithQueueAction(new("status", "Prints the job with an id.") { Queue, Id }, static (node, queue, _) => PrintStatusAsync(node, queue)),
-        WithQueueAction(new("cancel", "Cancels the job with an id, also while it is running.") { Queue, Id }, CancelAsync),
-        CreateSelectingCommand("requeue", "Runs dead letters again, or runs delayed jobs now.", Verb.Requeue, ["dead", "delayed"]),
-        CreateSelectingCommand("remove", "Deletes dead letters, or cancels jobs in another state. Use --all to purge.", Verb.Remove, ["dead", "delayed", "waiting", "running"]),
+        CreateListCommand(),
+        WithQueueAction(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (node, queue, _) => PrintRunningOrDeadAsync(node, queue, showsDeadLetters: false)),
+        WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, Group, Limit }, static (node, queue, _) => PrintRunningOrDeadAsync(node, queue, showsDeadLetters: true)),
+        WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.") { Queue, ItemExport.DestinationArgument, StaleExport.From }, ExportAsync),
+        WithQueueAction(new("show", "Prints one page of the jobs in a state.") { Queue, StateArgument, Group, Limit, PageTokenOption }, static (node, queue, _) => PrintPageAsync(node, queue)),
+        WithQueueAction(new("status", "Prints the job with an id.") { Queue, IdArgument }, static (node, queue, _) => PrintStatusAsync(node, queue)),
+        WithQueueAction(new("cancel", "Cancels the job with an id, also while it is running.") { Queue, IdArgument }, CancelAsync),
+        CreateBulkCommand("requeue", "Runs dead letters again, or runs delayed jobs now.", Verb.Requeue, ["dead", "delayed"]),
+        CreateBulkCommand("remove", "Deletes dead letters, or cancels jobs in another state. Use --all to purge.", Verb.Remove, ["dead", "delayed", "waiting", "running"]),
         WithQueueAction(new("pause", "Stops assigning jobs to workers.") { Queue, Group }, static (node, queue, cancellation) => SetPausedAsync(node, queue, isPaused: true, cancellation)),
         WithQueueAction(new("resume", "Assigns jobs to workers again.") { Queue, Group }, static (node, queue, cancellation) => SetPausedAsync(node, queue, isPaused: false, cancellation)),
-        WithQueueAction(new("limit", "Limits how many jobs each consumer group runs at a time across all nodes.") { Queue, Concurrency }, SetLimitAsync),
+        WithQueueAction(new("limit", "Limits how many jobs each consumer group runs at a time across all nodes.") { Queue, ConcurrencyArgument }, SetLimitAsync),
         CreateSchedulesCommand(),
-        WithQueueAction(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, RetiredGroup }, RemoveGroupAsync),
+        WithQueueAction(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, GroupToRemove }, RemoveGroupAsync),
     };
 
-    private static TimeSpan WaitOf(Node node) => node.Parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
+    private static TimeSpan GetTimeout(Node node) => node.ParseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
 
-    private static Command List()
+    private static Command CreateListCommand()
     {
         var command = new Command("list", "Prints the backlog, the age of the oldest job and the rates of all work queues.") { NodeOptions.Network, Wait };
         WatchOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = "the nodes answered" }, ListAsync, cancellation));
+        command.SetAction(static (parseResult, cancellation) => Node.RunAsync(
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the nodes answered" }, ListAsync, cancellation));
         return command;
     }
 
     private static async Task<int> ListAsync(Node node, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.Watch(node);
-        var overview = await WatchOptions.SettleAsync(node, watcher, WaitOf(node), cancellation);
-        await WriteAsync(node, JobsText.Queues(overview, node.Json), "no node reports a work queue");
+        await using var watcher = WatchOptions.StartWatcher(node);
+        var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, GetTimeout(node), cancellation);
+        await WriteLinesAsync(node, JobsText.FormatQueues(overview, node.IsJsonOutput), "no node reports a work queue");
         return ExitCode.Success;
     }
 
@@ -73,21 +73,21 @@ internal static partial class JobsCommand
         command.Options.Add(Wait);
         CollectionCommands.Secret.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed, (parsed.GetValue(StaleExport.From) is null ? NodeSettings.Of(parsed) : NodeSettings.ForObserver(parsed)) with { ShowsAddress = false, Goal = "the work queue answered" },
+        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+            parseResult, (parseResult.GetValue(StaleExport.From) is null ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult)) with { ShowsAddress = false, CompletionText = "the work queue answered" },
             RunAsync, cancellation));
         return command;
 
         async Task<int> RunAsync(Node node, CancellationToken cancellation)
         {
-            var (name, wait) = (node.Parsed.GetRequiredValue(Queue), WaitOf(node));
-            if (node.Parsed.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(node, QueueType.Instance, name, wait, cancellation))
+            var (name, maxWait) = (node.ParseResult.GetRequiredValue(Queue), GetTimeout(node));
+            if (node.ParseResult.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(node, QueueType.Instance, name, maxWait, cancellation))
                 return ExitCode.Success;
-            await using var queue = await OpenAsync(node, name, wait, cancellation);
+            await using var queue = await OpenAsync(node, name, maxWait, cancellation);
             if (queue is not null)
                 await run(node, queue, cancellation);
-            else if (!command.Options.Contains(StaleExport.From) || !await StaleExport.TryRunAsync(node, QueueType.Instance, name, wait, cancellation))
-                throw new ToolException($"the work queue '{name}' has no leader, or its jobs did not arrive within {DurationText.Format(wait)}; run 'mosaik status' to see why, or increase --wait");
+            else if (!command.Options.Contains(StaleExport.From) || !await StaleExport.TryRunAsync(node, QueueType.Instance, name, maxWait, cancellation))
+                throw new ToolException($"the work queue '{name}' has no leader, or its jobs did not arrive within {DurationText.Format(maxWait)}; run 'mosaik status' to see why, or increase --wait");
             return ExitCode.Success;
         }
     }
@@ -96,28 +96,28 @@ internal static partial class JobsCommand
     /// Joins a work queue as a learner (non-voting member), using the job type and safety mode that the members announce. Returns null if
     /// no leader responds.
     /// </summary>
-    private static async Task<JobDriver?> OpenAsync(Node node, string name, TimeSpan wait, CancellationToken cancellation)
+    private static async Task<JobDriver?> OpenAsync(Node node, string name, TimeSpan maxWait, CancellationToken cancellation)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(wait);
-        var (queue, secret) = (default(JobDriver), CollectionCommands.SecretOf(node.Parsed));
+        timeout.CancelAfter(maxWait);
+        var (queue, secret) = (default(JobDriver), CollectionCommands.GetSecret(node.ParseResult));
         try
         {
             // If the queue has a secret, its members do not announce the job type, so assume JSON.
-            var assumed = new CollectionShape(QueueType.Instance, [new RawType(DatumFormat.Json().WireName ?? "")]);
-            var (shape, safety) = await new CollectionSearch(node, name, assumed, isExplicit: []) { Secret = secret }.FindAsync(timeout.Token);
+            var assumedShape = new CollectionShape(QueueType.Instance, [new RawType(DatumFormat.Json().WireName ?? "")]);
+            var (shape, safety) = await new CollectionSearch(node, name, assumedShape, isExplicit: []) { Secret = secret }.FindAsync(timeout.Token);
             var options = new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false };
             queue = node.Network.Jobs.Open(new QueueIdentity(name, shape.WireNames[0]), options, null).Driver;
-            var leader = await queue.Group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = Timeout.InfiniteTimeSpan }, timeout.Token);
-            await queue.Group.When.Committed().Reaches(leader.Position).WaitAsync(timeout.Token);
+            var leaderResponse = await queue.Group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = Timeout.InfiniteTimeSpan }, timeout.Token);
+            await queue.Group.When.Committed().Reaches(leaderResponse.Position).WaitAsync(timeout.Token);
             return queue;
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             if (node.Network.Discovery.Catalog.PeersCount == 0)
-                throw await SeedDiagnostics.NoPeersErrorAsync(node, wait, cancellation);
+                throw await SeedDiagnostics.CreateNoPeersErrorAsync(node, maxWait, cancellation);
             return queue is not null ? null : throw new ToolException(
-                $"no member of the work queue '{name}' was found within {DurationText.Format(wait)}; check its name with 'mosaik jobs list', and --collection-secret");
+                $"no member of the work queue '{name}' was found within {DurationText.Format(maxWait)}; check its name with 'mosaik jobs list', and --collection-secret");
         }
     }
 
@@ -125,29 +125,29 @@ internal static partial class JobsCommand
     {
         var (shape, state) = (new CollectionShape(QueueType.Instance, [new RawType(queue.Identity.Type)]), queue.Read(QueueType.Export));
         shape.ApplyLayout(await queue.Group.GetPeerLayoutAsync());
-        ItemExport.Write(node.Parsed, state.Items.Select(shape.RowOf), state.Count, cancellation);
+        ItemExport.Write(node.ParseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
     }
 
-    private static async Task PrintAsync(Node node, JobDriver queue, bool isDead)
+    private static async Task PrintRunningOrDeadAsync(Node node, JobDriver queue, bool showsDeadLetters)
     {
-        var (limit, group) = (node.Parsed.GetValue(Limit) ?? 100, isDead ? RequireGroup(queue, node.Parsed.GetValue(Group)) : null);
-        var rows = queue.Read(table => isDead ? JobReports.Dead(table, group, limit) : JobReports.Running(table, limit));
+        var (limit, group) = (node.ParseResult.GetValue(Limit) ?? 100, showsDeadLetters ? ValidateGroup(queue, node.ParseResult.GetValue(Group)) : null);
+        var rows = queue.Read(table => showsDeadLetters ? JobReports.GetDeadLetters(table, group, limit) : JobReports.GetLongestRunningJobs(table, limit));
         var jobs = rows.Select(row => new JobStatus(
-            isDead ? JobState.DeadLetter : JobState.Running, row.Group, row.Job with { DueAt = row.Since.ToUnixTimeMilliseconds() }, isDead ? null : row.Node, row.Error));
-        await PrintJobsAsync(node, queue, jobs, isDead ? "there are no dead letters" : "no job is running");
+            showsDeadLetters ? JobState.DeadLetter : JobState.Running, row.Group, row.Job with { DueAt = row.StateChangedAt.ToUnixTimeMilliseconds() }, showsDeadLetters ? null : row.Node, row.Error));
+        await PrintJobsAsync(node, queue, jobs, showsDeadLetters ? "there are no dead letters" : "no job is running");
         if (rows.Length == limit)
-            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync("there may be more jobs; raise --limit to see them");
+            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync("there may be more jobs; raise --limit to see them");
     }
 
     private static async Task RemoveGroupAsync(Node node, JobDriver queue, CancellationToken cancellation)
     {
-        var group = RequireGroup(queue, node.Parsed.GetRequiredValue(RetiredGroup)) ?? "";
-        await RunOrRefuseAsync(queue.OperateAsync(new Operation(Verb.RemoveGroup, group, 0, ""), cancellation));
+        var group = ValidateGroup(queue, node.ParseResult.GetRequiredValue(GroupToRemove)) ?? "";
+        await TranslateErrorsAsync(queue.ExecuteOperationAsync(new QueueOperation(Verb.RemoveGroup, group, 0, ""), cancellation));
         if (queue.Read(table => table.FindGroup(group) is not null))
-            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
+            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
     }
 
-    private static async Task<T> RunOrRefuseAsync<T>(ValueTask<T> call)
+    private static async Task<T> TranslateErrorsAsync<T>(ValueTask<T> call)
     {
         try
         {
@@ -159,18 +159,18 @@ internal static partial class JobsCommand
         }
     }
 
-    private static string? RequireGroup(JobDriver queue, string? group)
+    private static string? ValidateGroup(JobDriver queue, string? group)
     {
-        var names = queue.Read(static table => table.Groups.Select(static known => known.Name).ToList());
+        var names = queue.Read(static table => table.Groups.Select(static consumerGroup => consumerGroup.Name).ToList());
         return group is null || names.Contains(group) ? group : throw new ToolException(
             $"the work queue '{queue.Name}' has no consumer group '{group}'; its groups are: {string.Join(", ", names.DefaultIfEmpty("none"))}");
     }
 
-    private static async Task WriteAsync(Node node, List<string> lines, string ifEmpty)
+    private static async Task WriteLinesAsync(Node node, List<string> lines, string emptyMessage)
     {
         foreach (var line in lines)
-            await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
+            await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
         if (lines.Count == 0)
-            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync(ifEmpty);
+            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync(emptyMessage);
     }
 }

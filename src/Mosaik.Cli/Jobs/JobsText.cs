@@ -13,14 +13,14 @@ namespace Mosaik.Cli.Jobs;
 /// <summary>Formats the output of <c>mosaik jobs</c>.</summary>
 internal static class JobsText
 {
-    public static List<string> Queues(NetworkOverview overview, bool isJson)
+    public static List<string> FormatQueues(NetworkOverview overview, bool isJson)
     {
         var rows = (from view in overview.Groups.OrderBy(static view => view.Name, StringComparer.Ordinal)
                     from consumers in view.Queue?.ConsumerGroups.DefaultIfEmpty(new ConsumerGroupStatistics()) ?? []
                     select (view.Name, view.Queue, Group: consumers)).ToList();
         if (isJson || rows.Count == 0)
         {
-            return rows.ConvertAll(static row => JsonLine.Of(
+            return rows.ConvertAll(static row => JsonLine.Format(
                 ("queue", row.Name), ("group", row.Group.Name), ("workers", row.Group.Workers), ("waiting", row.Group.Waiting), ("delayed", row.Group.Delayed),
                 ("running", row.Group.Running), ("dead", row.Group.DeadLetters), ("completed", row.Group.Completed), ("oldestSeconds", row.Group.OldestAge.TotalSeconds),
                 ("enqueuedPerSecond", row.Group.EnqueuedPerSecond), ("completedPerSecond", row.Group.CompletedPerSecond),
@@ -29,27 +29,27 @@ internal static class JobsText
 
         var table = new TextTable([.. JobColumns.Titles.Prepend("Queue").Select(static title => (title.ToUpperInvariant(), 0))]);
         foreach (var (name, _, group) in rows)
-            table.Add([name, .. JobColumns.CellsOf(group)]);
-        return [.. table.Lines(int.MaxValue, int.MaxValue)];
+            table.Add([name, .. JobColumns.FormatCells(group)]);
+        return [.. table.RenderLines(int.MaxValue, int.MaxValue)];
     }
 
     public static string FormatState(JobState state) => state == JobState.DeadLetter ? "dead" : JsonNamingPolicy.CamelCase.ConvertName(state.ToString());
 
-    public static IEnumerable<string> FormatJob(JobStatus job, JsonForm form, bool isJson)
+    public static IEnumerable<string> FormatJob(JobStatus job, JsonTranscoder codec, bool isJson)
     {
-        var (hasPayload, since) = (job.State <= JobState.DeadLetter, OverviewJson.TextOf(job.Time));
-        var value = hasPayload ? form.ToJson(job.Payload.ToArray()) : null;
+        var (hasPayload, timeText) = (job.State <= JobState.DeadLetter, OverviewJson.FormatTime(job.Time));
+        var value = hasPayload ? codec.ToJson(job.Payload.ToArray()) : null;
         var base64 = hasPayload && value is null ? Convert.ToBase64String(job.Payload) : null;
         var headers = job.Headers.Count == 0 ? null : new JsonObject(job.Headers.Select(static header => KeyValuePair.Create(header.Key, (JsonNode?)header.Value))).ToJsonString();
         if (isJson)
         {
-            var line = JsonLine.Of(
+            var line = JsonLine.Format(
                 ("job", job.Number), ("group", job.ConsumerGroup), ("state", FormatState(job.State)), ("id", job.Id), ("key", job.Key), ("attempt", (long)job.Attempts),
-                ("since", since), ("node", job.Node), ("error", job.State == JobState.DeadLetter ? job.LastError ?? "" : job.LastError), ("valueBase64", base64));
+                ("since", timeText), ("node", job.Node), ("error", job.State == JobState.DeadLetter ? job.LastError ?? "" : job.LastError), ("valueBase64", base64));
             return [line[..^1] + AddPrefix(",\"headers\":", headers) + AddPrefix(",\"value\":", value) + "}"];
         }
 
-        var phrase = job.State switch
+        var stateText = job.State switch
         {
             JobState.DeadLetter => "failed at",
             JobState.Running => $"on {job.Node} since",
@@ -57,9 +57,9 @@ internal static class JobsText
             JobState.Waiting => "waiting since",
             _ => $"{FormatState(job.State)} at",
         };
-        var head = string.Create(CultureInfo.InvariantCulture, $"job {job.Number}{AddPrefix("  group ", job.ConsumerGroup)}  attempt {job.Attempts}  {phrase} {since}");
+        var heading = string.Create(CultureInfo.InvariantCulture, $"job {job.Number}{AddPrefix("  group ", job.ConsumerGroup)}  attempt {job.Attempts}  {stateText} {timeText}");
         string?[] details = [value, AddPrefix("base64:", base64), AddPrefix("headers ", headers), .. job.LastError?.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries) ?? []];
-        return details.OfType<string>().Select(static line => $"  {line}").Prepend(head + AddPrefix("  id ", job.Id) + AddPrefix("  key ", job.Key))
+        return details.OfType<string>().Select(static line => $"  {line}").Prepend(heading + AddPrefix("  id ", job.Id) + AddPrefix("  key ", job.Key))
             .Select(static line => UntrustedText.SanitizeLine(line));
     }
 
@@ -67,7 +67,7 @@ internal static class JobsText
     {
         if (isJson || schedules.Count == 0)
         {
-            return schedules.ConvertAll(static item => JsonLine.Of(
+            return schedules.ConvertAll(static item => JsonLine.Format(
                 ("name", item.Name), ("cron", item.Cron), ("timeZone", item.TimeZone), ("declared", item.IsDeclared), ("paused", item.IsPaused),
                 ("missed", item.Missed.ToString()), ("overlap", item.Overlap.ToString()), ("lastRun", FormatTime(item.LastRun)), ("nextRun", FormatTime(item.NextRun))));
         }
@@ -75,15 +75,15 @@ internal static class JobsText
         var table = new TextTable([("NAME", 0), ("CRON", 0), ("ZONE", 0), ("KIND", 0), ("LAST RUN", 0), ("NEXT RUN", 0)]);
         foreach (var item in schedules)
         {
-            var next = item.IsPaused ? "paused" : FormatTime(item.NextRun) ?? "unknown";
-            string[] cells = [item.Name, item.Cron, item.TimeZone, item.IsDeclared ? "declared" : "stored", FormatTime(item.LastRun) ?? "-", next];
+            var nextRun = item.IsPaused ? "paused" : FormatTime(item.NextRun) ?? "unknown";
+            string[] cells = [item.Name, item.Cron, item.TimeZone, item.IsDeclared ? "declared" : "stored", FormatTime(item.LastRun) ?? "-", nextRun];
             table.Add([.. cells.Select(static cell => UntrustedText.SanitizeLine(cell))]);
         }
 
-        return [.. table.Lines(int.MaxValue, int.MaxValue)];
+        return [.. table.RenderLines(int.MaxValue, int.MaxValue)];
     }
 
-    private static string? FormatTime(DateTimeOffset? time) => time is { } known ? OverviewJson.TextOf(known) : null;
+    private static string? FormatTime(DateTimeOffset? time) => time is { } value ? OverviewJson.FormatTime(value) : null;
 
     private static string? AddPrefix(string prefix, string? text) => text is null ? null : prefix + text;
 }

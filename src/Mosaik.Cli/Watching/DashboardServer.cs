@@ -16,7 +16,7 @@ internal sealed class DashboardServer : IAsyncDisposable
     private readonly string _localAddress;
     private readonly DashboardPage _page = new(typeof(DashboardServer).Assembly);
     private readonly HttpResponder _responder;
-    private int _openPages;
+    private int _openPageCount;
 
     /// <summary>Starts the HTTP server.</summary>
     /// <param name="watcher">Provides the network overview and its updates.</param>
@@ -42,13 +42,13 @@ internal sealed class DashboardServer : IAsyncDisposable
 
     private async Task HandleAsync(HttpExchange exchange, CancellationToken cancellation)
     {
-        var headers = $"Content-Security-Policy: {_page.Policy}\r\nReferrer-Policy: no-referrer\r\n";
+        var headers = $"Content-Security-Policy: {_page.ContentSecurityPolicy}\r\nReferrer-Policy: no-referrer\r\n";
         if (!DashboardPage.IsLoopback(exchange.Host))
             await exchange.RespondAsync("421 Misdirected Request", "text/plain", "Open the dashboard as localhost.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
         else if (exchange.Path == "/")
             await exchange.RespondAsync("200 OK", "text/html; charset=utf-8", Encoding.UTF8.GetBytes(_page.Html), headers, cancellation).ConfigureAwait(false);
         else if (exchange.Path == "/state.json")
-            await exchange.RespondAsync("200 OK", "application/json", Encoding.UTF8.GetBytes(OverviewJson.Of(_watcher.Overview)), "", cancellation).ConfigureAwait(false);
+            await exchange.RespondAsync("200 OK", "application/json", Encoding.UTF8.GetBytes(OverviewJson.Format(_watcher.Overview)), "", cancellation).ConfigureAwait(false);
         else if (exchange.Path == "/events")
             await SendEventsAsync(exchange, cancellation).ConfigureAwait(false);
         else
@@ -60,7 +60,7 @@ internal sealed class DashboardServer : IAsyncDisposable
     {
         try
         {
-            if (Interlocked.Increment(ref _openPages) > DashboardPage.MaxOpen)
+            if (Interlocked.Increment(ref _openPageCount) > DashboardPage.MaxConnectedDashboards)
             {
                 await exchange.RespondAsync("503 Service Unavailable", "text/plain", "Too many dashboards are open. Close one and try again.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
                 return;
@@ -68,8 +68,8 @@ internal sealed class DashboardServer : IAsyncDisposable
 
             await exchange.WriteHeadersAsync("200 OK", "text/event-stream", "", cancellation).ConfigureAwait(false);
             var feed = new DashboardFeed(_watcher.History, _localAddress);
-            for (var overview = _watcher.Overview; ; overview = await _watcher.NextAsync(cancellation).ConfigureAwait(false))
-                await exchange.WriteAsync(DashboardPage.EventOf(feed.Next(overview)), cancellation).ConfigureAwait(false);
+            for (var overview = _watcher.Overview; ; overview = await _watcher.WaitForNextAsync(cancellation).ConfigureAwait(false))
+                await exchange.WriteAsync(DashboardPage.EncodeServerSentEvent(feed.CreateNextMessage(overview)), cancellation).ConfigureAwait(false);
         }
         catch (NetworkClosedException)
         {
@@ -77,7 +77,7 @@ internal sealed class DashboardServer : IAsyncDisposable
         }
         finally
         {
-            Interlocked.Decrement(ref _openPages);
+            Interlocked.Decrement(ref _openPageCount);
         }
     }
 }

@@ -9,8 +9,8 @@ internal static class HealthText
     /// <summary>Renders the health summary and the most severe problem with its cause, impact and fix, followed by the other problems.</summary>
     /// <param name="overview">The network.</param>
     /// <param name="width">Characters per line.</param>
-    /// <param name="isShort">Whether to omit the details of the other problems.</param>
-    public static IEnumerable<string> Lines(NetworkOverview overview, int width, bool isShort)
+    /// <param name="isCompact">Whether to omit the details of the other problems.</param>
+    public static IEnumerable<string> RenderLines(NetworkOverview overview, int width, bool isCompact)
     {
         var health = overview.Health;
         var headline = overview.Nodes.Any(static node => node.State != NodeState.Unknown) ? health.Headline : "No node has answered yet.";
@@ -20,9 +20,9 @@ internal static class HealthText
             var isHeadline = index == 0 && problem.Level > Level.Healthy;
             if (!isHeadline)
                 parts.Add((problem.Level > Level.Healthy ? "Also   " : "Notice ", problem.Summary));
-            if (!isHeadline && isShort)
+            if (!isHeadline && isCompact)
                 continue;
-            parts.Add(("Cause  ", problem.Since is { } since ? $"{problem.Cause} Since {TimeOf(since, overview.At)}." : problem.Cause));
+            parts.Add(("Cause  ", problem.Since is { } since ? $"{problem.Cause} Since {FormatTime(since, overview.At)}." : problem.Cause));
             parts.Add(("Impact ", problem.Impact));
             parts.Add(("Fix    ", problem.Fix));
         }
@@ -30,12 +30,12 @@ internal static class HealthText
         return parts.SelectMany(part => TextWidth.Wrap(part.Label, part.Text, width));
     }
 
-    public static string Of(EventView item, DateTimeOffset now) => $"{TimeOf(item.At, now)}  {MarkOf(item.Level)}{item.Text}. {item.Reason}".TrimEnd();
+    public static string FormatEvent(EventView item, DateTimeOffset now) => $"{FormatTime(item.At, now)}  {GetSeverityMarker(item.Level)}{item.Text}. {item.Reason}".TrimEnd();
 
     /// <summary>Formats a local time, with the date unless it is today.</summary>
-    public static string TimeOf(DateTimeOffset time, DateTimeOffset now) =>
+    public static string FormatTime(DateTimeOffset time, DateTimeOffset now) =>
         time.ToLocalTime().ToString(time.ToLocalTime().Date == now.ToLocalTime().Date ? "HH:mm:ss" : "yyyy-MM-dd HH:mm:ss");
 
     /// <summary>Returns the severity marker ("!" or "!!") that precedes a name, so that health is never indicated by color alone.</summary>
-    public static string MarkOf(Level level) => level switch { Level.Healthy => "", Level.Degraded => "! ", _ => "!! " };
+    public static string GetSeverityMarker(Level level) => level switch { Level.Healthy => "", Level.Degraded => "! ", _ => "!! " };
 }

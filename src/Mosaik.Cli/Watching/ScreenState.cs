@@ -8,51 +8,51 @@ internal sealed record ScreenState
 {
     private const int MaxSearchLength = 64;
 
-    public Sorting Sorting { get; init; }
+    public SortMode SortMode { get; init; }
 
     /// <summary>Whether events are shown instead of the tables.</summary>
     public bool ShowsEvents { get; init; }
 
     /// <summary>Only rows that contain this text are shown.</summary>
-    public string Search { get; init; } = "";
+    public string SearchText { get; init; } = "";
 
-    public bool IsTyping { get; init; }
+    public bool IsEditingSearch { get; init; }
 
     /// <summary>The bottom line, with the key bindings or the search prompt.</summary>
-    public string Footer => IsTyping
-        ? $"find: {Search}_"
-        : $"q quit  s sort ({Sorting.ToString().ToLowerInvariant()})  e {(ShowsEvents ? "tables" : "events")}  / find{(Search.Length > 0 ? $" ({Search})" : "")}";
+    public string Footer => IsEditingSearch
+        ? $"find: {SearchText}_"
+        : $"q quit  s sort ({SortMode.ToString().ToLowerInvariant()})  e {(ShowsEvents ? "tables" : "events")}  / find{(SearchText.Length > 0 ? $" ({SearchText})" : "")}";
 
     /// <summary>Returns the settings after a key press, or null if the user quits.</summary>
     public ScreenState? HandleKey(ConsoleKeyInfo key) => key switch
     {
-        { Key: ConsoleKey.Escape } => IsTyping || Search.Length > 0 ? this with { Search = "", IsTyping = false } : null,
-        { Key: ConsoleKey.Enter } => this with { IsTyping = false },
-        { Key: ConsoleKey.Backspace } when IsTyping => this with { Search = Search[..Math.Max(0, Search.Length - 1)] },
-        _ when IsTyping => char.IsControl(key.KeyChar) || Search.Length >= MaxSearchLength ? this : this with { Search = UntrustedText.SanitizeLine(Search + key.KeyChar) },
+        { Key: ConsoleKey.Escape } => IsEditingSearch || SearchText.Length > 0 ? this with { SearchText = "", IsEditingSearch = false } : null,
+        { Key: ConsoleKey.Enter } => this with { IsEditingSearch = false },
+        { Key: ConsoleKey.Backspace } when IsEditingSearch => this with { SearchText = SearchText[..Math.Max(0, SearchText.Length - 1)] },
+        _ when IsEditingSearch => char.IsControl(key.KeyChar) || SearchText.Length >= MaxSearchLength ? this : this with { SearchText = UntrustedText.SanitizeLine(SearchText + key.KeyChar) },
         { KeyChar: 'q' or 'Q' } => null,
-        { KeyChar: 's' } => this with { Sorting = (Sorting)(((int)Sorting + 1) % Enum.GetValues<Sorting>().Length) },
+        { KeyChar: 's' } => this with { SortMode = (SortMode)(((int)SortMode + 1) % Enum.GetValues<SortMode>().Length) },
         { KeyChar: 'e' } => this with { ShowsEvents = !ShowsEvents },
-        { KeyChar: '/' } => this with { Search = "", IsTyping = true },
+        { KeyChar: '/' } => this with { SearchText = "", IsEditingSearch = true },
         _ => this,
     };
 
-    public bool Matches(IEnumerable<string> texts) => Search.Length == 0 || texts.Any(text => text.Contains(Search, StringComparison.OrdinalIgnoreCase));
+    public bool Matches(IEnumerable<string> texts) => SearchText.Length == 0 || texts.Any(text => text.Contains(SearchText, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>Sorts rows by the selected key, and then by name.</summary>
-    public IEnumerable<T> Sort<T>(IEnumerable<T> rows, Func<T, (string Name, Level Severity, double? Load, double? Delay)> keysOf) => rows
-        .Select(row => (Row: row, Keys: keysOf(row)))
-        .OrderByDescending(item => Sorting switch
+    public IEnumerable<T> Sort<T>(IEnumerable<T> rows, Func<T, (string Name, Level Severity, double? Load, double? Delay)> getSortKeys) => rows
+        .Select(row => (Row: row, Keys: getSortKeys(row)))
+        .OrderByDescending(item => SortMode switch
         {
-            Sorting.Trouble => (double)item.Keys.Severity,
-            Sorting.Load => item.Keys.Load,
-            Sorting.Delay => item.Keys.Delay,
+            SortMode.Trouble => (double)item.Keys.Severity,
+            SortMode.Load => item.Keys.Load,
+            SortMode.Delay => item.Keys.Delay,
             _ => 0,
         })
         .ThenBy(static item => item.Keys.Name, Phrases.NaturalOrder).Select(static item => item.Row);
 }
 
-internal enum Sorting
+internal enum SortMode
 {
     /// <summary>By health, with the most severe problems first.</summary>
     Trouble,

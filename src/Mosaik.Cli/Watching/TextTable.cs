@@ -9,30 +9,30 @@ namespace Mosaik.Cli.Watching;
 /// </param>
 internal sealed class TextTable(params (string Title, int Rank)[] columns)
 {
-    private const string Gap = "  ";
+    private const string ColumnSeparator = "  ";
 
     private readonly List<string[]> _rows = [];
 
-    public int Count => _rows.Count;
+    public int RowCount => _rows.Count;
 
     public void Add(params string[] cells) => _rows.Add(cells);
 
-    /// <summary>Renders the header and the first <paramref name="rows"/> rows within <paramref name="width"/>.</summary>
-    public IEnumerable<string> Lines(int width, int rows)
+    /// <summary>Renders the header and the first <paramref name="maxRows"/> rows within <paramref name="width"/>.</summary>
+    public IEnumerable<string> RenderLines(int width, int maxRows)
     {
-        string[][] all = [[.. columns.Select(static c => c.Title)], .. _rows.Take(rows)];
-        var widths = columns.Select((_, column) => all.Max(row => TextWidth.Of(row[column]))).ToArray();
-        var shown = Enumerable.Range(0, columns.Length).ToList();
-        while (shown.Sum(c => widths[c] + Gap.Length) - Gap.Length > width && shown.MaxBy(c => columns[c].Rank) is var least && columns[least].Rank > 0)
-            shown.Remove(least);
-        var isNumber = columns.Select((_, column) => IsNumber(column)).ToArray();
-        foreach (var row in all)
-            yield return TextWidth.Truncate(string.Join(Gap, shown.Select(c => Pad(row[c], widths[c], isNumber[c]))).TrimEnd(), width);
+        string[][] allRows = [[.. columns.Select(static c => c.Title)], .. _rows.Take(maxRows)];
+        var widths = columns.Select((_, column) => allRows.Max(row => TextWidth.Measure(row[column]))).ToArray();
+        var visibleColumns = Enumerable.Range(0, columns.Length).ToList();
+        while (visibleColumns.Sum(c => widths[c] + ColumnSeparator.Length) - ColumnSeparator.Length > width && visibleColumns.MaxBy(c => columns[c].Rank) is var columnToDrop && columns[columnToDrop].Rank > 0)
+            visibleColumns.Remove(columnToDrop);
+        var isNumber = columns.Select((_, column) => IsNumericColumn(column)).ToArray();
+        foreach (var row in allRows)
+            yield return TextWidth.Truncate(string.Join(ColumnSeparator, visibleColumns.Select(c => Pad(row[c], widths[c], isNumber[c]))).TrimEnd(), width);
     }
 
     private static string Pad(string cell, int width, bool isNumber) =>
-        isNumber ? new string(' ', width - TextWidth.Of(cell)) + cell : cell + new string(' ', width - TextWidth.Of(cell));
+        isNumber ? new string(' ', width - TextWidth.Measure(cell)) + cell : cell + new string(' ', width - TextWidth.Measure(cell));
 
-    private bool IsNumber(int column) => _rows.All(
+    private bool IsNumericColumn(int column) => _rows.All(
         row => row[column] is "" or "-" || double.TryParse(row[column], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out _));
 }

@@ -10,13 +10,13 @@ namespace Mosaik.DistributedLock.Driver;
 internal sealed class LockCaller(string name, TaskScheduler scheduler)
 {
     /// <summary>The lock name that the application passed, escaped and truncated for use in messages.</summary>
-    public string Label => SettingText.Visible(name);
+    public string DisplayName => SettingText.Visible(name);
 
     /// <summary>The result of the request: held, unavailable or table full. It is null if the call has timed out.</summary>
     public Completion<ClaimEvent?> Result { get; } = new(scheduler);
 
     /// <summary>Completes when the request has been removed from the lock table, or when the lock group has stopped on this node.</summary>
-    public Completion Removed { get; } = new(scheduler);
+    public Completion Removal { get; } = new(scheduler);
 
-    public CancellationTokenSource Lost { get; } = new();
+    public CancellationTokenSource LostSource { get; } = new();
 }

@@ -20,14 +20,14 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     public LockDriver(Network network, GroupKey key, GroupOptions options, TimeSpan lease, ILogger logger)
         : base(network.Groups.Context)
     {
-        (Lease, Logger) = (lease, logger);
+        (LeaseDuration, Logger) = (lease, logger);
         _session = new LockSessionCore(network.Random.NextUInt64(), lease);
         var group = network.Groups.Join(key, new Machine(this), options);
         group.ExcludeFromRollback();
         Start(group);
     }
 
-    public TimeSpan Lease { get; }
+    public TimeSpan LeaseDuration { get; }
 
     public ILogger Logger { get; }
 
@@ -36,17 +36,17 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     protected override TimeSpan NextBatchAt => _session.NextCommandAt;
 
     /// <summary>Requests a lock and returns the claim that tracks the request. The caller must pass the claim to <see cref="Close"/>.</summary>
-    public (Claim Claim, LockCaller Caller) Open(string name, string key, Ticket? ticket, bool waits)
+    public (Claim Claim, LockCaller Caller) OpenClaim(string name, string key, AccessRequest? access, bool canWait)
     {
         var caller = new LockCaller(name, Context.Scheduler);
         Claim claim;
-        lock (Gate)
+        lock (SyncRoot)
         {
             if (IsClosed)
-                throw StoppedError();
+                throw CreateStoppedError();
             if (_session.Count >= LockTableCore.Capacity)
-                throw TableFullError();
-            claim = _session.Open(key, waits, caller, ticket);
+                throw CreateTableFullError();
+            claim = _session.Open(key, canWait, caller, access);
         }
 
         Wake();
@@ -55,7 +55,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
     public void Close(Claim claim)
     {
-        lock (Gate)
+        lock (SyncRoot)
             _session.Close(claim);
         Wake();
     }
@@ -70,7 +70,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         Close(claim);
     }
 
-    public static InvalidOperationException TableFullError() =>
+    public static InvalidOperationException CreateTableFullError() =>
         new($"The limit of {LockTableCore.Capacity} held or awaited locks was reached. "
             + "Make sure that every lock handle is disposed.");
 
@@ -83,7 +83,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
     protected override TimeSpan Advance()
     {
-        lock (Gate)
+        lock (SyncRoot)
         {
             _session.Now = Context.Now;
             _session.SetSoleMember(IsSoleMember);
@@ -95,7 +95,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
     protected override async ValueTask SendAsync()
     {
-        lock (Gate)
+        lock (SyncRoot)
         {
             _session.Now = Context.Now;
             _batch = _session.TakeCommands();
@@ -103,64 +103,64 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         }
 
         if (_batch.Count > 0)
-            await Group.ExecuteManyAsync(_batch, UntilApplied).ConfigureAwait(false);
+            await Group.ExecuteManyAsync(_batch, RetryUntilAppliedOptions).ConfigureAwait(false);
     }
 
-    protected override LockCommand[] Rebuild()
+    protected override LockCommand[] RebuildBatch()
     {
-        lock (Gate)
-            return [.. _batch.Select(_session.Rebuild)];
+        lock (SyncRoot)
+            return [.. _batch.Select(_session.RebuildForRetry)];
     }
 
     protected override void OnClosed()
     {
         NotifyCallers(LossReason.LeaseExpired); // these locks were lost before the group stopped
-        var open = _session.Stop();
+        var openClaims = _session.Stop();
         NotifyCallers(LossReason.LeftGroup);
-        foreach (var caller in open.Select(static claim => claim.Caller).OfType<LockCaller>())
+        foreach (var caller in openClaims.Select(static claim => claim.Caller).OfType<LockCaller>())
         {
-            caller.Result.TrySetException(StoppedError());
-            caller.Removed.TrySetResult();
+            caller.Result.TrySetException(CreateStoppedError());
+            caller.Removal.TrySetResult();
         }
     }
 
-    private InvalidOperationException StoppedError() => new(
+    private InvalidOperationException CreateStoppedError() => new(
         "This server can no longer acquire locks, because it has left the lock group or the group has failed on this server.",
         Failure ?? new ObjectDisposedException(nameof(MosaikLockProvider)));
 
     /// <summary>Delivers the session's pending events. The caller holds <c>Gate</c>, so this method must not run application code.</summary>
-    private void NotifyCallers(LossReason loss)
+    private void NotifyCallers(LossReason lossReason)
     {
         while (_session.Events.TryDequeue(out var item))
         {
             if (item.Claim.Caller is not LockCaller caller)
                 continue;
             if (item.Event == ClaimEvent.Lost)
-                Context.Scheduler.Post(() => NotifyLostAsync(caller, loss));
+                Context.Scheduler.Post(() => NotifyLostAsync(caller, lossReason));
             else if (item.Event != ClaimEvent.Released)
                 caller.Result.TrySetResult(item.Event);
             if (item.Claim.Phase == ClaimPhase.Removed)
-                caller.Removed.TrySetResult();
+                caller.Removal.TrySetResult();
         }
     }
 
-    private async Task NotifyLostAsync(LockCaller caller, LossReason loss)
+    private async Task NotifyLostAsync(LockCaller caller, LossReason lossReason)
     {
         try
         {
-            await NodeWork.CancelForApplicationAsync(caller.Lost).ConfigureAwait(false);
+            await NodeWork.CancelForApplicationAsync(caller.LostSource).ConfigureAwait(false);
         }
         catch (AggregateException error)
         {
-            LocksLog.CallbackFailed(Logger, error, caller.Label);
+            LocksLog.CallbackFailed(Logger, error, caller.DisplayName);
         }
 
-        if (loss == LossReason.Abandoned)
-            LocksLog.Abandoned(Logger, caller.Label);
-        else if (loss == LossReason.LeftGroup)
-            LocksLog.LostByLeaving(Logger, caller.Label);
+        if (lossReason == LossReason.Abandoned)
+            LocksLog.Abandoned(Logger, caller.DisplayName);
+        else if (lossReason == LossReason.LeftGroup)
+            LocksLog.LostByLeaving(Logger, caller.DisplayName);
         else
-            LocksLog.Lost(Logger, caller.Label, Lease);
+            LocksLog.Lost(Logger, caller.DisplayName, LeaseDuration);
     }
 
     private enum LossReason
@@ -172,7 +172,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
     /// <summary>Adapts the lock table to the state machine interfaces. A query returns the number of requests in the table.</summary>
     [WireName("mosaik::locks")]
-    private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>, IKeepAlives<LockCommand>
+    private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>, IKeepAliveClassifier<LockCommand>
     {
         private readonly LockTableCore _table = new(driver._session);
 
@@ -184,7 +184,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
         public void Apply(LockCommand command, in ApplyContext context)
         {
-            lock (driver.Gate)
+            lock (driver.SyncRoot)
             {
                 driver._session.Now = driver.Context.Now;
                 _table.Apply(command, context.Time.ToUnixTimeMilliseconds() * 1000);
@@ -203,7 +203,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
         {
-            lock (driver.Gate)
+            lock (driver.SyncRoot)
             {
                 driver._session.Now = driver.Context.Now;
                 _table.Load(pieces);

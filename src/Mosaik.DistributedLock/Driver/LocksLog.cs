@@ -12,8 +12,8 @@ internal static partial class LocksLog
 
     [LoggerMessage(7802, LogLevel.Warning,
         "Could not acquire the lock {Name}: no quorum responded within {Time}. "
-        + "Check that the number of running servers matches Mosaik:Replicas.")]
-    public static partial void NoAnswer(ILogger logger, string name, TimeSpan time);
+        + "Check that the number of running servers matches Mosaik:Replicas.", EventName = "NoAnswer")]
+    public static partial void NoQuorumResponse(ILogger logger, string name, TimeSpan time);
 
     [LoggerMessage(7803, LogLevel.Warning, "A HandleLostToken callback of the lock {Name} threw an exception.")]
     public static partial void CallbackFailed(ILogger logger, Exception error, string name);

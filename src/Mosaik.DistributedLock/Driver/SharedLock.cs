@@ -12,8 +12,8 @@ namespace Mosaik.DistributedLock.Driver;
 /// </summary>
 /// <param name="driver">The driver that sends the requests to the replicated lock table.</param>
 /// <param name="name">The lock name that the application passed.</param>
-/// <param name="ticket">The semaphore or reader-writer access to request, or null for an exclusive lock.</param>
-internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null) : IDistributedLock
+/// <param name="access">The semaphore or reader-writer access to request, or null for an exclusive lock.</param>
+internal class SharedLock(LockDriver driver, string name, AccessRequest? access = null) : IDistributedLock
 {
     // Hash the name if it is too long for the lock table or contains surrogates, which may be invalid Unicode. AccessRequest relies on this
     // rule: its table keys start with a surrogate pair, so they cannot collide with the key of an application's lock.
@@ -51,43 +51,43 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
     private async ValueTask<IDistributedSynchronizationHandle?> AcquireOrNullAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (timeout == Timeout.InfiniteTimeSpan)
-            return (await RequestAsync(waits: true, timeout, cancellationToken).ConfigureAwait(false)).Handle;
+            return (await RequestAsync(canWait: true, timeout, cancellationToken).ConfigureAwait(false)).Handle;
 
         // A free lock must be acquired even with a very short timeout, so wait at least one lease duration for the response. The exception
         // is a lock group that too few replicas have joined: no response can arrive, so the caller's timeout applies unchanged.
-        var (start, responseTimeout) = (driver.Time.GetTimestamp(), timeout > driver.Lease || driver.Group.IsAwaitingReplicas ? timeout : driver.Lease);
+        var (startedAt, responseTimeout) = (driver.Time.GetTimestamp(), timeout > driver.LeaseDuration || driver.Group.IsAwaitingReplicas ? timeout : driver.LeaseDuration);
         for (var attemptStart = TimeSpan.Zero; ;)
         {
-            var (handle, isAnswered) = await RequestAsync(waits: false, responseTimeout - attemptStart, cancellationToken).ConfigureAwait(false);
-            if (!isAnswered)
-                LocksLog.NoAnswer(driver.Logger, SettingText.Visible(name), responseTimeout);
-            var elapsed = driver.Time.GetElapsedTime(start);
-            if (handle is not null || !isAnswered || elapsed >= timeout)
+            var (handle, hasResponse) = await RequestAsync(canWait: false, responseTimeout - attemptStart, cancellationToken).ConfigureAwait(false);
+            if (!hasResponse)
+                LocksLog.NoQuorumResponse(driver.Logger, SettingText.Visible(name), responseTimeout);
+            var elapsed = driver.Time.GetElapsedTime(startedAt);
+            if (handle is not null || !hasResponse || elapsed >= timeout)
                 return handle;
 
             // Join the lock's queue only if the remaining time exceeds two round trips. A queued request that times out before its response
             // arrives would only block other waiters, so with less time left, retry without queueing.
             if (timeout - elapsed > 2 * (elapsed - attemptStart))
-                return (await RequestAsync(waits: true, timeout - elapsed, cancellationToken).ConfigureAwait(false)).Handle;
+                return (await RequestAsync(canWait: true, timeout - elapsed, cancellationToken).ConfigureAwait(false)).Handle;
             attemptStart = elapsed;
         }
     }
 
-    private async Task<(MosaikLockHandle? Handle, bool HasResponse)> RequestAsync(bool waits, TimeSpan timeout, CancellationToken cancellationToken)
+    private async Task<(MosaikLockHandle? Handle, bool HasResponse)> RequestAsync(bool canWait, TimeSpan timeout, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var (claim, caller) = driver.Open(name, _key, ticket, waits);
+        var (claim, caller) = driver.OpenClaim(name, _key, access, canWait);
         MosaikLockHandle? handle = null;
         try
         {
             // Report a timeout as a null result instead of an exception. Under overload nearly every call times out, and the exceptions
             // would consume CPU time that the lock holders need.
             using var timer = driver.Time.StartTimer(_ => caller.Result.TrySetResult(null), null, timeout, Timeout.InfiniteTimeSpan);
-            var answer = await caller.Result.WaitAsync(CancellationToken.None).AsTask().WaitAsync(cancellationToken).ConfigureAwait(false);
-            if (answer == ClaimEvent.TableFull)
-                throw LockDriver.TableFullError();
-            handle = answer == ClaimEvent.Held ? new MosaikLockHandle(driver, claim, caller) : null;
-            return (handle, answer is not null);
+            var result = await caller.Result.WaitAsync(CancellationToken.None).AsTask().WaitAsync(cancellationToken).ConfigureAwait(false);
+            if (result == ClaimEvent.TableFull)
+                throw LockDriver.CreateTableFullError();
+            handle = result == ClaimEvent.Held ? new MosaikLockHandle(driver, claim, caller) : null;
+            return (handle, result is not null);
         }
         finally
         {

@@ -44,25 +44,25 @@ internal enum ClaimEvent
 /// </summary>
 /// <param name="number">The request number, unique within the session.</param>
 /// <param name="name">The name of the lock.</param>
-/// <param name="waits">Whether the request queues if the lock is held.</param>
+/// <param name="canWait">Whether the request queues if the lock is held.</param>
 /// <param name="caller">The caller to notify, or null for an orphaned request that this process found in the table.</param>
-internal sealed class Claim(ulong number, string name, bool waits, object? caller)
+internal sealed class Claim(ulong number, string name, bool canWait, object? caller)
 {
-    public ulong Number { get; private set; } = number;
+    public ulong RequestNumber { get; private set; } = number;
 
     public string Name { get; private set; } = name;
 
-    public bool Waits => waits;
+    public bool CanWait => canWait;
 
     public object? Caller => caller;
 
-    public Ticket? Ticket { get; init; }
+    public AccessRequest? AccessRequest { get; init; }
 
     /// <summary>
     /// Whether a try-acquire found its semaphore or reader-writer lock unavailable. The caller is notified once the request has been
     /// removed from the table.
     /// </summary>
-    public bool IsRefused { get; set; }
+    public bool IsRejected { get; set; }
 
     public ClaimPhase Phase { get; set; }
 
@@ -75,14 +75,14 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
     public bool IsDeferred { get; set; }
 
     /// <summary>Whether the caller stopped waiting without ever holding the lock. In that case the fencing token was never used.</summary>
-    public bool HasGivenUp { get; set; }
+    public bool IsAbandoned { get; set; }
 
     /// <summary>How many times the lock was granted to this queue position after the caller had stopped waiting.</summary>
-    public int WastedGrants { get; set; }
+    public int WastedGrantCount { get; set; }
 
     /// <summary>The access request or lock name. Waiting claims with equal targets are interchangeable.</summary>
-    public object Target => (object?)Ticket ?? Name;
+    public object Target => (object?)AccessRequest ?? Name;
 
     /// <summary>Takes over the request, and thus the queue position, of an abandoned claim whose release has not been sent.</summary>
-    public void TakePlaceOf(Claim other) => (Number, Name, WasSent, WastedGrants) = (other.Number, other.Name, true, other.WastedGrants);
+    public void TakeOverQueuePosition(Claim other) => (RequestNumber, Name, WasSent, WastedGrantCount) = (other.RequestNumber, other.Name, true, other.WastedGrantCount);
 }

@@ -3,22 +3,22 @@ namespace Mosaik.DistributedLock.Protocol;
 /// <summary>Observes the changes of the lock table, in log order.</summary>
 internal interface ILockObserver
 {
-    void OnRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease);
+    void OnLeaseRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease);
 
     /// <summary>A session no longer has any requests in the table.</summary>
-    void OnIdle(ulong session);
+    void OnSessionIdle(ulong session);
 
-    void OnGranted(ulong session, ulong request, string name, long fencingToken);
+    void OnLockGranted(ulong session, ulong request, string name, long fencingToken);
 
     /// <summary>A request was rejected or removed from the table.</summary>
-    void OnAbsent(ulong session, ulong request, AbsenceReason reason);
+    void OnRequestDropped(ulong session, ulong request, RequestDropReason reason);
 
     /// <summary>The table was loaded from a snapshot.</summary>
-    void OnLoaded(LockTableCore table);
+    void OnSnapshotLoaded(LockTableCore table);
 }
 
 /// <summary>Why a request is not in the table.</summary>
-internal enum AbsenceReason
+internal enum RequestDropReason
 {
     Released,
     Expired,

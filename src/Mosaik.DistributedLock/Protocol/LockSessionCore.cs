@@ -11,17 +11,17 @@ namespace Mosaik.DistributedLock.Protocol;
 /// Every command renews the session's lease (see <see cref="LeaseTracker"/>). The driver must set <see cref="Now"/> before each call. It
 /// executes one batch from <see cref="TakeCommands"/> at a time, and retries the batch until it is applied.
 /// </remarks>
-/// <param name="self">The session id.</param>
+/// <param name="localSessionId">The session id.</param>
 /// <param name="lease">The lease duration.</param>
-internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILockObserver
+internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lease) : ILockObserver
 {
     private readonly SortedDictionary<ulong, Claim> _claims = [];
-    private readonly SortedSet<ulong> _unsent = [];
-    private readonly List<Claim> _granted = [];
-    private readonly LeaseTracker _leases = new(self, lease);
-    private readonly TicketQueuesCore _tickets = new();
+    private readonly SortedSet<ulong> _unsentRequests = [];
+    private readonly List<Claim> _grantedClaims = [];
+    private readonly LeaseTracker _leases = new(localSessionId, lease);
+    private readonly AccessQueuesCore _accessQueues = new();
     private readonly TimeSpan _lease = lease;
-    private ulong _lastNumber;
+    private ulong _lastRequestNumber;
     private int _heldCount;
 
     /// <summary>The monotonic time, starting at zero.</summary>
@@ -36,22 +36,22 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     public TimeSpan LossDeadline => _heldCount > 0 ? _leases.ValidUntil : TimeSpan.MaxValue;
 
     /// <summary>When <see cref="TakeCommands"/> next has commands to return.</summary>
-    public TimeSpan NextCommandAt => _unsent.Count > 0 ? TimeSpan.Zero : TimeSpan.FromTicks(Math.Min(RenewalAt.Ticks, _leases.NextExpiration.Ticks));
+    public TimeSpan NextCommandAt => _unsentRequests.Count > 0 ? TimeSpan.Zero : TimeSpan.FromTicks(Math.Min(RenewalAt.Ticks, _leases.NextExpiration.Ticks));
 
     private TimeSpan RenewalAt => _claims.Count > 0 ? _leases.RenewAt : TimeSpan.MaxValue;
 
-    /// <summary>Requests the exclusive lock <paramref name="name"/>, or the access in <paramref name="ticket"/> if that is not null.</summary>
-    public Claim Open(string name, bool waits, object caller, Ticket? ticket = null)
+    /// <summary>Requests the exclusive lock <paramref name="name"/>, or the access in <paramref name="access"/> if that is not null.</summary>
+    public Claim Open(string name, bool canWait, object caller, AccessRequest? access = null)
     {
-        var number = ++_lastNumber;
-        var claim = new Claim(number, ticket?.NameOf(self, number) ?? name, waits, caller) { Ticket = ticket };
-        _claims.Add(claim.Number, claim);
-        _unsent.Add(claim.Number);
+        var number = ++_lastRequestNumber;
+        var claim = new Claim(number, access?.GetLockName(localSessionId, number) ?? name, canWait, caller) { AccessRequest = access };
+        _claims.Add(claim.RequestNumber, claim);
+        _unsentRequests.Add(claim.RequestNumber);
         return claim;
     }
 
     /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
-    public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? self : null;
+    public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? localSessionId : null;
 
     /// <summary>Releases the claim's lock, or withdraws its request.</summary>
     public void Close(Claim claim)
@@ -64,9 +64,9 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
             return;
         }
 
-        claim.HasGivenUp = claim is { Waits: true, Phase: not (ClaimPhase.Held or ClaimPhase.Lost) };
+        claim.IsAbandoned = claim is { CanWait: true, Phase: not (ClaimPhase.Held or ClaimPhase.Lost) };
         SetPhase(claim, ClaimPhase.Releasing);
-        _unsent.Add(claim.Number);
+        _unsentRequests.Add(claim.RequestNumber);
     }
 
     /// <summary>Reports held locks as lost if the lease has lapsed, and hands out granted locks if it was renewed recently.</summary>
@@ -80,13 +80,13 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         // Hand out a lock only if enough of the lease remains to use it.
         if (Now >= _leases.FreshUntil)
             return;
-        foreach (var claim in _granted.Where(static claim => claim.Phase == ClaimPhase.Granted))
+        foreach (var claim in _grantedClaims.Where(static claim => claim.Phase == ClaimPhase.Granted))
         {
             SetPhase(claim, ClaimPhase.Held);
             Events.Enqueue((claim, ClaimEvent.Held));
         }
 
-        _granted.Clear();
+        _grantedClaims.Clear();
     }
 
     /// <summary>Drops all claims after the group has stopped on this node.</summary>
@@ -94,112 +94,112 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     public Claim[] Stop()
     {
         MarkHeldLocksLost();
-        Claim[] open = [.. _claims.Values];
-        foreach (var claim in open)
+        Claim[] openClaims = [.. _claims.Values];
+        foreach (var claim in openClaims)
             SetPhase(claim, ClaimPhase.Removed);
         _claims.Clear();
-        _unsent.Clear();
-        return open;
+        _unsentRequests.Clear();
+        return openClaims;
     }
 
     /// <inheritdoc/>
-    public void OnRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease)
+    public void OnLeaseRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease)
     {
         // If this process stalled past its lease, its locks are already lost. A late renewal must not restore them.
-        if (session == self && Now >= LossDeadline)
+        if (session == localSessionId && Now >= LossDeadline)
             MarkHeldLocksLost();
         _leases.OnRenewed(session, renewedAt, lease, Now);
     }
 
     /// <inheritdoc/>
-    public void OnIdle(ulong session) => _leases.Remove(session);
+    public void OnSessionIdle(ulong session) => _leases.Remove(session);
 
     /// <inheritdoc/>
-    public void OnGranted(ulong session, ulong request, string name, long fencingToken)
+    public void OnLockGranted(ulong session, ulong request, string name, long fencingToken)
     {
-        _tickets.Add(session, request, name, fencingToken);
-        if (session != self)
+        _accessQueues.Add(session, request, name, fencingToken);
+        if (session != localSessionId)
             return;
         if (!_claims.TryGetValue(request, out var claim))
         {
             // An acquire command that appeared to have failed was applied after the matching release. No caller is waiting, so release the
             // lock again.
-            _claims.Add(request, claim = new Claim(request, name, waits: false, caller: null) { WasSent = true });
+            _claims.Add(request, claim = new Claim(request, name, canWait: false, caller: null) { WasSent = true });
             Close(claim);
         }
-        else if (claim.HasGivenUp && (claim.Ticket is null || _tickets.IsAdmitted(claim.Ticket, fencingToken)))
+        else if (claim.IsAbandoned && (claim.AccessRequest is null || _accessQueues.IsAdmitted(claim.AccessRequest, fencingToken)))
         {
             RecordWastedGrant(claim);
         }
         else if (claim.Phase == ClaimPhase.Requested)
         {
             claim.FencingToken = fencingToken;
-            if (claim.Ticket is not { } ticket || _tickets.IsAdmitted(ticket, fencingToken))
+            if (claim.AccessRequest is not { } access || _accessQueues.IsAdmitted(access, fencingToken))
             {
                 Grant(claim);
             }
-            else if (claim.Waits)
+            else if (claim.CanWait)
             {
                 claim.Phase = ClaimPhase.Queued;
-                _tickets.Wait(ticket, claim);
+                _accessQueues.AddWaiter(access, claim);
             }
             else
             {
-                claim.IsRefused = true;
+                claim.IsRejected = true;
                 Close(claim);
             }
         }
     }
 
     /// <inheritdoc/>
-    public void OnAbsent(ulong session, ulong request, AbsenceReason reason)
+    public void OnRequestDropped(ulong session, ulong request, RequestDropReason reason)
     {
-        foreach (var admitted in _tickets.Remove(session, request))
+        foreach (var admittedClaim in _accessQueues.Remove(session, request))
         {
-            if (admitted.Phase == ClaimPhase.Queued)
-                Grant(admitted);
-            else if (admitted.HasGivenUp)
-                RecordWastedGrant(admitted);
+            if (admittedClaim.Phase == ClaimPhase.Queued)
+                Grant(admittedClaim);
+            else if (admittedClaim.IsAbandoned)
+                RecordWastedGrant(admittedClaim);
         }
 
-        if (session != self || !_claims.TryGetValue(request, out var claim))
+        if (session != localSessionId || !_claims.TryGetValue(request, out var claim))
             return;
         if (claim.Phase is ClaimPhase.Held or ClaimPhase.Lost or ClaimPhase.Releasing)
         {
-            Remove(claim, claim.Phase == ClaimPhase.Held ? ClaimEvent.Lost : claim.IsRefused ? ClaimEvent.Unavailable : ClaimEvent.Released);
+            Remove(claim, claim.Phase == ClaimPhase.Held ? ClaimEvent.Lost : claim.IsRejected ? ClaimEvent.Unavailable : ClaimEvent.Released);
         }
-        else if (reason is AbsenceReason.Unavailable or AbsenceReason.TableFull)
+        else if (reason is RequestDropReason.Unavailable or RequestDropReason.TableFull)
         {
-            Remove(claim, reason == AbsenceReason.Unavailable ? ClaimEvent.Unavailable : ClaimEvent.TableFull);
+            Remove(claim, reason == RequestDropReason.Unavailable ? ClaimEvent.Unavailable : ClaimEvent.TableFull);
         }
         else
         {
             // The table dropped the queued request when the lease expired, so send the request again.
             claim.Phase = ClaimPhase.Requested;
-            _unsent.Add(request);
+            _unsentRequests.Add(request);
         }
     }
 
     /// <inheritdoc/>
-    public void OnLoaded(LockTableCore table)
+    public void OnSnapshotLoaded(LockTableCore table)
     {
         _leases.Clear();
-        _tickets.Clear();
-        foreach (var (session, renewedAt, length) in table.Sessions)
-            OnRenewed(session, renewedAt, length);
-        var requests = table.RequestsOf(self).ToDictionary(static request => request.Number);
+        _accessQueues.Clear();
+        foreach (var (session, renewedAt, leaseDuration) in table.Sessions)
+            OnLeaseRenewed(session, renewedAt, leaseDuration);
+        var requests = table.GetRequests(localSessionId).ToDictionary(static request => request.Number);
         foreach (var claim in _claims.Values.Where(static claim => claim.WasSent).ToArray())
         {
             if (claim.Phase == ClaimPhase.Queued)
                 claim.Phase = ClaimPhase.Requested; // OnLockGranted below queues the claim again
-            var token = requests.GetValueOrDefault(claim.Number)?.Token;
+            var token = requests.GetValueOrDefault(claim.RequestNumber)?.Token;
             if (token is null || (claim.Phase is ClaimPhase.Granted or ClaimPhase.Held && token != claim.FencingToken))
-                OnAbsent(self, claim.Number, AbsenceReason.Expired);
+                OnRequestDropped(localSessionId, claim.RequestNumber, RequestDropReason.Expired);
         }
 
-        _tickets.Load(table);
+        _accessQueues.Load(table);
         foreach (var request in requests.Values.Where(static request => request.Token > 0).OrderBy(static request => request.Number))
-            OnGranted(self, request.Number, request.Name, request.Token);
+            OnLockGranted(localSessionId, request.Number, request.Name, request.Token);
     }
 
     /// <summary>
@@ -218,7 +218,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     private void Grant(Claim claim)
     {
         claim.Phase = ClaimPhase.Granted;
-        _granted.Add(claim);
+        _grantedClaims.Add(claim);
     }
 
     private void SetPhase(Claim claim, ClaimPhase phase)
@@ -230,8 +230,8 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     private void Remove(Claim claim, ClaimEvent claimEvent)
     {
         SetPhase(claim, ClaimPhase.Removed);
-        _claims.Remove(claim.Number);
-        _unsent.Remove(claim.Number);
+        _claims.Remove(claim.RequestNumber);
+        _unsentRequests.Remove(claim.RequestNumber);
         Events.Enqueue((claim, claimEvent));
     }
 }

@@ -25,7 +25,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     public IEnumerable<(ulong Id, TimeSpan RenewedAt, TimeSpan Lease)> Sessions => _sessions.Select(static s => (s.Key, s.Value.RenewedAt, s.Value.Lease));
 
     /// <summary>Returns the requests of a session, ordered by number.</summary>
-    public IEnumerable<Request> RequestsOf(ulong session) => _sessions.GetValueOrDefault(session)?.Requests.Values.Select(static node => node.Value) ?? [];
+    public IEnumerable<Request> GetRequests(ulong session) => _sessions.GetValueOrDefault(session)?.Requests.Values.Select(static node => node.Value) ?? [];
 
     /// <param name="command">The command.</param>
     /// <param name="microseconds">
@@ -46,7 +46,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
         if (session is null)
             _sessions.Add(command.Session, session = new Session());
         (session.RenewedAt, session.Lease) = (command.RenewedAt > session.RenewedAt ? command.RenewedAt : session.RenewedAt, command.Lease);
-        observer.OnRenewed(command.Session, session.RenewedAt, session.Lease);
+        observer.OnLeaseRenewed(command.Session, session.RenewedAt, session.Lease);
         if (command.Verb is LockVerb.Acquire or LockVerb.TryAcquire)
             Acquire(session, command);
         else if (command.Verb == LockVerb.Release)
@@ -82,7 +82,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
             }
         }
 
-        observer.OnLoaded(this);
+        observer.OnSnapshotLoaded(this);
     }
 
     private void Acquire(Session session, in LockCommand command)
@@ -90,15 +90,15 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
         if (session.Requests.TryGetValue(command.Request, out var existing))
         {
             if (existing.Value.Token > 0)
-                observer.OnGranted(command.Session, command.Request, existing.Value.Name, existing.Value.Token);
+                observer.OnLockGranted(command.Session, command.Request, existing.Value.Name, existing.Value.Token);
         }
         else if (command.Verb == LockVerb.TryAcquire && _queues.ContainsKey(command.Name))
         {
-            observer.OnAbsent(command.Session, command.Request, AbsenceReason.Unavailable);
+            observer.OnRequestDropped(command.Session, command.Request, RequestDropReason.Unavailable);
         }
         else if (Count >= capacity || command.Name.Length > MaxNameLength)
         {
-            observer.OnAbsent(command.Session, command.Request, AbsenceReason.TableFull);
+            observer.OnRequestDropped(command.Session, command.Request, RequestDropReason.TableFull);
         }
         else
         {
@@ -112,7 +112,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
         var node = session.Requests.GetValueOrDefault(command.Request);
         if (node is not null)
             Remove(node);
-        observer.OnAbsent(command.Session, command.Request, AbsenceReason.Released);
+        observer.OnRequestDropped(command.Session, command.Request, RequestDropReason.Released);
         if (node is not null)
             GrantFirst(node.Value.Name);
     }
@@ -124,7 +124,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
         foreach (var node in nodes)
         {
             Remove(node);
-            observer.OnAbsent(node.Value.Session, node.Value.Number, AbsenceReason.Expired);
+            observer.OnRequestDropped(node.Value.Session, node.Value.Number, RequestDropReason.Expired);
         }
 
         foreach (var node in nodes)
@@ -152,17 +152,17 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 
     private void GrantFirst(string name)
     {
-        if (_queues.GetValueOrDefault(name)?.First is not { Value.Token: 0 } first)
+        if (_queues.GetValueOrDefault(name)?.First is not { Value.Token: 0 } head)
             return;
-        Invariant.Always(first.Next is not { Value.Token: > 0 }, "only the first request of a queue holds the lock");
-        first.Value = first.Value with { Token = ++_lastToken };
-        observer.OnGranted(first.Value.Session, first.Value.Number, name, _lastToken);
+        Invariant.Always(head.Next is not { Value.Token: > 0 }, "only the first request of a queue holds the lock");
+        head.Value = head.Value with { Token = ++_lastToken };
+        observer.OnLockGranted(head.Value.Session, head.Value.Number, name, _lastToken);
     }
 
     private void RemoveIfIdle(ulong session)
     {
         if (_sessions[session].Requests.Count == 0 && _sessions.Remove(session))
-            observer.OnIdle(session);
+            observer.OnSessionIdle(session);
     }
 
     private sealed class Session

@@ -12,35 +12,35 @@ internal static class OutboxSchema
     public const string Position = nameof(Position), Id = nameof(Id), Queue = nameof(Queue), CreatedAt = nameof(CreatedAt), Job = nameof(Job);
     public const string Source = nameof(Source), Token = nameof(Token);
 
-    private const string Rows = "MosaikOutbox", Cursors = "MosaikOutboxCursors";
-    private const int AddressLength = 100;
+    private const string RowsTable = "MosaikOutbox", CursorsTable = "MosaikOutboxCursors";
+    private const int MaxAddressLength = 100;
 
     public static void Configure(ModelBuilder model)
     {
-        var rows = model.SharedTypeEntity<Dictionary<string, object>>(Rows);
+        var rows = model.SharedTypeEntity<Dictionary<string, object>>(RowsTable);
         rows.IndexerProperty<long>(Position).ValueGeneratedOnAdd();
         rows.IndexerProperty<Guid>(Id);
-        rows.IndexerProperty<string>(Queue).HasMaxLength(AddressLength).IsRequired();
+        rows.IndexerProperty<string>(Queue).HasMaxLength(MaxAddressLength).IsRequired();
         rows.IndexerProperty<long>(CreatedAt);
         rows.IndexerProperty<byte[]>(Job).IsRequired();
         rows.HasKey(Position);
         rows.HasIndex(Id).IsUnique();
         rows.HasIndex(Queue, Position);
 
-        var cursors = model.SharedTypeEntity<Dictionary<string, object>>(Cursors);
-        cursors.IndexerProperty<string>(Queue).HasMaxLength(AddressLength);
+        var cursors = model.SharedTypeEntity<Dictionary<string, object>>(CursorsTable);
+        cursors.IndexerProperty<string>(Queue).HasMaxLength(MaxAddressLength);
         cursors.IndexerProperty<Guid>(Source);
         cursors.IndexerProperty<long>(Token);
         cursors.HasKey(Queue);
     }
 
     /// <exception cref="InvalidOperationException">The context's model has no outbox.</exception>
-    public static DbSet<Dictionary<string, object>> GetRows(DbContext context) => context.Model.FindEntityType(Rows) is not null
-        ? context.Set<Dictionary<string, object>>(Rows)
+    public static DbSet<Dictionary<string, object>> GetRows(DbContext context) => context.Model.FindEntityType(RowsTable) is not null
+        ? context.Set<Dictionary<string, object>>(RowsTable)
         : throw new InvalidOperationException(
             $"The model of {context.GetType().Name} has no outbox. Call modelBuilder.AddMosaikOutbox() in OnModelCreating, and add a migration.");
 
-    public static DbSet<Dictionary<string, object>> GetCursors(DbContext context) => context.Set<Dictionary<string, object>>(Cursors);
+    public static DbSet<Dictionary<string, object>> GetCursors(DbContext context) => context.Set<Dictionary<string, object>>(CursorsTable);
 
     public static Guid ToGuid(UInt128 id)
     {

@@ -22,7 +22,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
     public void Add(DbContext context, JobDriver queue, byte[] job)
     {
         var store = outbox.Value.Store;
-        if (!store.HasDatabase(context))
+        if (!store.UsesSameDatabase(context))
         {
             throw new InvalidOperationException(
                 $"Nothing would forward this job, because the outbox reads only the database that {store.Name} uses in a new service scope, and "

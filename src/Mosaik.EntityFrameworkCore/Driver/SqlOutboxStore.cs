@@ -33,11 +33,11 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     /// Returns the address for new rows. The address includes the cluster, so that a developer's node that connects to the production
     /// database does not take the production jobs.
     /// </summary>
-    public string GetAddress(JobDriver queue) => FormatAddress(queue, node.Cluster.GetOwnIds() is [var oldest, ..] ? oldest : node.ClusterId);
+    public string GetAddress(JobDriver queue) => FormatAddress(queue, node.Cluster.GetLocalIds() is [var oldest, ..] ? oldest : node.ClusterId);
 
     // A cluster can have several ids, and a node that has never reached its cluster writes rows without an id.
     public bool IsAddressedTo(string address, JobDriver queue) =>
-        address == FormatAddress(queue, null) || node.Cluster.GetOwnIds().Any(cluster => address == FormatAddress(queue, cluster));
+        address == FormatAddress(queue, null) || node.Cluster.GetLocalIds().Any(cluster => address == FormatAddress(queue, cluster));
 
     public string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues) =>
         queues.FirstOrDefault(queue => address.StartsWith(FormatAddress(queue, null), StringComparison.Ordinal)) switch
@@ -50,23 +50,23 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         };
 
     /// <summary>Whether a context is connected to the database that this store reads.</summary>
-    public bool HasDatabase(DbContext context)
+    public bool UsesSameDatabase(DbContext context)
     {
         var location = GetLocation(context);
         if (location == _location)
             return true;
         using var scope = provider.CreateScope();
-        return location == (_location = GetLocation(Resolve(scope)));
+        return location == (_location = GetLocation(ResolveContext(scope)));
     }
 
     /// <summary>Throws if the context cannot be resolved, or if its model has no outbox.</summary>
-    public async Task ValidateAsync() => _location = await UseAsync(static db => Task.FromResult(GetLocation(db))).ConfigureAwait(false);
+    public async Task ValidateAsync() => _location = await RunInScopeAsync(static db => Task.FromResult(GetLocation(db))).ConfigureAwait(false);
 
-    public ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken) => UseAsync(db => GetRows(db)
+    public ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken) => RunInScopeAsync(db => GetRows(db)
         .GroupBy(row => (string)row[Queue]).Select(rows => new { rows.Key, Oldest = rows.Min(row => (long)row[CreatedAt]) })
         .ToDictionaryAsync(static queue => queue.Key, static queue => queue.Oldest, StringComparer.Ordinal, cancellationToken));
 
-    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => UseAsync(async db =>
+    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => RunInScopeAsync(async db =>
     {
         // Read the sizes first, so that the database does not send hundreds of large jobs of which only one fits into the batch.
         var oldest = GetRows(db).Where(row => (string)row[Queue] == queue).OrderBy(row => (long)row[Position]);
@@ -77,15 +77,15 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
 
         // Check the cursor again in the statement that reads the rows, because the database may have been restored in between. If another
         // forwarder has moved the cursor, that forwarder continues.
-        var unchanged = SelectCursor(db, queue, cursor);
-        var rows = await oldest.Where(_ => unchanged.Any()).Take(OutboxPage.CountFitting(sizes))
+        var unchangedCursor = SelectCursor(db, queue, cursor);
+        var rows = await oldest.Where(_ => unchangedCursor.Any()).Take(OutboxPage.CountJobsThatFit(sizes))
             .Select(row => new OutboxRow(FromGuid((Guid)row[Id]), (long)row[CreatedAt], (byte[])row[Job]))
             .ToArrayAsync(cancellationToken).ConfigureAwait(false);
         return rows.Length == 0 ? null : new OutboxPage(queue, cursor, rows);
     });
 
     public ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken) =>
-        UseAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
+        RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
 
     private static async Task<bool> AcknowledgeAsync(DbContext db, OutboxAck ack, CancellationToken cancellationToken)
     {
@@ -93,26 +93,26 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         await using (transaction.ConfigureAwait(false))
         {
             // Move the cursor before deleting, because the lock on the cursor's row keeps concurrent forwarders from deadlocking.
-            var moved = await SelectCursor(db, ack.Queue, ack.Expected)
+            var updatedCount = await SelectCursor(db, ack.Queue, ack.ExpectedCursor)
                 .ExecuteUpdateAsync(set => set.SetProperty(row => EF.Property<long>(row, Token), (long)ack.Token), cancellationToken).ConfigureAwait(false);
-            if (moved == 0)
+            if (updatedCount == 0)
                 return false;
             var ids = ack.Ids.Select(ToGuid).ToList();
-            var deleted = await GetRows(db).Where(row => ids.Contains((Guid)row[Id])).ExecuteDeleteAsync(cancellationToken).ConfigureAwait(false);
+            var deletedCount = await GetRows(db).Where(row => ids.Contains((Guid)row[Id])).ExecuteDeleteAsync(cancellationToken).ConfigureAwait(false);
             await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
-            return ack.ShowsRestore(deleted);
+            return ack.IndicatesRestore(deletedCount);
         }
     }
 
     private static IQueryable<Dictionary<string, object>> SelectCursor(DbContext db, string queue, OutboxCursor expected)
     {
-        var (source, token) = (ToGuid(expected.Source), (long)expected.Token);
+        var (source, token) = (ToGuid(expected.OutboxId), (long)expected.Token);
         return GetCursors(db).Where(row => (string)row[Queue] == queue && (Guid)row[Source] == source && (long)row[Token] == token);
     }
 
     private static async Task<OutboxCursor?> FindCursorAsync(DbContext db, string queue, CancellationToken cancellationToken) =>
-        await GetCursors(db).AsNoTracking().SingleOrDefaultAsync(row => (string)row[Queue] == queue, cancellationToken).ConfigureAwait(false) is { } found
-            ? new OutboxCursor(FromGuid((Guid)found[Source]), (ulong)(long)found[Token])
+        await GetCursors(db).AsNoTracking().SingleOrDefaultAsync(row => (string)row[Queue] == queue, cancellationToken).ConfigureAwait(false) is { } cursorRow
+            ? new OutboxCursor(FromGuid((Guid)cursorRow[Source]), (ulong)(long)cursorRow[Token])
             : null;
 
     // Only the values are compared, because a provider may replace a keyword with a synonym when it opens the connection.
@@ -129,7 +129,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     private async Task<OutboxCursor> AddCursorAsync(DbContext db, string queue, CancellationToken cancellationToken)
     {
         var cursor = new OutboxCursor(OutboxForwarder.CreateId(node), 0);
-        GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = queue, [Source] = ToGuid(cursor.Source), [Token] = 0L });
+        GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = queue, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L });
         try
         {
             await db.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
@@ -138,18 +138,18 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         catch (DbUpdateException)
         {
             // Another forwarder may have added the cursor first.
-            if (await FindCursorAsync(db, queue, cancellationToken).ConfigureAwait(false) is { } added)
-                return added;
+            if (await FindCursorAsync(db, queue, cancellationToken).ConfigureAwait(false) is { } existingCursor)
+                return existingCursor;
             throw;
         }
     }
 
-    private DbContext Resolve(IServiceScope scope) => (DbContext)scope.ServiceProvider.GetRequiredService(contextType);
+    private DbContext ResolveContext(IServiceScope scope) => (DbContext)scope.ServiceProvider.GetRequiredService(contextType);
 
-    private async ValueTask<T> UseAsync<T>(Func<DbContext, Task<T>> use)
+    private async ValueTask<T> RunInScopeAsync<T>(Func<DbContext, Task<T>> operation)
     {
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
-            return await use(Resolve(scope)).ConfigureAwait(false);
+            return await operation(ResolveContext(scope)).ConfigureAwait(false);
     }
 }

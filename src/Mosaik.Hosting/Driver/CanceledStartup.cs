@@ -9,9 +9,9 @@ namespace Mosaik.Hosting.Driver;
 internal static class CanceledStartup
 {
     /// <summary>Exits the process normally if canceling <paramref name="startupToken"/> causes an unhandled exception.</summary>
-    public static void SuppressCrash(CancellationToken startupToken) => AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
+    public static void SuppressCrash(CancellationToken startupToken) => AppDomain.CurrentDomain.UnhandledException += (_, args) =>
     {
-        if (unhandled.ExceptionObject is OperationCanceledException cancelled && cancelled.CancellationToken == startupToken)
+        if (args.ExceptionObject is OperationCanceledException cancellation && cancellation.CancellationToken == startupToken)
             Environment.Exit(Environment.ExitCode);
     };
 }

@@ -17,8 +17,8 @@ internal sealed class DataReadiness(IServiceProvider provider, NodeRegistration 
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            var reason = context.Discovery.Driver.Readiness.FindUnusable(context.Now, except: null)
-                ?? (node.Key is null && LiveSettings.Of(provider).Any(static settings => settings.IsPending()) ? "The live settings have not been applied yet." : null);
+            var reason = context.Discovery.Driver.Readiness.DescribeUnusableComponent(context.Now, excludedComponent: null)
+                ?? (node.Key is null && LiveSettings.FindAll(provider).Any(static settings => settings.IsPending()) ? "The live settings have not been applied yet." : null);
             if (reason is null || context.Now >= deadline)
                 return reason;
             await Task.Delay(PollInterval, context.TimeProvider, cancellationToken).ConfigureAwait(false);

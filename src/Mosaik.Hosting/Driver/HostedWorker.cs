@@ -20,26 +20,26 @@ internal sealed class HostedWorker<T>
         options.Validate();
         OptionCheck.Require(options.ConsumerGroup == group, nameof(options.ConsumerGroup), "must be passed to ConfigureWorker as its consumerGroup argument");
         foreach (var handler in handlers)
-            _routes.Add(handler.JobType, new(CreatePolicy(options, handler), (job, stop) => RunAsync(handler, job, stop)));
+            _routes.Add(handler.JobType, new(CreatePolicy(options, handler), (job, cancellationToken) => RunAsync(handler, job, cancellationToken)));
 
         // The rest of the shutdown timeout is needed to cancel the handlers, return their jobs and leave the network.
-        var (shutdown, drain) = (provider.ShutdownTimeout, options.DrainTimeout);
-        var isUnlimited = shutdown == Timeout.InfiniteTimeSpan;
+        var (shutdownTimeout, drainTimeout) = (provider.ShutdownTimeout, options.DrainTimeout);
+        var isUnlimited = shutdownTimeout == Timeout.InfiniteTimeSpan;
         OptionCheck.Require(
-            isUnlimited || drain is null || drain <= shutdown * 0.7, nameof(options.DrainTimeout), "must be at most 70% of HostOptions.ShutdownTimeout. Raise that timeout too");
+            isUnlimited || drainTimeout is null || drainTimeout <= shutdownTimeout * 0.7, nameof(options.DrainTimeout), "must be at most 70% of HostOptions.ShutdownTimeout. Raise that timeout too");
         Options = options with
         {
-            DrainTimeout = drain ?? (isUnlimited ? TimeSpan.FromSeconds(15) : shutdown / 2),
+            DrainTimeout = drainTimeout ?? (isUnlimited ? TimeSpan.FromSeconds(15) : shutdownTimeout / 2),
 
             // Each route keeps its own policy. This value only makes the worker request the feature level that discarding requires.
             DiscardsFailedJobs = _routes.Values.Any(static route => route.Policy.DiscardsFailedJobs),
         };
 
-        async Task RunAsync(JobHandler<T> handler, Job<T> job, CancellationToken stop)
+        async Task RunAsync(JobHandler<T> handler, Job<T> job, CancellationToken cancellationToken)
         {
             var scope = provider.CreateAsyncScope();
             await using (scope.ConfigureAwait(false))
-                await registration.RunAsync(scope.ServiceProvider, handler, job, 0, stop).ConfigureAwait(false);
+                await registration.RunAsync(scope.ServiceProvider, handler, job, 0, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -63,15 +63,15 @@ internal sealed class HostedWorker<T>
     /// </summary>
     private static string[] GetHandledTypes(string group, List<JobHandler<T>> handlers)
     {
-        var names = handlers.ConvertAll(static handler => handler.JobType == typeof(T) ? [] : JobTypeNames<T>.GetDeclared(handler.JobType));
+        var names = handlers.ConvertAll(static handler => handler.JobType == typeof(T) ? [] : JobTypeNames<T>.GetDeclaredNames(handler.JobType));
         return group == WorkerOptions.DefaultGroup || names.Exists(static list => list is []) ? [] : [.. names.SelectMany(static list => list).Distinct(StringComparer.Ordinal)];
     }
 
-    private static WorkerOptions CreatePolicy(WorkerOptions shared, JobHandler<T> handler)
+    private static WorkerOptions CreatePolicy(WorkerOptions groupOptions, JobHandler<T> handler)
     {
-        var policy = handler.Configure?.Invoke(shared) ?? shared;
+        var policy = handler.Configure?.Invoke(groupOptions) ?? groupOptions;
         policy.Validate();
-        var allowed = shared with
+        var allowedPolicy = groupOptions with
         {
             MaxAttempts = policy.MaxAttempts,
             RetryDelay = policy.RetryDelay,
@@ -80,9 +80,9 @@ internal sealed class HostedWorker<T>
             DiscardsFailedJobs = policy.DiscardsFailedJobs,
         };
         OptionCheck.Require(
-            policy == allowed,
+            policy == allowedPolicy,
             nameof(WorkerOptions),
-            $"of the handler {handler.Service.Name} must change only MaxAttempts, RetryDelay, MaxRetryDelay, Timeout and DiscardsFailedJobs. "
+            $"of the handler {handler.ServiceType.Name} must change only MaxAttempts, RetryDelay, MaxRetryDelay, Timeout and DiscardsFailedJobs. "
             + "The other options apply to the whole consumer group, so set them with ConfigureWorker");
         return policy;
     }

@@ -11,24 +11,24 @@ internal static partial class HostingLog
     public static partial void UnusedSection(ILogger logger, string section, string name, string known);
 
     [LoggerMessage(7002, LogLevel.Error,
-        "The leader-only service {Service} failed. It will be restarted in {Pause} if this node is still the leader")]
-    public static partial void JobFailed(ILogger logger, Exception exception, string service, string pause);
+        "The leader-only service {Service} failed. It will be restarted in {Pause} if this node is still the leader", EventName = "JobFailed")]
+    public static partial void LeaderServiceFailed(ILogger logger, Exception exception, string service, string pause);
 
-    [LoggerMessage(7003, LogLevel.Error, "The leader-only service {Service} threw an exception while stopping")]
-    public static partial void JobFailedToStop(ILogger logger, Exception exception, string service);
+    [LoggerMessage(7003, LogLevel.Error, "The leader-only service {Service} threw an exception while stopping", EventName = "JobFailedToStop")]
+    public static partial void LeaderServiceFailedToStop(ILogger logger, Exception exception, string service);
 
     [LoggerMessage(7004, LogLevel.Warning,
         "The leader-only service {Service} did not stop in time and is still running, possibly alongside the next "
         + "leader's instance. Make sure that it observes its cancellation token", EventName = "JobOutlives")]
-    public static partial void JobStillRunning(ILogger logger, string service);
+    public static partial void LeaderServiceStillRunning(ILogger logger, string service);
 
-    [LoggerMessage(7005, LogLevel.Warning, "The leader-only service {Service} will no longer run on this node: {Reason}")]
-    public static partial void JobHasNoGroup(ILogger logger, string service, string reason);
+    [LoggerMessage(7005, LogLevel.Warning, "The leader-only service {Service} will no longer run on this node: {Reason}", EventName = "JobHasNoGroup")]
+    public static partial void LeaderServiceGroupStopped(ILogger logger, string service, string reason);
 
     [LoggerMessage(7006, LogLevel.Warning,
         "The host's shutdown timeout of {Timeout} has almost elapsed. The node leaves the network now, although "
-        + "services that may need it are still running")]
-    public static partial void LeavesEarly(ILogger logger, string timeout);
+        + "services that may need it are still running", EventName = "LeavesEarly")]
+    public static partial void LeavingBeforeServicesStopped(ILogger logger, string timeout);
 
     [LoggerMessage(7007, LogLevel.Information,
         "The setting {Section}:Network differs from the network name in the code and overrides it", EventName = "OtherNetwork")]

@@ -14,15 +14,15 @@ namespace Mosaik.Hosting.Driver;
 internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent group, string name, Func<IServiceProvider, IHostedService> factory)
     : IHostedService
 {
-    private LeaderJobSupervisor? _supervisor;
+    private LeaderServiceSupervisor? _supervisor;
 
     /// <inheritdoc/>
     public Task StartAsync(CancellationToken cancellationToken)
     {
         if (provider.IsDesignTime)
             return Task.CompletedTask;
-        _supervisor = provider.GetRequiredKeyedService<LeaderJobSupervisor>(group);
-        _supervisor.Start(new LeaderJob(provider, name, factory));
+        _supervisor = provider.GetRequiredKeyedService<LeaderServiceSupervisor>(group);
+        _supervisor.Start(new LeaderServiceRunner(provider, name, factory));
         return Task.CompletedTask;
     }
 

@@ -12,18 +12,18 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
 {
     private readonly Lock _lock = new();
     private Map<string, string>? _map;
-    private IDictionary<string, string?> _applied = new Dictionary<string, string?>(StringComparer.Ordinal);
+    private IDictionary<string, string?> _appliedSettings = new Dictionary<string, string?>(StringComparer.Ordinal);
     private bool _hasCaughtUp;
 
     public string Name => name;
 
-    public static IEnumerable<LiveSettings> Of(IServiceProvider provider) => Of(provider.GetService(typeof(IConfiguration)) as IConfiguration);
+    public static IEnumerable<LiveSettings> FindAll(IServiceProvider provider) => FindAll(provider.GetService(typeof(IConfiguration)) as IConfiguration);
 
     public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
 
     public Map<string, string> Open(NodeStarter starter)
     {
-        var options = MosaikBuilder.OptionsOf(starter, name, configure);
+        var options = MosaikBuilder.ReadCollectionOptions(starter, name, configure);
         var map = starter.Network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
         lock (_lock)
             (_map, _hasCaughtUp) = (map, !options.AffectsReadiness);
@@ -51,7 +51,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
     /// <exception cref="AggregateException">A change listener threw an exception. The entries were applied regardless.</exception>
     public void Apply(IEnumerable<KeyValuePair<string, string>> entries)
     {
-        var data = SettingsOf(entries);
+        var data = ToSettings(entries);
         if (AreEqual(data, Data))
             return;
         Data = data;
@@ -63,7 +63,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
         {
             // Mark the settings as applied only now, because cached options keep their old values until the change listeners have run.
             lock (_lock)
-                _applied = data;
+                _appliedSettings = data;
         }
     }
 
@@ -74,7 +74,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
     {
         try
         {
-            return !AreEqual(SettingsOf(map.Snapshot()), _applied);
+            return !AreEqual(ToSettings(map.Snapshot()), _appliedSettings);
         }
         catch (MosaikException error) when (error is CollectionClosedException or CollectionOfflineException)
         {
@@ -82,7 +82,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
         }
     }
 
-    private static Dictionary<string, string?> SettingsOf(IEnumerable<KeyValuePair<string, string>> entries)
+    private static Dictionary<string, string?> ToSettings(IEnumerable<KeyValuePair<string, string>> entries)
     {
         // Configuration keys are case-insensitive. If map keys differ only in case, the same key wins on all servers, because maps are
         // ordered.
@@ -96,13 +96,13 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
         return data;
     }
 
-    private static bool AreEqual(Dictionary<string, string?> one, IDictionary<string, string?> other) => one.Count == other.Count && !one.Except(other).Any();
+    private static bool AreEqual(Dictionary<string, string?> left, IDictionary<string, string?> right) => left.Count == right.Count && !left.Except(right).Any();
 
-    private static IEnumerable<LiveSettings> Of(IConfiguration? configuration) => ((configuration as IConfigurationRoot)?.Providers ?? [])
+    private static IEnumerable<LiveSettings> FindAll(IConfiguration? configuration) => ((configuration as IConfigurationRoot)?.Providers ?? [])
         .SelectMany(static p => p switch
         {
             LiveSettings live => [live],
-            ChainedConfigurationProvider chained => Of(chained.Configuration),
+            ChainedConfigurationProvider chained => FindAll(chained.Configuration),
             _ => [],
         }).Distinct();
 }

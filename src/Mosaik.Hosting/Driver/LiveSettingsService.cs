@@ -14,7 +14,7 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : E
     public override Task StartAsync(CancellationToken cancellationToken)
     {
         var starter = provider.GetRequiredKeyedService<NodeStarter>(MosaikBuilder.RootSection);
-        _sources = [.. LiveSettings.Of(provider).Select(settings => (settings, settings.Open(starter)))];
+        _sources = [.. LiveSettings.FindAll(provider).Select(settings => (settings, settings.Open(starter)))];
         return base.StartAsync(cancellationToken);
     }
 

@@ -13,11 +13,11 @@ namespace Mosaik.Hosting.Driver;
 internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter starter) : IHostedLifecycleService, IDisposable
 {
     /// <summary>The part of the shutdown timeout that is reserved for leaving. At most a quarter of the timeout is reserved.</summary>
-    private static readonly TimeSpan LeaveReserve = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ReservedLeaveTime = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
-    private readonly CancellationTokenSource _stopped = new();
-    private CancellationTokenRegistration _onStopping;
+    private readonly CancellationTokenSource _deadlineCancellation = new();
+    private CancellationTokenRegistration _stoppingRegistration;
     private Task? _deadlineTask;
     private long? _stoppingAt;
 
@@ -25,7 +25,7 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     /// The time from the start of the shutdown until the node must start leaving, or null if the host has no shutdown timeout.
     /// </summary>
     private TimeSpan? LeaveDeadline => provider.ShutdownTimeout is var timeout && timeout != Timeout.InfiniteTimeSpan
-        ? timeout - (timeout / 4 < LeaveReserve ? timeout / 4 : LeaveReserve)
+        ? timeout - (timeout / 4 < ReservedLeaveTime ? timeout / 4 : ReservedLeaveTime)
         : null;
 
     /// <inheritdoc/>
@@ -33,7 +33,7 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     {
         if (provider.GetService<IHostApplicationLifetime>() is not { } lifetime)
             return Task.CompletedTask;
-        _onStopping = lifetime.ApplicationStopping.Register(() =>
+        _stoppingRegistration = lifetime.ApplicationStopping.Register(() =>
         {
             if (!lifetime.ApplicationStarted.IsCancellationRequested)
                 CanceledStartup.SuppressCrash(cancellationToken);
@@ -61,7 +61,7 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     /// <inheritdoc/>
     public Task StoppedAsync(CancellationToken cancellationToken)
     {
-        _stopped.Cancel();
+        _deadlineCancellation.Cancel();
         var elapsed = _stoppingAt is { } startedAt ? provider.Clock.GetElapsedTime(startedAt) : TimeSpan.Zero;
         return starter.LeaveAsync(cancellationToken, LeaveDeadline is { } deadline ? deadline - elapsed : null);
     }
@@ -69,8 +69,8 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     /// <inheritdoc/>
     public void Dispose()
     {
-        _onStopping.Dispose();
-        _stopped.Cancel();
+        _stoppingRegistration.Dispose();
+        _deadlineCancellation.Cancel();
     }
 
     private void StartDeadline()
@@ -85,10 +85,10 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
         if (LeaveDeadline is not { } deadline)
             return;
         _stoppingAt = provider.Clock.GetTimestamp();
-        await Task.Delay(deadline, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (_stopped.IsCancellationRequested)
+        await Task.Delay(deadline, provider.Clock, _deadlineCancellation.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (_deadlineCancellation.IsCancellationRequested)
             return;
-        HostingLog.LeavesEarly(logger, DurationText.Format(timeout));
+        HostingLog.LeavingBeforeServicesStopped(logger, DurationText.Format(timeout));
         await starter.LeaveAsync(CancellationToken.None).ConfigureAwait(false);
     }
 }

@@ -7,9 +7,9 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>The registration of one node in a host, collected before the host starts.</summary>
 /// <param name="key">The key passed to <c>AddKeyedMosaik</c>, or null for the default node.</param>
 /// <param name="section">The node's configuration section.</param>
-/// <param name="network">The network name to use if the configuration has none.</param>
+/// <param name="networkName">The network name to use if the configuration has none.</param>
 /// <param name="configure">Modifies the options that were read from the configuration.</param>
-internal sealed class NodeRegistration(string? key, string section, string? network, Func<NetworkOptions, NetworkOptions>? configure)
+internal sealed class NodeRegistration(string? key, string section, string? networkName, Func<NetworkOptions, NetworkOptions>? configure)
 {
     private readonly List<NodeComponent> _components = [];
     private readonly List<Func<NetworkOptions, NetworkOptions>?> _callbacks = [configure];
@@ -21,7 +21,7 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 
     public string Section => section;
 
-    public string? Network { get; private set; } = network;
+    public string? NetworkName { get; private set; } = networkName;
 
     public Dictionary<string, object> WorkQueues { get; } = new(StringComparer.Ordinal);
 
@@ -29,7 +29,7 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
     public bool IsCluster { get; set; }
 
     /// <summary>The name of the liveness check, and the prefix of the readiness check's name.</summary>
-    public string HealthName => key is null ? "mosaik" : $"mosaik-{key}";
+    public string HealthCheckName => key is null ? "mosaik" : $"mosaik-{key}";
 
     /// <summary>
     /// The registrations of all nodes in the host. Only the first registration holds this list; in later registrations it is empty.
@@ -47,10 +47,10 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
     /// <summary>Adds the network name and the callback of another module's registration of the same node.</summary>
     public void Merge(NodeRegistration other)
     {
-        if (Network is not null && other.Network is not null && Network != other.Network)
+        if (NetworkName is not null && other.NetworkName is not null && NetworkName != other.NetworkName)
             throw new InvalidOperationException(
                 "The same node was added twice with different network names. Omit the name in one call, or use AddKeyedMosaik with a new key to add another node.");
-        Network ??= other.Network;
+        NetworkName ??= other.NetworkName;
         _callbacks.AddRange(other._callbacks);
     }
 
@@ -68,7 +68,7 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 internal sealed record NodeComponent(string Kind, string Name, Type Type, Func<IServiceProvider, object> Open)
 {
     /// <summary>Resolves the group's leadership. Null if the component is not a group.</summary>
-    public Func<IServiceProvider, GroupLeadership>? Leadership { get; init; }
+    public Func<IServiceProvider, GroupLeadership>? ResolveLeadership { get; init; }
 
     /// <inheritdoc/>
     public override string ToString() => $"{Kind} \"{Name}\"";

@@ -20,8 +20,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
 {
     private readonly ConcurrentQueue<string> _migrationSources = [];
     private readonly Lock _lock = new();
-    private readonly CancellationTokenSource _cancelStart = new();
-    private Task<Network>? _network;
+    private readonly CancellationTokenSource _startCancellation = new();
+    private Task<Network>? _startTask;
 
     public IServiceProvider Services => provider;
 
@@ -54,31 +54,31 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     public Task<Network> StartAsync()
     {
         lock (_lock)
-            return _network ??= StartOnceAsync();
+            return _startTask ??= StartOnceAsync();
     }
 
     /// <summary>Makes the node leave its network, if it was started. This method is idempotent.</summary>
     /// <param name="abortToken">Aborts the graceful shutdown.</param>
-    /// <param name="handoverTime">
+    /// <param name="handoverTimeout">
     /// The time left of the host's shutdown timeout, which the node may spend on transferring its voter roles to other members. Ignored if
     /// the node's own <c>ShutdownTimeout</c> is configured.
     /// </param>
-    public async Task LeaveAsync(CancellationToken abortToken, TimeSpan? handoverTime = null)
+    public async Task LeaveAsync(CancellationToken abortToken, TimeSpan? handoverTimeout = null)
     {
-        Task<Network>? start;
+        Task<Network>? startTask;
         lock (_lock)
-            start = _network;
-        if (start is null)
+            startTask = _startTask;
+        if (startTask is null)
             return;
-        _cancelStart.Cancel(); // the host may stop while the node is still starting
-        await ((Task)start).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // callers of StartAsync observe the error
+        _startCancellation.Cancel(); // the host may stop while the node is still starting
+        await ((Task)startTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // callers of StartAsync observe the error
         using var development = Development;
-        if (!start.IsCompletedSuccessfully)
+        if (!startTask.IsCompletedSuccessfully)
             return;
-        var network = await start.ConfigureAwait(false);
+        var network = await startTask.ConfigureAwait(false);
         await using var abort = abortToken.Register(network.Abort).ConfigureAwait(false);
-        if (handoverTime > TimeSpan.Zero && Settings.ShutdownTimeout is null && Options?.ShutdownTimeout == new NetworkOptions().ShutdownTimeout)
-            await network.Groups.HandOverVotesAsync(handoverTime.Value).ConfigureAwait(false);
+        if (handoverTimeout > TimeSpan.Zero && Settings.ShutdownTimeout is null && Options?.ShutdownTimeout == new NetworkOptions().ShutdownTimeout)
+            await network.Groups.HandOverVotesAsync(handoverTimeout.Value).ConfigureAwait(false);
         await network.DisposeAsync().ConfigureAwait(false);
     }
 
@@ -96,7 +96,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// Warns about configuration sections for unused collections. Call this after all components are open, because the source collections
     /// of migrations are not known earlier.
     /// </summary>
-    public void WarnOfUnusedCollections() => WarnOfUnusedSections($"{registration.Section}:Collections", CollectionNames().Union(_migrationSources, StringComparer.Ordinal));
+    public void WarnOfUnusedCollections() => WarnOfUnusedSections($"{registration.Section}:Collections", GetCollectionNames().Union(_migrationSources, StringComparer.Ordinal));
 
     private async Task<Network> StartOnceAsync()
     {
@@ -105,13 +105,13 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         WarnOfUnusedSections($"{registration.Section}:Groups", registration.Components.Where(static p => p.Kind == "group").Select(static p => p.Name));
         if (registration.Nodes.Count > 0)
             WarnOfUnusedSections($"{MosaikBuilder.RootSection}:Networks", registration.Nodes.Select(static n => n.Key).OfType<string>());
-        var name = settings.Network ?? registration.Network ?? registration.Key
-            ?? throw Section.Invalid(nameof(settings.Network),
+        var name = settings.Network ?? registration.NetworkName ?? registration.Key
+            ?? throw Section.CreateException(nameof(settings.Network),
                 "is missing. Set it to the network name, or pass the name to AddMosaik(\"name\")");
-        if (registration.Network is not null && registration.Network != name)
+        if (registration.NetworkName is not null && registration.NetworkName != name)
             HostingLog.NetworkNameOverridden(provider.Logger, registration.Section);
-        if (registration.Format is { } format && settings.Format is { } configured && configured.Name != format.Name)
-            throw Section.Invalid(nameof(settings.Format), $"is {configured}, but the program calls UseFormat with {format}: remove one of the two");
+        if (registration.Format is { } format && settings.Format is { } configuredFormat && configuredFormat.Name != format.Name)
+            throw Section.CreateException(nameof(settings.Format), $"is {configuredFormat}, but the program calls UseFormat with {format}: remove one of the two");
         var options = new NetworkOptions
         {
             Name = settings.Name ?? (RecentNames.IsValidName(Environment.MachineName) ? Environment.MachineName : null), // only a named node learns the names of its peers
@@ -128,7 +128,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             PreviousBackupKey = settings.PreviousBackupKey,
             MemoryQuota = settings.MemoryQuota,
             DiskQuota = settings.DiskQuota,
-            DataDirectory = DataDirectoryOf(settings),
+            DataDirectory = ResolveDataDirectory(settings),
             BindAddresses = settings.Listen,
             Peers = settings.Peers,
             OnlineTimeout = TimeSpan.Zero, // startup does not wait for a relay; the health checks report a missing one
@@ -152,12 +152,12 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
-        var chosen = registration.Configure(options);
-        var isFormatImplicit = registration.IsCluster && (registration.Format ?? settings.Format) is null && chosen.Format == options.Format;
-        Options = ApplyPresets(name, chosen with { Policy = chosen.Policy with { IsFormatImplicit = isFormatImplicit } });
+        var configuredOptions = registration.Configure(options);
+        var isFormatImplicit = registration.IsCluster && (registration.Format ?? settings.Format) is null && configuredOptions.Format == options.Format;
+        Options = ApplyPresets(name, configuredOptions with { Policy = configuredOptions.Policy with { IsFormatImplicit = isFormatImplicit } });
         if (AcceptsUnknownPeers(Options) && !settings.Allow.HasFlag(Allowances.OpenNetwork))
             HostingLog.NoNetworkKey(provider.Logger, registration.Section);
-        return await Network.StartAsync(name, Options, _cancelStart.Token).ConfigureAwait(false);
+        return await Network.StartAsync(name, Options, _startCancellation.Token).ConfigureAwait(false);
     }
 
     private NetworkOptions ApplyPresets(string network, NetworkOptions options)
@@ -187,25 +187,25 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     }
 
     /// <summary>Returns the names of the collections that can be configured in the <c>Collections</c> section.</summary>
-    private IEnumerable<string> CollectionNames()
+    private IEnumerable<string> GetCollectionNames()
     {
-        var added = registration.Components.Where(static p => p.Kind is not ("group" or "producer" or "consumer" or "cache")).Select(static p => p.Name);
+        var registeredNames = registration.Components.Where(static p => p.Kind is not ("group" or "producer" or "consumer" or "cache")).Select(static p => p.Name);
         return registration.Key is not null
-            ? added
-            : [.. added, .. LiveSettings.Of(provider).Select(static s => s.Name), .. provider.GetServices<CollectionInUse>().Select(static c => c.Name)];
+            ? registeredNames
+            : [.. registeredNames, .. LiveSettings.FindAll(provider).Select(static s => s.Name), .. provider.GetServices<CollectionInUse>().Select(static c => c.Name)];
     }
 
     /// <summary>
     /// Resolves the data directory. A node added with <c>AddKeyedMosaik</c> defaults to a subdirectory of the default node's data
     /// directory. Relative paths are resolved against the content root, because a system service's working directory is unpredictable.
     /// </summary>
-    private string? DataDirectoryOf(NodeSettings settings)
+    private string? ResolveDataDirectory(NodeSettings settings)
     {
         var path = settings.DataDirectory;
         if (path is null && registration.Key is { } key && new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection)
-            .Value<string?>(nameof(settings.DataDirectory), PathText.Read, null) is { } shared)
+            .GetValue<string?>(nameof(settings.DataDirectory), PathText.Read, null) is { } defaultNodeDirectory)
         {
-            path = Path.Combine(shared, "networks", Uri.EscapeDataString(key));
+            path = Path.Combine(defaultNodeDirectory, "networks", Uri.EscapeDataString(key));
         }
 
         return path is null ? null : Path.Combine(provider.GetService<IHostEnvironment>()?.ContentRootPath ?? "", path);
@@ -215,10 +215,10 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// Warns about subsections that match no known name, because a misspelled name could leave a collection with weaker safety settings
     /// than intended. This is not an error, because several applications may share one configuration file.
     /// </summary>
-    private void WarnOfUnusedSections(string section, IEnumerable<string> known)
+    private void WarnOfUnusedSections(string section, IEnumerable<string> knownNames)
     {
-        string[] names = [.. known];
-        foreach (var name in new SettingsSection(provider.GetService<IConfiguration>(), section).KeysExcept(names.Select(static n => n.Split(':')[0])))
+        string[] names = [.. knownNames];
+        foreach (var name in new SettingsSection(provider.GetService<IConfiguration>(), section).GetUnknownKeys(names.Select(static n => n.Split(':')[0])))
             HostingLog.UnusedSection(provider.Logger, section, name, names.Length == 0 ? "none" : string.Join(", ", names));
     }
 }

@@ -20,17 +20,17 @@ internal sealed class WorkQueueRegistration<T>
     public List<(ScheduleDeclaration Schedule, Func<DateTimeOffset, T> CreateValue)> Schedules { get; } = [];
 
     /// <summary>Runs the middleware from the given position, and then the handler.</summary>
-    public Task RunAsync(IServiceProvider scope, JobHandler<T> handler, Job<T> job, int position, CancellationToken stop) => position == Middleware.Count
-        ? handler.RunAsync(scope, job, stop)
-        : ((IJobMiddleware<T>)scope.GetRequiredService(Middleware[position])).RunAsync(job, () => RunAsync(scope, handler, job, position + 1, stop), stop);
+    public Task RunAsync(IServiceProvider scope, JobHandler<T> handler, Job<T> job, int middlewareIndex, CancellationToken cancellationToken) => middlewareIndex == Middleware.Count
+        ? handler.RunAsync(scope, job, cancellationToken)
+        : ((IJobMiddleware<T>)scope.GetRequiredService(Middleware[middlewareIndex])).RunAsync(job, () => RunAsync(scope, handler, job, middlewareIndex + 1, cancellationToken), cancellationToken);
 }
 
 /// <summary>A registered handler of a queue.</summary>
 /// <param name="Group">The consumer group.</param>
 /// <param name="JobType">The payload type that the handler accepts. The queue's payload type accepts every job.</param>
-/// <param name="Service">The handler's type in dependency injection.</param>
+/// <param name="ServiceType">The handler's type in dependency injection.</param>
 /// <param name="RunAsync">Resolves the handler in a scope and runs it.</param>
-internal sealed record JobHandler<T>(string Group, Type JobType, Type Service, Func<IServiceProvider, Job<T>, CancellationToken, Task> RunAsync)
+internal sealed record JobHandler<T>(string Group, Type JobType, Type ServiceType, Func<IServiceProvider, Job<T>, CancellationToken, Task> RunAsync)
 {
     /// <summary>The options that <c>AddWorker</c> has set for the whole consumer group, or null.</summary>
     public WorkerOptions? Options { get; init; }

@@ -25,8 +25,8 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
         if (provider.IsDesignTime)
             return;
         var groups = registration.Handlers.Select(static handler => handler.Group).Distinct(StringComparer.Ordinal).ToList();
-        if (groups.Count > 0 && registration.WorkerConfigurations.Find(item => !groups.Contains(item.Group)).Group is { } unknown)
-            throw new InvalidOperationException($"ConfigureWorker names the consumer group \"{unknown}\", which has no handler in the {component}. Pass the consumerGroup of the handlers.");
+        if (groups.Count > 0 && registration.WorkerConfigurations.Find(item => !groups.Contains(item.Group)).Group is { } unknownGroup)
+            throw new InvalidOperationException($"ConfigureWorker names the consumer group \"{unknownGroup}\", which has no handler in the {component}. Pass the consumerGroup of the handlers.");
         _workers.AddRange(groups.Select(group => new HostedWorker<T>(provider, registration, group)));
 
         // Resolve each handler once, so that a missing dependency fails the startup. Otherwise every queued job would fail and become a
@@ -34,7 +34,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
-            foreach (var type in registration.Middleware.Concat(registration.Handlers.Select(static handler => handler.Service)))
+            foreach (var type in registration.Middleware.Concat(registration.Handlers.Select(static handler => handler.ServiceType)))
                 scope.ServiceProvider.GetRequiredService(type);
         }
 
@@ -48,7 +48,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        _queue?.Driver.LimitDraining(_queue, TimeSpan.Zero);
+        _queue?.Driver.LimitDrainTime(_queue, TimeSpan.Zero);
     }
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;

@@ -10,7 +10,7 @@ namespace Mosaik.Hosting.Settings;
 internal sealed record DevelopmentNodeFile(int ProcessId, string Network, string Peer, string Key)
 {
     /// <summary>The directory in the content root that contains the data directories of development nodes.</summary>
-    public const string RootName = ".mosaik";
+    public const string RootDirectoryName = ".mosaik";
 
     public const string FileName = "address";
 

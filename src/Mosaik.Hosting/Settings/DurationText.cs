@@ -15,7 +15,7 @@ internal static class DurationText
 
     public static bool TryParse(string text, out TimeSpan duration)
     {
-        var seconds = SecondsOf(SettingText.Trim(text));
+        var seconds = ParseSeconds(SettingText.Trim(text));
         var isValid = seconds is >= 0.001 and <= 365 * 86_400.0;
         duration = isValid ? TimeSpan.FromSeconds(seconds) : default;
         return isValid;
@@ -30,7 +30,7 @@ internal static class DurationText
     };
 
     /// <summary>Returns zero for invalid text. A bare number is not passed to <c>TimeSpan.TryParse</c>, which would read it as days.</summary>
-    private static double SecondsOf(string text)
+    private static double ParseSeconds(string text)
     {
         if (text.Contains(':', StringComparison.Ordinal))
             return TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time) ? time.TotalSeconds : 0;

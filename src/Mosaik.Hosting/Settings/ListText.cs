@@ -14,7 +14,7 @@ internal static class ListText
         var peers = new List<string>();
         foreach (var part in Split(text))
         {
-            if (IsAdditionalAddress(part) && peers.Count > 0 && !PeerSetting.HasPrefix(peers[^1]))
+            if (IsAdditionalAddress(part) && peers.Count > 0 && !PeerSetting.HasDnsPrefix(peers[^1]))
                 peers[^1] += "," + part;
             else
                 peers.Add(part);
@@ -24,5 +24,5 @@ internal static class ListText
     }
 
     private static bool IsAdditionalAddress(string part) =>
-        !part.Contains('@', StringComparison.Ordinal) && part.Contains(':', StringComparison.Ordinal) && !PeerSetting.HasPrefix(part);
+        !part.Contains('@', StringComparison.Ordinal) && part.Contains(':', StringComparison.Ordinal) && !PeerSetting.HasDnsPrefix(part);
 }

@@ -149,39 +149,39 @@ internal sealed record NodeSettings
         section.RejectUnknownKeys(Names);
         return new NodeSettings
         {
-            Network = section.Value<string?>(nameof(Network), SettingText.Read, null),
-            Allow = section.List(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next),
-            Name = section.Value<string?>(nameof(Name), ReadName, null),
-            Secret = section.Value(nameof(Secret), static text => SecretKey.FromText(text), null),
-            Key = section.Value<string?>(nameof(Key), NetworkKey.Read, null),
-            PreviousKey = section.Value<string?>(nameof(PreviousKey), NetworkKey.Read, null),
-            Replicas = section.Value(nameof(Replicas), ReadReplicas, null),
-            Zone = section.Value<string?>(nameof(Zone), ReadName, null),
-            ClusterId = section.Value<string?>(nameof(ClusterId), ReadClusterId, null),
-            Backup = section.Value<string?>(nameof(Backup), SettingText.Read, null),
-            RestoreFrom = section.Value<string?>(nameof(RestoreFrom), SettingText.Read, null),
-            BackupKey = section.Value<string?>(nameof(BackupKey), SettingText.Read, null),
-            PreviousBackupKey = section.Value<string?>(nameof(PreviousBackupKey), SettingText.Read, null),
-            BackupRetention = section.Value(nameof(BackupRetention), static text => (TimeSpan?)DurationText.Parse(text), null),
-            MemoryQuota = section.Value<string?>(nameof(MemoryQuota), ReadQuota, null),
-            DiskQuota = section.Value<string?>(nameof(DiskQuota), ReadQuota, null),
-            Format = section.Value(nameof(Format), FormatText.Parse, null),
-            Listen = section.List(nameof(Listen), NetworkOptions.ParseBindAddress),
-            Peers = section.List(nameof(Peers), ReadPeer, ListText.SplitPeers),
-            Mdns = section.Value(nameof(Mdns), SwitchText.Parse, false),
-            DhtNodes = [.. section.List(nameof(DhtNodes), static text => text).SelectMany(
+            Network = section.GetValue<string?>(nameof(Network), SettingText.Read, null),
+            Allow = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next),
+            Name = section.GetValue<string?>(nameof(Name), ReadName, null),
+            Secret = section.GetValue(nameof(Secret), static text => SecretKey.FromText(text), null),
+            Key = section.GetValue<string?>(nameof(Key), NetworkKey.Parse, null),
+            PreviousKey = section.GetValue<string?>(nameof(PreviousKey), NetworkKey.Parse, null),
+            Replicas = section.GetValue(nameof(Replicas), ReadReplicas, null),
+            Zone = section.GetValue<string?>(nameof(Zone), ReadName, null),
+            ClusterId = section.GetValue<string?>(nameof(ClusterId), ReadClusterId, null),
+            Backup = section.GetValue<string?>(nameof(Backup), SettingText.Read, null),
+            RestoreFrom = section.GetValue<string?>(nameof(RestoreFrom), SettingText.Read, null),
+            BackupKey = section.GetValue<string?>(nameof(BackupKey), SettingText.Read, null),
+            PreviousBackupKey = section.GetValue<string?>(nameof(PreviousBackupKey), SettingText.Read, null),
+            BackupRetention = section.GetValue(nameof(BackupRetention), static text => (TimeSpan?)DurationText.Parse(text), null),
+            MemoryQuota = section.GetValue<string?>(nameof(MemoryQuota), ReadQuota, null),
+            DiskQuota = section.GetValue<string?>(nameof(DiskQuota), ReadQuota, null),
+            Format = section.GetValue(nameof(Format), FormatText.Parse, null),
+            Listen = section.GetList(nameof(Listen), NetworkOptions.ParseBindAddress),
+            Peers = section.GetList(nameof(Peers), ReadPeer, ListText.SplitPeers),
+            Mdns = section.GetValue(nameof(Mdns), SwitchText.Parse, false),
+            DhtNodes = [.. section.GetList(nameof(DhtNodes), static text => text).SelectMany(
                 static text => text == "public" ? NetworkOptions.PublicDhtNodes : [text])],
-            Relays = section.List(nameof(Relays), static text => text),
-            RelayToken = section.Value<string?>(nameof(RelayToken), TokenText.Read, null),
-            RelayOnly = section.Value(nameof(RelayOnly), SwitchText.Parse, false),
-            PortMapping = section.Value(nameof(PortMapping), SwitchText.Parse, true),
-            PortGuessing = section.Value(nameof(PortGuessing), SwitchText.Parse, true),
-            Tags = section.List(nameof(Tags), static text => Tag.From(SettingText.Read(text))),
-            ShutdownTimeout = section.Value(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
-            ElectionTimeout = section.Value(nameof(ElectionTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
-            DataDirectory = section.Value<string?>(nameof(DataDirectory), PathText.Read, null),
-            CongestionControl = section.Value(nameof(CongestionControl), ReadCongestionControl, null),
-            MaxDatagramSize = section.Value(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null),
+            Relays = section.GetList(nameof(Relays), static text => text),
+            RelayToken = section.GetValue<string?>(nameof(RelayToken), TokenText.Read, null),
+            RelayOnly = section.GetValue(nameof(RelayOnly), SwitchText.Parse, false),
+            PortMapping = section.GetValue(nameof(PortMapping), SwitchText.Parse, true),
+            PortGuessing = section.GetValue(nameof(PortGuessing), SwitchText.Parse, true),
+            Tags = section.GetList(nameof(Tags), static text => Tag.From(SettingText.Read(text))),
+            ShutdownTimeout = section.GetValue(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
+            ElectionTimeout = section.GetValue(nameof(ElectionTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
+            DataDirectory = section.GetValue<string?>(nameof(DataDirectory), PathText.Read, null),
+            CongestionControl = section.GetValue(nameof(CongestionControl), ReadCongestionControl, null),
+            MaxDatagramSize = section.GetValue(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null),
         };
     }
 
@@ -203,7 +203,7 @@ internal sealed record NodeSettings
 
     private static string ReadQuota(string text) => SettingText.Read(text) is var quota && QuotaSetting.Parse(quota) is not null
         ? quota
-        : throw new FormatException($"the value {QuotaSetting.Requirement}");
+        : throw new FormatException($"the value {QuotaSetting.FormatRequirement}");
 
     private static string ReadClusterId(string text) => SettingText.Read(text) is var id && Guid.TryParse(id, out _)
         ? id

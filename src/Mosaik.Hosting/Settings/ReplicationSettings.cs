@@ -19,15 +19,15 @@ internal static class ReplicationSettings
         section.RejectUnknownKeys([.. additionalKeys, .. Names, "Stored", "MayFound"]);
         return options with
         {
-            ExplicitSafety = section.Value("Safety", SafetyText.Parse, options.ExplicitSafety),
-            Role = section.Value("Role", ParseRole, options.Role),
-            Secret = section.Value<UniqueId?>("Secret", static text => UniqueId.From(SettingText.Read(text)), options.Secret),
-            IsStored = RenamedSwitch(section, "IsStored", "Stored") ?? options.IsStored,
-            AllowBootstrap = RenamedSwitch(section, "AllowBootstrap", "MayFound") ?? options.AllowBootstrap,
-            AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
-            AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
-            ElectionTimeout = section.Value("ElectionTimeout", static text => DurationText.Parse(text), options.ElectionTimeout),
-            QuorumHoldTime = section.Value("QuorumHoldTime", static text => DurationText.Parse(text), options.QuorumHoldTime),
+            ExplicitSafety = section.GetValue("Safety", SafetyText.Parse, options.ExplicitSafety),
+            Role = section.GetValue("Role", ParseRole, options.Role),
+            Secret = section.GetValue<UniqueId?>("Secret", static text => UniqueId.From(SettingText.Read(text)), options.Secret),
+            IsStored = ReadRenamedBoolean(section, "IsStored", "Stored") ?? options.IsStored,
+            AllowBootstrap = ReadRenamedBoolean(section, "AllowBootstrap", "MayFound") ?? options.AllowBootstrap,
+            AllowEmptyStart = section.GetValue("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
+            AffectsReadiness = section.GetValue("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
+            ElectionTimeout = section.GetValue("ElectionTimeout", static text => DurationText.Parse(text), options.ElectionTimeout),
+            QuorumHoldTime = section.GetValue("QuorumHoldTime", static text => DurationText.Parse(text), options.QuorumHoldTime),
         };
     }
 
@@ -42,12 +42,12 @@ internal static class ReplicationSettings
     /// Reads a Boolean setting under its current or former name. Throws if the two values conflict, because choosing the wrong value could
     /// start a group without its data.
     /// </summary>
-    private static bool? RenamedSwitch(SettingsSection section, string name, string formerName)
+    private static bool? ReadRenamedBoolean(SettingsSection section, string name, string formerName)
     {
-        var current = section.Value<bool?>(name, static text => SwitchText.Parse(text), null);
-        var former = section.Value<bool?>(formerName, static text => SwitchText.Parse(text), null);
-        return current is not null && former is not null && current != former
-            ? throw section.Invalid(name, $"contradicts {formerName}, which is its former name; remove one of them")
-            : current ?? former;
+        var currentValue = section.GetValue<bool?>(name, static text => SwitchText.Parse(text), null);
+        var formerValue = section.GetValue<bool?>(formerName, static text => SwitchText.Parse(text), null);
+        return currentValue is not null && formerValue is not null && currentValue != formerValue
+            ? throw section.CreateException(name, $"contradicts {formerName}, which is its former name; remove one of them")
+            : currentValue ?? formerValue;
     }
 }

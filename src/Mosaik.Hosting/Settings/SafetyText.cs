@@ -14,22 +14,22 @@ internal static class SafetyText
         return (parts[0].ToLowerInvariant(), parts[1..]) switch
         {
             ("available", []) => Safety.Available,
-            ("majority", [var size]) when CountOf(size) is { } voters => Safety.Majority(voters),
-            ("majority", [var size, var all]) when CountOf(size) is { } voters && CountOf(all) is { } members => members >= voters
-                ? Safety.Majority(voters, members)
+            ("majority", [var voterText]) when ParseCount(voterText) is { } voterCount => Safety.Majority(voterCount),
+            ("majority", [var voterText, var memberText]) when ParseCount(voterText) is { } voterCount && ParseCount(memberText) is { } memberCount => memberCount >= voterCount
+                ? Safety.Majority(voterCount, memberCount)
                 : throw new FormatException($"\"{text}\" has fewer members than voters; the format is Majority:VOTERS:MEMBERS"),
-            ("strict", [var ids]) when ListText.Split(ids).Any() => Safety.Strict(ListText.Split(ids).Select(VoterOf)),
+            ("strict", [var ids]) when ListText.Split(ids).Any() => Safety.Strict(ListText.Split(ids).Select(ParseVoterId)),
             _ => throw new FormatException(
                 $"\"{text}\" is not a safety mode. Use Available, Majority:VOTERS (such as Majority:3), "
                 + "Majority:VOTERS:MEMBERS or Strict:ID,ID"),
         };
     }
 
-    private static int? CountOf(string text) =>
+    private static int? ParseCount(string text) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0 ? count : null;
 
     // The error message does not quote the input, because the user may have pasted a node's secret key instead of its id.
-    private static PeerId VoterOf(string text, int index) => PeerId.TryParse(text, provider: null, out var voter)
+    private static PeerId ParseVoterId(string text, int index) => PeerId.TryParse(text, provider: null, out var voter)
         ? voter
         : throw new FormatException(
             $"voter {index + 1} of Strict is not a peer id; 'mosaik id --secret TEXT' prints the id for a node's secret");

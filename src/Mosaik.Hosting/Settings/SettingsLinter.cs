@@ -22,12 +22,12 @@ internal static partial class SettingsLinter
     {
         if (entry.Key.Equals(Root, StringComparison.OrdinalIgnoreCase))
             yield break;
-        var letters = LettersOf(entry.Key);
+        var normalizedKey = NormalizeKey(entry.Key);
 
         // The CLI reads variables such as MOSAIK_KEY, so they are not a mistake if the real setting is also present.
-        if (entry.Value is not null && NodeSettings.Names.FirstOrDefault(name => letters == LettersOf(Root + name)) is { } intended && !IsSet(intended))
-            yield return (entry.Key, $"is not read. The setting is {Root}:{intended}, or {Root}__{intended} with two underscores as an environment variable");
-        if (Distance(letters, LettersOf(Root)) <= 2
+        if (entry.Value is not null && NodeSettings.Names.FirstOrDefault(name => normalizedKey == NormalizeKey(Root + name)) is { } intendedName && !IsSet(intendedName))
+            yield return (entry.Key, $"is not read. The setting is {Root}:{intendedName}, or {Root}__{intendedName} with two underscores as an environment variable");
+        if (GetLevenshteinDistance(normalizedKey, NormalizeKey(Root)) <= 2
             && entry.GetChildren().Any(child => NodeSettings.Names.Contains(child.Key, StringComparer.OrdinalIgnoreCase) && !IsSet(child.Key)))
         {
             yield return (entry.Key, $"is not read. The section is called {Root}");
@@ -42,33 +42,33 @@ internal static partial class SettingsLinter
         {
             foreach (var finding in FindSuspiciousValues(entry))
                 yield return finding;
-            if (ProblemOf(entry) is { } problem)
+            if (FindValueProblem(entry) is { } problem)
                 yield return (entry.Path, problem);
         }
     }
 
-    private static string? ProblemOf(IConfigurationSection entry) => entry.Value?.Trim() switch
+    private static string? FindValueProblem(IConfigurationSection entry) => entry.Value?.Trim() switch
     {
-        null when !entry.Exists() && LettersOf(entry.Key) is "KEY" or "SECRET" or "REPLICAS" or "PEERS" or "DATADIRECTORY" or "SAFETY" =>
+        null when !entry.Exists() && NormalizeKey(entry.Key) is "KEY" or "SECRET" or "REPLICAS" or "PEERS" or "DATADIRECTORY" or "SAFETY" =>
             "is null, so the default applies. Give it a value, or remove it",
         null => null,
-        var text when Placeholder().IsMatch(text) => "contains a placeholder such as ${NAME} that nothing has expanded, and is used literally. Supply the value",
-        var text when Comment().IsMatch(text) => "ends with what looks like a # comment, which is part of the value. Move the comment to its own line",
+        var text when PlaceholderRegex().IsMatch(text) => "contains a placeholder such as ${NAME} that nothing has expanded, and is used literally. Supply the value",
+        var text when CommentRegex().IsMatch(text) => "ends with what looks like a # comment, which is part of the value. Move the comment to its own line",
         var text when text.Any(static c => c is '\e' or '\u00a0' or '\u202f') =>
             "contains a no-break space or a terminal color code, which is part of the value. Type the value again",
         _ => null,
     };
 
-    private static string LettersOf(string text) => string.Concat(text.Where(char.IsLetterOrDigit)).ToUpperInvariant();
+    private static string NormalizeKey(string text) => string.Concat(text.Where(char.IsLetterOrDigit)).ToUpperInvariant();
 
-    private static int Distance(string one, string other)
+    private static int GetLevenshteinDistance(string left, string right)
     {
-        var row = Enumerable.Range(0, other.Length + 1).ToArray();
-        foreach (var letter in one)
+        var row = Enumerable.Range(0, right.Length + 1).ToArray();
+        foreach (var letter in left)
         {
             var diagonal = row[0]++;
             for (var i = 1; i < row.Length; i++)
-                (diagonal, row[i]) = (row[i], Math.Min(Math.Min(row[i], row[i - 1]) + 1, diagonal + (letter == other[i - 1] ? 0 : 1)));
+                (diagonal, row[i]) = (row[i], Math.Min(Math.Min(row[i], row[i - 1]) + 1, diagonal + (letter == right[i - 1] ? 0 : 1)));
         }
 
         return row[^1];
@@ -76,8 +76,8 @@ internal static partial class SettingsLinter
 
     // Matches the placeholder syntax of shells, Compose, Kubernetes, Helm and Windows.
     [GeneratedRegex(@"\$\{[^}]+\}|\$\([^)]+\)|\{\{[^}]+\}\}|^\$[A-Za-z_]+\w*$|^%\w+%", RegexOptions.NonBacktracking)]
-    private static partial Regex Placeholder();
+    private static partial Regex PlaceholderRegex();
 
     [GeneratedRegex(@"\s#", RegexOptions.NonBacktracking)]
-    private static partial Regex Comment();
+    private static partial Regex CommentRegex();
 }

@@ -15,24 +15,24 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
     public SettingsSection(IConfigurationSection section)
         : this(null, section.Path) => _section = section;
 
-    public SettingsSection Section(string name) => _section is null ? new(null, $"{path}:{name}") : new(_section.GetSection(name));
+    public SettingsSection GetSection(string name) => _section is null ? new(null, $"{path}:{name}") : new(_section.GetSection(name));
 
     /// <summary>Returns a trimmed value, or null if it is not set.</summary>
-    public string? Text(string name)
+    public string? GetString(string name)
     {
-        if (_section?.GetSection(name) is not { } found)
+        if (_section?.GetSection(name) is not { } setting)
             return null;
-        if (found.Value is null && found.GetChildren().Any())
-            throw Invalid(name, "is a list or an object, but must be a single value");
-        var text = found.Value is { } value ? SettingText.Trim(value) : null;
-        return text is "" ? throw Invalid(name, "is empty; remove it or give a value") : text;
+        if (setting.Value is null && setting.GetChildren().Any())
+            throw CreateException(name, "is a list or an object, but must be a single value");
+        var text = setting.Value is { } value ? SettingText.Trim(value) : null;
+        return text is "" ? throw CreateException(name, "is empty; remove it or give a value") : text;
     }
 
     /// <summary>Returns a parsed value.</summary>
     /// <param name="name">The name of the setting.</param>
     /// <param name="parse">The parser, which throws <see cref="FormatException"/> or <see cref="ArgumentException"/>.</param>
     /// <param name="defaultValue">The value to return if the setting is absent.</param>
-    public T Value<T>(string name, Func<string, T> parse, T defaultValue) => Text(name) is { } text ? Read(name, text, parse) : defaultValue;
+    public T GetValue<T>(string name, Func<string, T> parse, T defaultValue) => GetString(name) is { } text ? ParseValue(name, text, parse) : defaultValue;
 
     /// <summary>
     /// Returns a parsed list. A single value, such as an environment variable, is split into items. Empty items are skipped, because
@@ -41,36 +41,36 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
     /// <param name="name">The name of the setting.</param>
     /// <param name="parse">Parses an item.</param>
     /// <param name="split">Splits a single value into items, or null to split at commas.</param>
-    public IReadOnlyList<T> List<T>(string name, Func<string, T> parse, Func<string, IEnumerable<string>>? split = null)
+    public IReadOnlyList<T> GetList<T>(string name, Func<string, T> parse, Func<string, IEnumerable<string>>? split = null)
     {
-        if (_section?.GetSection(name) is not { } found)
+        if (_section?.GetSection(name) is not { } setting)
             return [];
         var list = new List<T>();
-        foreach (var text in (split ?? ListText.Split)(found.Value ?? ""))
-            list.Add(Read(name, text, parse));
-        foreach (var item in found.GetChildren())
+        foreach (var text in (split ?? ListText.Split)(setting.Value ?? ""))
+            list.Add(ParseValue(name, text, parse));
+        foreach (var item in setting.GetChildren())
         {
             var itemName = $"{name}:{item.Key}";
-            if (SettingText.Trim(item.Value ?? throw Invalid(itemName, "must be a string")) is { Length: > 0 } text)
-                list.Add(Read(itemName, text, parse));
+            if (SettingText.Trim(item.Value ?? throw CreateException(itemName, "must be a string")) is { Length: > 0 } text)
+                list.Add(ParseValue(itemName, text, parse));
         }
 
         return list;
     }
 
     /// <summary>Throws for an unknown key, which is usually a typo.</summary>
-    public void RejectUnknownKeys(params string[] known)
+    public void RejectUnknownKeys(params string[] knownKeys)
     {
-        foreach (var name in KeysExcept(known))
-            throw Invalid(name, $"is not a known setting. Valid settings: {string.Join(", ", known)}");
+        foreach (var name in GetUnknownKeys(knownKeys))
+            throw CreateException(name, $"is not a known setting. Valid settings: {string.Join(", ", knownKeys)}");
     }
 
-    public IEnumerable<string> KeysExcept(IEnumerable<string> known) =>
-        _section?.GetChildren().Select(static s => s.Key).Except(known, StringComparer.OrdinalIgnoreCase) ?? [];
+    public IEnumerable<string> GetUnknownKeys(IEnumerable<string> knownKeys) =>
+        _section?.GetChildren().Select(static s => s.Key).Except(knownKeys, StringComparer.OrdinalIgnoreCase) ?? [];
 
-    public MosaikConfigurationException Invalid(string name, string problem) => new($"{path}:{name}", problem);
+    public MosaikConfigurationException CreateException(string name, string problem) => new($"{path}:{name}", problem);
 
-    private T Read<T>(string name, string text, Func<string, T> parse)
+    private T ParseValue<T>(string name, string text, Func<string, T> parse)
     {
         try
         {
@@ -78,7 +78,7 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
         }
         catch (Exception e) when (e is FormatException or ArgumentException or OverflowException)
         {
-            throw Invalid(name, $"cannot be read: {e.Message.TrimEnd('.')}");
+            throw CreateException(name, $"cannot be read: {e.Message.TrimEnd('.')}");
         }
     }
 }

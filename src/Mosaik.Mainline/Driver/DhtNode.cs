@@ -23,11 +23,11 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     private readonly DhtCore _core;
     private readonly IDatagramSocket _socket;
     private readonly Mailbox<Action<TimeSpan>> _inbox;
-    private readonly Signal _wake;
+    private readonly Signal _wakeSignal;
     private readonly CancellationTokenSource _shutdown = new();
-    private readonly long _epoch;
+    private readonly long _startTimestamp;
     private Task _loop = Task.CompletedTask;
-    private int _knownNodes;
+    private int _knownNodeCount;
     private int _disposed;
 
     /// <summary>Binds the socket and starts the loop.</summary>
@@ -35,13 +35,13 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     public DhtNode(DhtOptions options)
     {
         _options = options;
-        _epoch = options.TimeProvider.GetTimestamp();
+        _startTimestamp = options.TimeProvider.GetTimestamp();
         _inbox = new Mailbox<Action<TimeSpan>>(InboxCapacity, options.Scheduler);
-        _wake = new Signal(options.Scheduler, options.TimeProvider);
+        _wakeSignal = new Signal(options.Scheduler, options.TimeProvider);
         _core = new DhtCore(options.Settings, options.Random, TimeSpan.Zero);
         using (CallerContext.Leave()) // the socket's thread must not inherit the caller's execution context
         {
-            _socket = options.SocketFactory?.Invoke(options.Bind) ?? UdpSocketDriver.Open(options.Bind, dualStack: false, NullLogger.Instance);
+            _socket = options.SocketFactory?.Invoke(options.BindEndPoint) ?? UdpSocketDriver.Open(options.BindEndPoint, dualStack: false, NullLogger.Instance);
             _socket.Start(this);
         }
 
@@ -50,9 +50,9 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 
     public IPEndPoint LocalEndPoint => _socket.LocalEndPoint;
 
-    public int KnownNodes => Volatile.Read(ref _knownNodes);
+    public int KnownNodeCount => Volatile.Read(ref _knownNodeCount);
 
-    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
+    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <summary>
     /// Joins the DHT by looking up the nodes closest to the local node id. In server mode, the queried nodes also learn about this node.
@@ -60,10 +60,10 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     /// <returns>The number of nodes that responded.</returns>
     public async ValueTask<int> JoinAsync(CancellationToken cancellationToken = default)
     {
-        var joined = new Completion<int>(_options.Scheduler);
+        var completion = new Completion<int>(_options.Scheduler);
         return await CallAsync(
-            now => _core.StartLookup(new Lookup(_core.Table.LocalId) { OnCompleted = (l, _) => joined.TrySetResult(l.ResponseCount) }, now),
-            joined,
+            now => _core.StartLookup(new Lookup(_core.Table.LocalId) { OnCompleted = (l, _) => completion.TrySetResult(l.ResponseCount) }, now),
+            completion,
             cancellationToken).ConfigureAwait(false);
     }
 
@@ -71,9 +71,9 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     /// <exception cref="ObjectDisposedException">The node has stopped.</exception>
     public async ValueTask<MutableItem?> GetMostRecentAsync(ReadOnlyMemory<byte> publicKey, CancellationToken cancellationToken = default)
     {
-        var found = new Completion<MutableItem?>(_options.Scheduler);
-        var lookup = new Lookup(MutableItem.TargetOf(publicKey.Span), publicKey) { OnCompleted = (l, _) => found.TrySetResult(l.Item) };
-        return await CallAsync(now => _core.StartLookup(lookup, now), found, cancellationToken).ConfigureAwait(false);
+        var result = new Completion<MutableItem?>(_options.Scheduler);
+        var lookup = new Lookup(MutableItem.ComputeTarget(publicKey.Span), publicKey) { OnCompleted = (l, _) => result.TrySetResult(l.Item) };
+        return await CallAsync(now => _core.StartLookup(lookup, now), result, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Publishes an item.</summary>
@@ -99,17 +99,17 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 
     void IDatagramReceiver.OnReceived(ReceivedDatagrams datagrams)
     {
-        var segment = datagrams.SegmentSize >= 1 && datagrams.SegmentSize < datagrams.Length ? datagrams.SegmentSize : Math.Max(1, datagrams.Length);
-        for (var at = 0; at < datagrams.Length; at += segment)
+        var segmentSize = datagrams.SegmentSize >= 1 && datagrams.SegmentSize < datagrams.Length ? datagrams.SegmentSize : Math.Max(1, datagrams.Length);
+        for (var at = 0; at < datagrams.Length; at += segmentSize)
         {
-            var (datagram, from) = (datagrams.Buffer[at..Math.Min(at + segment, datagrams.Length)], datagrams.Remote);
-            _inbox.TryPost(now => _core.Receive(datagram, from, now));
+            var (datagram, sender) = (datagrams.Buffer[at..Math.Min(at + segmentSize, datagrams.Length)], datagrams.Remote);
+            _inbox.TryPost(now => _core.Receive(datagram, sender, now));
         }
 
         datagrams.Release();
     }
 
-    void IDatagramReceiver.OnDrained() => _wake.Set();
+    void IDatagramReceiver.OnDrained() => _wakeSignal.Set();
 
     /// <summary>Stops the node and cancels all pending calls, because the socket is no longer usable.</summary>
     void IDatagramReceiver.OnFailed(Exception exception) => Stop();
@@ -118,32 +118,32 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     {
         _inbox.Complete();
         _shutdown.Cancel();
-        _wake.Set();
+        _wakeSignal.Set();
     }
 
     private async ValueTask<T> CallAsync<T>(Action<TimeSpan> call, Completion<T> result, CancellationToken cancellationToken)
     {
-        if (KnownNodes == 0)
+        if (KnownNodeCount == 0)
             await ResolveBootstrapNodesAsync(cancellationToken).ConfigureAwait(false);
         ObjectDisposedException.ThrowIf(!await _inbox.PostAsync(call, cancellationToken).ConfigureAwait(false), this);
-        _wake.Set();
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _shutdown.Token);
-        return await result.WaitAsync(linked.Token).ConfigureAwait(false);
+        _wakeSignal.Set();
+        using var linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _shutdown.Token);
+        return await result.WaitAsync(linkedCancellation.Token).ConfigureAwait(false);
     }
 
     /// <summary>Resolves the bootstrap host names. Runs before every DHT operation while the routing table is empty.</summary>
     private async ValueTask ResolveBootstrapNodesAsync(CancellationToken cancellationToken)
     {
-        var found = new List<IPEndPoint>();
+        var result = new List<IPEndPoint>();
         foreach (var node in _options.BootstrapNodes)
         {
             if (IPEndPoint.TryParse(node, out var endPoint))
-                found.Add(endPoint);
+                result.Add(endPoint);
             else
-                found.AddRange(await ResolveAsync(node, cancellationToken).ConfigureAwait(false));
+                result.AddRange(await ResolveAsync(node, cancellationToken).ConfigureAwait(false));
         }
 
-        await _inbox.PostAsync(_ => _core.Bootstrap = found, cancellationToken).ConfigureAwait(false);
+        await _inbox.PostAsync(_ => _core.BootstrapNodes = result, cancellationToken).ConfigureAwait(false);
     }
 
     private static async ValueTask<IEnumerable<IPEndPoint>> ResolveAsync(string node, CancellationToken cancellationToken)
@@ -166,7 +166,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     {
         try
         {
-            await ServeAsync().ConfigureAwait(false);
+            await ProcessEventsAsync().ConfigureAwait(false);
         }
         finally
         {
@@ -174,20 +174,20 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         }
     }
 
-    private async Task ServeAsync()
+    private async Task ProcessEventsAsync()
     {
         while (!_inbox.IsCompleted)
         {
-            for (var i = 0; i < InboxCapacity && _inbox.TryRead(out var input); i++)
-                input(Now);
+            for (var i = 0; i < InboxCapacity && _inbox.TryRead(out var action); i++)
+                action(Now);
             _core.HandleTimeout(Now);
             while (_core.Outgoing.TryDequeue(out var next))
                 _socket.Send(new OutgoingDatagrams(next.Datagram, next.Datagram.Length, next.To, Ecn.NotEct)); // dropped if the send buffer is full
-            Volatile.Write(ref _knownNodes, _core.Table.Count);
+            Volatile.Write(ref _knownNodeCount, _core.Table.Count);
             var sleep = _core.NextTimeout - Now;
             sleep = sleep < MaxSleep ? sleep : MaxSleep;
             // Round the delay up. Timers truncate to milliseconds, so the loop would otherwise wake too early and spin.
-            await _wake.WaitAsync(TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)))).ConfigureAwait(false);
+            await _wakeSignal.WaitAsync(TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)))).ConfigureAwait(false);
         }
     }
 }

@@ -124,10 +124,10 @@ internal static class Bencode
         return text;
     }
 
-    private static long? ReadNumber(ReadOnlySpan<byte> bytes, ref int offset, char end)
+    private static long? ReadNumber(ReadOnlySpan<byte> bytes, ref int offset, char terminator)
     {
         var rest = bytes[offset..];
-        var length = rest[..Math.Min(rest.Length, MaxDigits + 1)].IndexOf((byte)end);
+        var length = rest[..Math.Min(rest.Length, MaxDigits + 1)].IndexOf((byte)terminator);
         if (length <= 0)
             return null;
         var digits = rest[..length];

@@ -5,7 +5,7 @@ namespace Mosaik.Mainline.Protocol;
 /// <content>Answers incoming queries in server mode.</content>
 internal sealed partial class DhtCore
 {
-    private void HandleQuery(KrpcMessage query, IPEndPoint from, TimeSpan now)
+    private void HandleQuery(KrpcMessage query, IPEndPoint sender, TimeSpan now)
     {
         if (!_settings.IsServer)
             return;
@@ -19,14 +19,14 @@ internal sealed partial class DhtCore
             case "ping" when id is not null:
                 break;
             case "find_node" when id is not null && target is { } targetId:
-                values.With("nodes", DhtContact.WriteAll(_table.Closest(targetId)));
+                values.With("nodes", DhtContact.WriteAll(_table.GetClosest(targetId)));
                 break;
             case "get" when id is not null && target is { } targetId:
-                values.With("nodes", DhtContact.WriteAll(_table.Closest(targetId))).With("token", _store.TokenFor(from.Address, now));
+                values.With("nodes", DhtContact.WriteAll(_table.GetClosest(targetId))).With("token", _store.IssueToken(sender.Address, now));
                 AddItem(values, _store.Find(targetId), arguments.GetInteger("seq"));
                 break;
             case "put" when id is not null:
-                error = Put(arguments, from, now);
+                error = HandlePut(arguments, sender, now);
                 break;
             case "ping" or "find_node" or "get" or "put":
                 error = KrpcError.Malformed;
@@ -41,15 +41,15 @@ internal sealed partial class DhtCore
             TransactionId = query.TransactionId,
             Body = error is null ? values : null,
             Error = error,
-            Version = Version,
-            Requester = DhtContact.WriteEndPoint(from),
+            Version = ClientVersion,
+            RequesterEndPoint = DhtContact.WriteEndPoint(sender),
         };
-        Outgoing.Enqueue((from, response.Write()));
+        Outgoing.Enqueue((sender, response.Write()));
 
         // Ping an unknown sender, so that the sender is added to the routing table if it responds. Skip this if the query was itself a
         // ping, because two nodes could otherwise ping each other indefinitely.
-        if (id is { } senderId && query.Method != "ping" && !query.IsReadOnly && _pings.Count < RoutingTable.BucketSize && !_table.Nodes.Any(n => n.Id == senderId))
-            _pings.Enqueue(from);
+        if (id is { } senderId && query.Method != "ping" && !query.IsReadOnly && _pingQueue.Count < RoutingTable.BucketSize && !_table.Nodes.Any(n => n.Id == senderId))
+            _pingQueue.Enqueue(sender);
     }
 
     private static void AddItem(BencodeValue.Dictionary values, MutableItem? item, long? knownSequence)
@@ -61,9 +61,9 @@ internal sealed partial class DhtCore
             values.With("v", item.Value).With("k", item.PublicKey).With("sig", item.Signature);
     }
 
-    private KrpcError? Put(BencodeValue.Dictionary arguments, IPEndPoint from, TimeSpan now)
+    private KrpcError? HandlePut(BencodeValue.Dictionary arguments, IPEndPoint sender, TimeSpan now)
     {
-        if (arguments.GetBytes("token") is not { } token || !_store.IsValidToken(token.Span, from.Address, now))
+        if (arguments.GetBytes("token") is not { } token || !_store.IsValidToken(token.Span, sender.Address, now))
             return KrpcError.BadToken;
         if (arguments.GetBytes("k") is not { Length: 32 } key || arguments.GetBytes("sig") is not { Length: 64 } signature
             || arguments.GetBytes("v") is not { } value || arguments.GetInteger("seq") is not { } sequence)

@@ -12,28 +12,28 @@ namespace Mosaik.Mainline.Protocol;
 /// </remarks>
 internal sealed partial class DhtCore
 {
-    private const int MaxCached = 256;
+    private const int MaxCachedLookups = 256;
 
-    private static readonly byte[] Version = [(byte)'M', (byte)'S', 0, 1];
+    private static readonly byte[] ClientVersion = [(byte)'M', (byte)'S', 0, 1];
     private static readonly TimeSpan MaintenanceInterval = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMinutes(15);
     private static readonly TimeSpan BootstrapRetryInterval = TimeSpan.FromMinutes(1); // while no node is known
-    private static readonly TimeSpan PingAfter = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan IdleTimeBeforePing = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LookupCacheLifetime = TimeSpan.FromMinutes(5);
 
     private readonly DhtSettings _settings;
     private readonly RandomSource _random;
     private readonly ItemStore _store;
-    private readonly AddressVotes _votes = new();
-    private readonly Dictionary<uint, Request> _requests = [];
+    private readonly AddressVotes _addressVotes = new();
+    private readonly Dictionary<uint, Request> _pendingRequests = [];
     private readonly Queue<(uint Transaction, TimeSpan Due)> _timeouts = [];
-    private readonly List<Lookup> _running = [];
-    private readonly Queue<Lookup> _waiting = [];
-    private readonly Queue<IPEndPoint> _pings = [];
+    private readonly List<Lookup> _runningLookups = [];
+    private readonly Queue<Lookup> _queuedLookups = [];
+    private readonly Queue<IPEndPoint> _pingQueue = [];
     private readonly Dictionary<NodeId, (Lookup Lookup, TimeSpan EndedAt)> _lookupCache = [];
-    private readonly Dictionary<NodeId, Publication> _publishing = [];
+    private readonly Dictionary<NodeId, Publication> _activePublications = [];
     private RoutingTable _table;
-    private uint _transaction;
+    private uint _lastTransactionId;
     private double _queryBudget;
     private TimeSpan _budgetRefilledAt;
     private TimeSpan _maintenanceAt;
@@ -45,13 +45,13 @@ internal sealed partial class DhtCore
         _random = random;
         _store = new ItemStore(random);
         _table = new RoutingTable(NodeId.CreateRandom(random));
-        _transaction = (uint)random.NextUInt64();
+        _lastTransactionId = (uint)random.NextUInt64();
         _queryBudget = settings.MaxQueriesPerSecond;
         (_budgetRefilledAt, _maintenanceAt, _refreshAt) = (now, now + MaintenanceInterval, now);
     }
 
     /// <summary>The nodes to query while the routing table has less than one bucket's worth of nodes.</summary>
-    public IReadOnlyList<IPEndPoint> Bootstrap { get; set; } = [];
+    public IReadOnlyList<IPEndPoint> BootstrapNodes { get; set; } = [];
 
     /// <summary>The datagrams that the caller must send.</summary>
     public Queue<(IPEndPoint To, byte[] Datagram)> Outgoing { get; } = [];
@@ -69,15 +69,15 @@ internal sealed partial class DhtCore
             var next = _maintenanceAt < _refreshAt ? _maintenanceAt : _refreshAt;
             if (_timeouts.TryPeek(out var timeout) && timeout.Due < next)
                 next = timeout.Due;
-            return _queryBudget < 1 && (_running.Count > 0 || _pings.Count > 0) ? Min(next, _budgetRefilledAt + TimeSpan.FromMilliseconds(10)) : next;
+            return _queryBudget < 1 && (_runningLookups.Count > 0 || _pingQueue.Count > 0) ? Min(next, _budgetRefilledAt + TimeSpan.FromMilliseconds(10)) : next;
         }
     }
 
     /// <summary>Starts a lookup, or queues it if the concurrency limit is reached.</summary>
     public void StartLookup(Lookup lookup, TimeSpan now)
     {
-        _waiting.Enqueue(lookup);
-        Advance(now);
+        _queuedLookups.Enqueue(lookup);
+        ProcessLookups(now);
     }
 
     /// <summary>Publishes an item.</summary>
@@ -94,45 +94,45 @@ internal sealed partial class DhtCore
             return;
         }
 
-        if (_publishing.TryGetValue(target, out var other))
+        if (_activePublications.TryGetValue(target, out var activePublication))
         {
-            if (other.Item.Signature.Span.SequenceEqual(item.Signature.Span))
+            if (activePublication.Item.Signature.Span.SequenceEqual(item.Signature.Span))
             {
-                other.Callbacks.Add(completed);
+                activePublication.Callbacks.Add(completed);
                 return;
             }
 
-            if (item.Sequence < other.Item.Sequence || cas != other.Item.Sequence)
+            if (item.Sequence < activePublication.Item.Sequence || cas != activePublication.Item.Sequence)
             {
-                completed(item.Sequence < other.Item.Sequence ? PutResult.NotMostRecent : cas is null ? PutResult.Conflict : PutResult.CasMismatch);
+                completed(item.Sequence < activePublication.Item.Sequence ? PutResult.NotMostRecent : cas is null ? PutResult.Conflict : PutResult.CasMismatch);
                 return;
             }
         }
 
         var publication = new Publication(item, cas);
         publication.Callbacks.Add(completed);
-        _publishing[target] = publication;
+        _activePublications[target] = publication;
         if (_lookupCache.TryGetValue(target, out var cached) && now - cached.EndedAt < LookupCacheLifetime && cached.Lookup.Responders.Any())
             SendPuts(publication, cached.Lookup, now);
         else
-            StartLookup(new Lookup(target, item.PublicKey, item.Salt) { OnCompleted = (lookup, at) => SendPuts(publication, lookup, at) }, now);
+            StartLookup(new Lookup(target, item.PublicKey, item.Salt) { OnCompleted = (lookup, completedAt) => SendPuts(publication, lookup, completedAt) }, now);
     }
 
-    public void Receive(ReadOnlyMemory<byte> datagram, IPEndPoint from, TimeSpan now)
+    public void Receive(ReadOnlyMemory<byte> datagram, IPEndPoint sender, TimeSpan now)
     {
         if (KrpcMessage.Read(datagram) is not { } message)
             return;
         if (message.Method is not null)
-            HandleQuery(message, from, now);
+            HandleQuery(message, sender, now);
         else if (message.TransactionId.Length == 4
             && BinaryPrimitives.ReadUInt32BigEndian(message.TransactionId.Span) is var transaction
-            && _requests.TryGetValue(transaction, out var request) && request.To.Equals(from))
+            && _pendingRequests.TryGetValue(transaction, out var request) && request.To.Equals(sender))
         {
-            _requests.Remove(transaction);
+            _pendingRequests.Remove(transaction);
             OnResponse(request, message, now);
         }
 
-        Advance(now);
+        ProcessLookups(now);
     }
 
     /// <summary>Fails overdue requests and runs routing table maintenance when it is due.</summary>
@@ -141,53 +141,53 @@ internal sealed partial class DhtCore
         while (_timeouts.TryPeek(out var timeout) && timeout.Due <= now)
         {
             _timeouts.Dequeue();
-            if (_requests.Remove(timeout.Transaction, out var request))
+            if (_pendingRequests.Remove(timeout.Transaction, out var request))
                 OnFailure(request, null);
         }
 
         if (now >= _maintenanceAt)
         {
             _maintenanceAt = now + MaintenanceInterval;
-            foreach (var node in _table.Prune(now, PingAfter))
-                _pings.Enqueue(node.EndPoint);
+            foreach (var node in _table.Prune(now, IdleTimeBeforePing))
+                _pingQueue.Enqueue(node.EndPoint);
         }
 
         if (now >= _refreshAt)
         {
             _refreshAt = now + (_table.Count == 0 ? BootstrapRetryInterval : RefreshInterval);
-            if (_table.Count > 0 || Bootstrap.Count > 0)
+            if (_table.Count > 0 || BootstrapNodes.Count > 0)
                 StartLookup(new Lookup(_table.LocalId), now);
         }
 
-        Advance(now);
+        ProcessLookups(now);
     }
 
     private static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
 
     /// <summary>Sends as many queries as the rate limit allows, and completes finished lookups.</summary>
-    private void Advance(TimeSpan now)
+    private void ProcessLookups(TimeSpan now)
     {
         _queryBudget = Math.Min(_settings.MaxQueriesPerSecond, _queryBudget + ((now - _budgetRefilledAt).TotalSeconds * _settings.MaxQueriesPerSecond));
         _budgetRefilledAt = now;
-        while (_queryBudget >= 1 && _pings.TryDequeue(out var node))
+        while (_queryBudget >= 1 && _pingQueue.TryDequeue(out var node))
             SendQuery(node, "ping", new BencodeValue.Dictionary(), null, now);
         while (true)
         {
-            while (_running.Count < _settings.MaxLookups && _waiting.TryDequeue(out var next))
+            while (_runningLookups.Count < _settings.MaxConcurrentLookups && _queuedLookups.TryDequeue(out var next))
             {
                 SeedCandidates(next);
-                _running.Add(next);
+                _runningLookups.Add(next);
             }
 
-            foreach (var lookup in _running)
+            foreach (var lookup in _runningLookups)
             {
-                while (_queryBudget >= 1 && lookup.TakeNext(_settings.MaxInFlight) is { } node)
+                while (_queryBudget >= 1 && lookup.TakeNextToQuery(_settings.MaxQueriesInFlight) is { } node)
                     SendQuery(node, lookup, now);
             }
 
-            if (_running.Find(static l => l.IsFinished) is not { } completed)
+            if (_runningLookups.Find(static l => l.IsFinished) is not { } completed)
                 return;
-            _running.Remove(completed);
+            _runningLookups.Remove(completed);
             CacheLookup(completed, now);
             completed.OnCompleted?.Invoke(completed, now);
         }
@@ -195,11 +195,11 @@ internal sealed partial class DhtCore
 
     private void SeedCandidates(Lookup lookup)
     {
-        var known = 0;
-        foreach (var node in _table.Closest(lookup.Target))
+        var tableNodeCount = 0;
+        foreach (var node in _table.GetClosest(lookup.Target))
         {
             lookup.AddCandidate(node);
-            known++;
+            tableNodeCount++;
         }
 
         if (_lookupCache.TryGetValue(lookup.Target, out var previous))
@@ -208,16 +208,16 @@ internal sealed partial class DhtCore
                 lookup.AddCandidate(node);
         }
 
-        if (known >= RoutingTable.BucketSize)
+        if (tableNodeCount >= RoutingTable.BucketSize)
             return; // bootstrap nodes are needed only if so few nodes are known that all could be offline
-        foreach (var start in Bootstrap)
-            lookup.AddBootstrapNode(start);
+        foreach (var bootstrapNode in BootstrapNodes)
+            lookup.AddBootstrapNode(bootstrapNode);
     }
 
     private void CacheLookup(Lookup completed, TimeSpan now)
     {
         _lookupCache[completed.Target] = (completed, now);
-        if (_lookupCache.Count > MaxCached)
+        if (_lookupCache.Count > MaxCachedLookups)
             _lookupCache.Remove(_lookupCache.MinBy(static e => e.Value.EndedAt).Key);
     }
 
@@ -231,15 +231,15 @@ internal sealed partial class DhtCore
     {
         _queryBudget--;
         var transaction = new byte[4];
-        BinaryPrimitives.WriteUInt32BigEndian(transaction, ++_transaction);
-        _requests[_transaction] = new Request(node, operation);
-        _timeouts.Enqueue((_transaction, now + _settings.RequestTimeout));
+        BinaryPrimitives.WriteUInt32BigEndian(transaction, ++_lastTransactionId);
+        _pendingRequests[_lastTransactionId] = new Request(node, operation);
+        _timeouts.Enqueue((_lastTransactionId, now + _settings.RequestTimeout));
         var query = new KrpcMessage
         {
             TransactionId = transaction,
             Method = method,
             Body = arguments.With("id", _table.LocalId.ToArray()),
-            Version = Version,
+            Version = ClientVersion,
             IsReadOnly = !_settings.IsServer,
         };
         Outgoing.Enqueue((node, query.Write()));
@@ -274,13 +274,13 @@ internal sealed partial class DhtCore
         var node = new DhtContact(id, request.To);
         if (!message.IsReadOnly)
             _table.Add(node, now);
-        if (DhtContact.ReadEndPoint(message.Requester) is { Address: var seen } && _votes.Add(request.To.Address, seen) is { } address
+        if (DhtContact.ReadEndPoint(message.RequesterEndPoint) is { Address: var observedAddress } && _addressVotes.Add(request.To.Address, observedAddress) is { } address
             && !_table.LocalId.IsSecureFor(address))
             _table = _table.WithLocalId(NodeId.CreateSecure(address, _random));
         if (request.Operation is Lookup lookup)
         {
-            var others = DhtContact.ReadAll(values.GetBytes("nodes") ?? default).Where(n => n.Id != _table.LocalId);
-            lookup.OnResponse(node, values.GetBytes("token"), others, ReadItem(values, lookup));
+            var reportedNodes = DhtContact.ReadAll(values.GetBytes("nodes") ?? default).Where(n => n.Id != _table.LocalId);
+            lookup.OnResponse(node, values.GetBytes("token"), reportedNodes, ReadItem(values, lookup));
         }
         else if (request.Operation is Publication publication)
         {
@@ -307,13 +307,13 @@ internal sealed partial class DhtCore
         if (publication.Result is not { } result || publication.Callbacks.Count == 0)
             return;
         var target = publication.Item.Target;
-        if (_publishing.GetValueOrDefault(target) == publication)
-            _publishing.Remove(target);
+        if (_activePublications.GetValueOrDefault(target) == publication)
+            _activePublications.Remove(target);
         if (result == PutResult.Timeout)
             _lookupCache.Remove(target); // the cached write tokens may have expired
-        Action<PutResult>[] waiting = [.. publication.Callbacks];
+        Action<PutResult>[] callbacks = [.. publication.Callbacks];
         publication.Callbacks.Clear();
-        foreach (var completed in waiting)
+        foreach (var completed in callbacks)
             completed(result);
     }
 

@@ -6,10 +6,10 @@ internal sealed record DhtSettings
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>The maximum number of concurrent lookups. Further lookups are queued.</summary>
-    public int MaxLookups { get; init; } = 4;
+    public int MaxConcurrentLookups { get; init; } = 4;
 
     /// <summary>The maximum number of concurrent queries per lookup.</summary>
-    public int MaxInFlight { get; init; } = 20;
+    public int MaxQueriesInFlight { get; init; } = 20;
 
     /// <summary>The maximum sustained query rate. This many queries may also be sent in one burst.</summary>
     public int MaxQueriesPerSecond { get; init; } = 200;

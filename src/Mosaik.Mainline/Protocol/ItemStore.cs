@@ -16,18 +16,18 @@ internal sealed class ItemStore(RandomSource random)
     private readonly Dictionary<NodeId, (MutableItem Item, long Used)> _items = [];
     private byte[] _secret = CreateSecret(random);
     private byte[] _previousSecret = CreateSecret(random);
-    private long _period;
-    private long _uses;
+    private long _rotationPeriod;
+    private long _accessCounter;
 
     public int Count => _items.Count;
 
     /// <summary>Returns the item and marks it as recently used, or returns null if none is stored.</summary>
     public MutableItem? Find(NodeId target)
     {
-        if (!_items.TryGetValue(target, out var found))
+        if (!_items.TryGetValue(target, out var entry))
             return null;
-        _items[target] = (found.Item, ++_uses);
-        return found.Item;
+        _items[target] = (entry.Item, ++_accessCounter);
+        return entry.Item;
     }
 
     /// <summary>Stores an item. Returns the error if the item is rejected, otherwise null.</summary>
@@ -38,11 +38,11 @@ internal sealed class ItemStore(RandomSource random)
         if (item.Salt.Length > MutableItem.MaxSaltLength)
             return KrpcError.SaltTooLarge;
         var target = item.Target;
-        if (Find(target) is { } old)
+        if (Find(target) is { } storedItem)
         {
-            if (cas is { } expected && expected != old.Sequence)
+            if (cas is { } expected && expected != storedItem.Sequence)
                 return KrpcError.CasMismatch;
-            if (item.Sequence < old.Sequence || (item.Sequence == old.Sequence && !item.Value.Span.SequenceEqual(old.Value.Span)))
+            if (item.Sequence < storedItem.Sequence || (item.Sequence == storedItem.Sequence && !item.Value.Span.SequenceEqual(storedItem.Value.Span)))
                 return KrpcError.NotMostRecent;
         }
 
@@ -50,22 +50,22 @@ internal sealed class ItemStore(RandomSource random)
             return KrpcError.BadSignature;
         if (!_items.ContainsKey(target) && _items.Count >= Capacity)
             _items.Remove(_items.MinBy(static i => i.Value.Used).Key);
-        _items[target] = (item, ++_uses);
+        _items[target] = (item, ++_accessCounter);
         return null;
     }
 
     /// <summary>
     /// Returns the write token for an address. First rotates the secret from which tokens are derived, if the secret has expired.
     /// </summary>
-    public byte[] TokenFor(IPAddress address, TimeSpan now)
+    public byte[] IssueToken(IPAddress address, TimeSpan now)
     {
         // The secret is rotated lazily, but the rotation periods have fixed boundaries. Tokens therefore expire on time even if the node is
         // idle.
         var period = now.Ticks / SecretLifetime.Ticks;
-        if (period > _period)
+        if (period > _rotationPeriod)
         {
-            var next = CreateSecret(random);
-            (_previousSecret, _secret, _period) = (period == _period + 1 ? _secret : next, next, period);
+            var newSecret = CreateSecret(random);
+            (_previousSecret, _secret, _rotationPeriod) = (period == _rotationPeriod + 1 ? _secret : newSecret, newSecret, period);
         }
 
         return ComputeToken(address, _secret);
@@ -73,13 +73,13 @@ internal sealed class ItemStore(RandomSource random)
 
     /// <summary>Whether the token was issued to the address with the current or the previous secret.</summary>
     public bool IsValidToken(ReadOnlySpan<byte> token, IPAddress address, TimeSpan now) =>
-        token.SequenceEqual(TokenFor(address, now)) || token.SequenceEqual(ComputeToken(address, _previousSecret));
+        token.SequenceEqual(IssueToken(address, now)) || token.SequenceEqual(ComputeToken(address, _previousSecret));
 
     /// <summary>Computes the CRC32C of the address and a secret, as the Rust crate <c>mainline</c> does.</summary>
     internal static byte[] ComputeToken(IPAddress address, ReadOnlySpan<byte> secret)
     {
         var token = new byte[4];
-        BinaryPrimitives.WriteUInt32BigEndian(token, NodeId.Crc32C([.. address.GetAddressBytes(), .. secret]));
+        BinaryPrimitives.WriteUInt32BigEndian(token, NodeId.ComputeCrc32C([.. address.GetAddressBytes(), .. secret]));
         return token;
     }
 

@@ -8,7 +8,7 @@ internal sealed record KrpcMessage
     /// <summary>The maximum size of a received datagram, in bytes.</summary>
     public const int MaxLength = 2048;
 
-    private const int MaxTransactionLength = 16;
+    private const int MaxTransactionIdLength = 16;
     private const int VersionLength = 4; // the Rust crate "mainline" drops messages whose version has another length
 
     /// <summary>The transaction id, which the response echoes. The Rust crate <c>mainline</c> accepts only 4-byte ids.</summary>
@@ -27,7 +27,7 @@ internal sealed record KrpcMessage
     public ReadOnlyMemory<byte>? Version { get; init; }
 
     /// <summary>In a response, the requester's IP address and port as observed by the responder, encoded in 6 bytes.</summary>
-    public ReadOnlyMemory<byte>? Requester { get; init; }
+    public ReadOnlyMemory<byte>? RequesterEndPoint { get; init; }
 
     /// <summary>Whether the sender answers no queries and must not be added to a routing table (BEP 43).</summary>
     public bool IsReadOnly { get; init; }
@@ -36,13 +36,13 @@ internal sealed record KrpcMessage
     public static KrpcMessage? Read(ReadOnlyMemory<byte> datagram)
     {
         if (datagram.Length > MaxLength || Bencode.Read(datagram) is not BencodeValue.Dictionary root
-            || root.GetBytes("t") is not { Length: >= 1 and <= MaxTransactionLength } transaction || root.GetBytes("y") is not { Length: 1 } kind)
+            || root.GetBytes("t") is not { Length: >= 1 and <= MaxTransactionIdLength } transaction || root.GetBytes("y") is not { Length: 1 } kind)
             return null;
         var message = new KrpcMessage
         {
             TransactionId = transaction,
             Version = root.GetBytes("v") is { Length: VersionLength } version ? version : default(ReadOnlyMemory<byte>?),
-            Requester = root.GetBytes("ip") is { Length: 6 } requester ? requester : default(ReadOnlyMemory<byte>?),
+            RequesterEndPoint = root.GetBytes("ip") is { Length: 6 } requester ? requester : default(ReadOnlyMemory<byte>?),
             IsReadOnly = root.GetInteger("ro") == 1,
         };
         return kind.Span[0] switch
@@ -59,7 +59,7 @@ internal sealed record KrpcMessage
     public byte[] Write()
     {
         var root = new BencodeValue.Dictionary()
-            .With("t", TransactionId).With("v", Version).With("ip", Requester).With("ro", IsReadOnly ? 1 : 0);
+            .With("t", TransactionId).With("v", Version).With("ip", RequesterEndPoint).With("ro", IsReadOnly ? 1 : 0);
         if (Error is { } error)
             root.With("y", new BencodeValue.Bytes("e")).With("e", error.ToBencode());
         else if (Method is { } method)

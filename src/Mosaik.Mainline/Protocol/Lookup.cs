@@ -11,10 +11,10 @@ namespace Mosaik.Mainline.Protocol;
 internal sealed class Lookup
 {
     private const int MaxCandidates = 256;
-    private const int MaxSeen = 4096;
+    private const int MaxSeenEndPoints = 4096;
 
     private readonly List<Candidate> _candidates = []; // best first
-    private readonly HashSet<IPEndPoint> _seen = [];
+    private readonly HashSet<IPEndPoint> _seenEndPoints = [];
     private readonly Queue<IPEndPoint> _bootstrapNodes = [];
     private readonly List<(DhtContact Node, ReadOnlyMemory<byte> Token)> _responders = [];
 
@@ -41,7 +41,7 @@ internal sealed class Lookup
     public int ResponseCount { get; private set; }
 
     /// <summary>The number of pending queries.</summary>
-    public int InFlight { get; private set; }
+    public int InFlightCount { get; private set; }
 
     public Action<Lookup, TimeSpan>? OnCompleted { get; init; }
 
@@ -49,51 +49,51 @@ internal sealed class Lookup
     public IEnumerable<(DhtContact Node, ReadOnlyMemory<byte> Token)> Responders =>
         _responders.OrderBy(r => r.Node.Id.DistanceTo(Target).SortKey).Take(RoutingTable.BucketSize);
 
-    private IEnumerable<Candidate> Best => _candidates.Take(RoutingTable.BucketSize);
+    private IEnumerable<Candidate> BestCandidates => _candidates.Take(RoutingTable.BucketSize);
 
-    public bool IsFinished => InFlight == 0 && _bootstrapNodes.Count == 0 && !Best.Any(static c => !c.IsQueried);
+    public bool IsFinished => InFlightCount == 0 && _bootstrapNodes.Count == 0 && !BestCandidates.Any(static c => !c.IsQueried);
 
     /// <summary>Adds a node whose id is not known yet.</summary>
     public void AddBootstrapNode(IPEndPoint endPoint)
     {
-        if (_seen.Add(endPoint))
+        if (_seenEndPoints.Add(endPoint))
             _bootstrapNodes.Enqueue(endPoint);
     }
 
     public void AddCandidate(DhtContact node)
     {
-        if (_seen.Count < MaxSeen && RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), node) && _seen.Add(node.EndPoint))
+        if (_seenEndPoints.Count < MaxSeenEndPoints && RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), node) && _seenEndPoints.Add(node.EndPoint))
             Insert(new Candidate(node));
     }
 
     /// <summary>Returns the next node to query, or null if there is none or <paramref name="maxInFlight"/> is reached.</summary>
-    public IPEndPoint? TakeNext(int maxInFlight)
+    public IPEndPoint? TakeNextToQuery(int maxInFlight)
     {
-        if (InFlight >= maxInFlight)
+        if (InFlightCount >= maxInFlight)
             return null;
-        var next = _bootstrapNodes.TryDequeue(out var start) ? start : null;
-        if (next is null && Best.FirstOrDefault(static c => !c.IsQueried) is { } candidate)
+        var next = _bootstrapNodes.TryDequeue(out var bootstrapNode) ? bootstrapNode : null;
+        if (next is null && BestCandidates.FirstOrDefault(static c => !c.IsQueried) is { } candidate)
         {
             candidate.IsQueried = true;
             next = candidate.Node.EndPoint;
         }
 
         if (next is not null)
-            InFlight++;
+            InFlightCount++;
         return next;
     }
 
-    public void OnResponse(DhtContact from, ReadOnlyMemory<byte>? token, IEnumerable<DhtContact> nodes, MutableItem? item)
+    public void OnResponse(DhtContact sender, ReadOnlyMemory<byte>? token, IEnumerable<DhtContact> nodes, MutableItem? item)
     {
-        InFlight--;
+        InFlightCount--;
         ResponseCount++;
-        Remove(from.EndPoint); // re-rank the responder: its actual id may differ from the id that another node reported
-        if (RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), from))
-            Insert(new Candidate(from) { IsQueried = true });
+        Remove(sender.EndPoint); // re-rank the responder: its actual id may differ from the id that another node reported
+        if (RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), sender))
+            Insert(new Candidate(sender) { IsQueried = true });
         if (token is { } writeToken)
-            _responders.Add((from, writeToken));
+            _responders.Add((sender, writeToken));
         // Ignore private addresses that a public node reports. Otherwise any internet host could direct queries into the local network.
-        foreach (var node in nodes.Where(n => !NodeId.IsPrivate(n.EndPoint.Address) || NodeId.IsPrivate(from.EndPoint.Address)))
+        foreach (var node in nodes.Where(n => !NodeId.IsPrivate(n.EndPoint.Address) || NodeId.IsPrivate(sender.EndPoint.Address)))
             AddCandidate(node);
         if (item is not null && item.IsMoreRecentThan(Item) && item.IsValid())
             Item = item;
@@ -102,7 +102,7 @@ internal sealed class Lookup
     /// <summary>Drops a candidate whose query timed out or returned an error or an invalid response.</summary>
     public void OnFailure(IPEndPoint endPoint)
     {
-        InFlight--;
+        InFlightCount--;
         Remove(endPoint);
     }
 
@@ -110,8 +110,8 @@ internal sealed class Lookup
 
     private void Insert(Candidate candidate)
     {
-        var at = _candidates.FindIndex(c => IsBetter(candidate.Node, c.Node));
-        _candidates.Insert(at < 0 ? _candidates.Count : at, candidate);
+        var index = _candidates.FindIndex(c => IsBetter(candidate.Node, c.Node));
+        _candidates.Insert(index < 0 ? _candidates.Count : index, candidate);
         if (_candidates.Count > MaxCandidates)
             _candidates.RemoveAt(MaxCandidates);
     }

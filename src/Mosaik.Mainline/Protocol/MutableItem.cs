@@ -23,10 +23,10 @@ internal sealed record MutableItem(
     public const int MaxSaltLength = 64;
 
     /// <summary>The DHT key under which the item is stored.</summary>
-    public NodeId Target => TargetOf(PublicKey.Span, Salt.Span);
+    public NodeId Target => ComputeTarget(PublicKey.Span, Salt.Span);
 
     /// <summary>Computes the DHT key for a public key and salt.</summary>
-    public static NodeId TargetOf(ReadOnlySpan<byte> publicKey, ReadOnlySpan<byte> salt = default)
+    public static NodeId ComputeTarget(ReadOnlySpan<byte> publicKey, ReadOnlySpan<byte> salt = default)
     {
         // BitTorrent prescribes SHA-1. Security depends on the signature, not on this hash.
 #pragma warning disable CA5350
@@ -50,8 +50,8 @@ internal sealed record MutableItem(
     /// <summary>Returns the bytes that the signature covers.</summary>
     public static byte[] GetSignedBytes(ReadOnlySpan<byte> salt, long sequence, ReadOnlySpan<byte> value)
     {
-        byte[] saltField = salt.IsEmpty ? [] : [.. Ascii($"4:salt{salt.Length}:"), .. salt];
-        return [.. saltField, .. Ascii($"3:seqi{sequence}e1:v{value.Length}:"), .. value];
+        byte[] saltField = salt.IsEmpty ? [] : [.. ToAscii($"4:salt{salt.Length}:"), .. salt];
+        return [.. saltField, .. ToAscii($"3:seqi{sequence}e1:v{value.Length}:"), .. value];
     }
 
     /// <summary>Verifies the signature against the public key.</summary>
@@ -64,5 +64,5 @@ internal sealed record MutableItem(
         other is null || Sequence > other.Sequence
         || (Sequence == other.Sequence && Value.Span.SequenceCompareTo(other.Value.Span) > 0);
 
-    private static byte[] Ascii(FormattableString text) => Encoding.ASCII.GetBytes(text.ToString(CultureInfo.InvariantCulture));
+    private static byte[] ToAscii(FormattableString text) => Encoding.ASCII.GetBytes(text.ToString(CultureInfo.InvariantCulture));
 }

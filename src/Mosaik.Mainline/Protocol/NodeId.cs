@@ -15,7 +15,7 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
     /// <summary>The size in bytes.</summary>
     public const int Length = 20;
 
-    private const int SecureBits = 21;
+    private const int SecurePrefixBits = 21;
     private const uint AddressMask = 0x030f3fff;
 
     public (UInt128 High, uint Low) SortKey => (High, Low);
@@ -39,17 +39,17 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
     public static NodeId CreateSecure(IPAddress address, RandomSource random)
     {
         var randomId = CreateRandom(random);
-        var prefix = (UInt128)PrefixOf(address, (byte)randomId.Low) << 96;
-        var mask = UInt128.MaxValue << (128 - SecureBits);
+        var prefix = (UInt128)ComputeSecurePrefix(address, (byte)randomId.Low) << 96;
+        var mask = UInt128.MaxValue << (128 - SecurePrefixBits);
         return randomId with { High = (prefix & mask) | (randomId.High & ~mask) };
     }
 
     /// <summary>Whether the id is valid for the address (BEP 42). Every id is valid for a private address.</summary>
     public bool IsSecureFor(IPAddress address) =>
-        IsPrivate(address) || (uint)(High >> 96) >> (32 - SecureBits) == PrefixOf(address, (byte)Low) >> (32 - SecureBits);
+        IsPrivate(address) || (uint)(High >> 96) >> (32 - SecurePrefixBits) == ComputeSecurePrefix(address, (byte)Low) >> (32 - SecurePrefixBits);
 
     /// <summary>Whether both ids have the same first 21 bits, which BEP 42 derives from the IP address.</summary>
-    public bool HasSameSecurePrefix(NodeId other) => (High ^ other.High) >> (128 - SecureBits) == 0;
+    public bool HasSameSecurePrefix(NodeId other) => (High ^ other.High) >> (128 - SecurePrefixBits) == 0;
 
     /// <summary>Returns the XOR distance.</summary>
     public NodeId DistanceTo(NodeId other) => new(High ^ other.High, Low ^ other.Low);
@@ -58,7 +58,7 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
     /// Returns the index of the routing table bucket for <paramref name="other"/>: 160 minus the number of leading bits that the two ids
     /// share.
     /// </summary>
-    public int BucketOf(NodeId other)
+    public int GetBucketIndex(NodeId other)
     {
         var distance = DistanceTo(other);
         return distance.High != 0
@@ -75,19 +75,19 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
     }
 
     /// <summary>Computes the BEP 42 id prefix: the CRC32C of the masked IP address combined with 3 bits from the id's last byte.</summary>
-    internal static uint PrefixOf(IPAddress address, byte last)
+    internal static uint ComputeSecurePrefix(IPAddress address, byte lastIdByte)
     {
         var masked = BinaryPrimitives.ReadUInt32BigEndian(address.GetAddressBytes()) & AddressMask;
         Span<byte> bytes = stackalloc byte[4];
-        BinaryPrimitives.WriteUInt32BigEndian(bytes, masked | ((uint)(last & 7) << 29));
-        return Crc32C(bytes);
+        BinaryPrimitives.WriteUInt32BigEndian(bytes, masked | ((uint)(lastIdByte & 7) << 29));
+        return ComputeCrc32C(bytes);
     }
 
-    internal static uint Crc32C(ReadOnlySpan<byte> bytes)
+    internal static uint ComputeCrc32C(ReadOnlySpan<byte> bytes)
     {
         var crc = uint.MaxValue;
-        foreach (var each in bytes)
-            crc = BitOperations.Crc32C(crc, each);
+        foreach (var value in bytes)
+            crc = BitOperations.Crc32C(crc, value);
         return ~crc;
     }
 

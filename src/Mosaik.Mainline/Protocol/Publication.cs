@@ -3,11 +3,11 @@ namespace Mosaik.Mainline.Protocol;
 /// <summary>Tracks the put queries for one item and combines their responses into a result.</summary>
 internal sealed class Publication(MutableItem item, long? cas)
 {
-    private int _sent;
-    private int _answered;
-    private int _stored;
-    private int _mismatched;
-    private int _outdated;
+    private int _sentCount;
+    private int _completedCount;
+    private int _storedCount;
+    private int _casMismatchCount;
+    private int _outdatedCount;
 
     public MutableItem Item { get; } = item;
 
@@ -20,9 +20,9 @@ internal sealed class Publication(MutableItem item, long? cas)
     /// <summary>The callbacks that receive the result.</summary>
     public List<Action<PutResult>> Callbacks { get; } = [];
 
-    public void OnSent(int nodes)
+    public void OnSent(int nodeCount)
     {
-        _sent = nodes;
+        _sentCount = nodeCount;
         UpdateResult();
     }
 
@@ -31,10 +31,10 @@ internal sealed class Publication(MutableItem item, long? cas)
     /// <param name="error">The error that the node returned, if any.</param>
     public void OnResponse(bool isStored, KrpcError? error)
     {
-        _answered++;
-        _stored += isStored ? 1 : 0;
-        _mismatched += error?.Code == KrpcError.CasMismatch.Code ? 1 : 0;
-        _outdated += error?.Code == KrpcError.NotMostRecent.Code ? 1 : 0;
+        _completedCount++;
+        _storedCount += isStored ? 1 : 0;
+        _casMismatchCount += error?.Code == KrpcError.CasMismatch.Code ? 1 : 0;
+        _outdatedCount += error?.Code == KrpcError.NotMostRecent.Code ? 1 : 0;
         UpdateResult();
     }
 
@@ -42,12 +42,12 @@ internal sealed class Publication(MutableItem item, long? cas)
     {
         if (Result is not null)
             return;
-        Result = 2 * _mismatched > _sent ? PutResult.CasMismatch
-            : 2 * _outdated > _sent ? PutResult.NotMostRecent
-            : _answered < _sent ? null
-            : _stored > 0 ? PutResult.Stored
-            : _mismatched > 0 ? PutResult.CasMismatch
-            : _outdated > 0 ? PutResult.NotMostRecent
+        Result = 2 * _casMismatchCount > _sentCount ? PutResult.CasMismatch
+            : 2 * _outdatedCount > _sentCount ? PutResult.NotMostRecent
+            : _completedCount < _sentCount ? null
+            : _storedCount > 0 ? PutResult.Stored
+            : _casMismatchCount > 0 ? PutResult.CasMismatch
+            : _outdatedCount > 0 ? PutResult.NotMostRecent
             : PutResult.Timeout;
     }
 }

@@ -11,7 +11,7 @@ internal sealed class RoutingTable(NodeId localId)
     /// <summary>Kademlia's k: the maximum number of nodes in a bucket or response, and the replication factor for items.</summary>
     public const int BucketSize = 20;
 
-    public static readonly TimeSpan StaleAfter = TimeSpan.FromMinutes(15);
+    public static readonly TimeSpan StaleTimeout = TimeSpan.FromMinutes(15);
 
     private readonly List<Entry>[] _buckets = [.. Enumerable.Range(0, 161).Select(static _ => new List<Entry>())]; // least recently seen first
 
@@ -26,15 +26,15 @@ internal sealed class RoutingTable(NodeId localId)
     {
         if (node.Id == LocalId)
             return false;
-        var bucket = _buckets[LocalId.BucketOf(node.Id)];
-        var known = bucket.FindIndex(e => e.Node.Id == node.Id);
-        if (known >= 0)
+        var bucket = _buckets[LocalId.GetBucketIndex(node.Id)];
+        var existingIndex = bucket.FindIndex(e => e.Node.Id == node.Id);
+        if (existingIndex >= 0)
         {
-            var old = bucket[known].Node;
-            var mayChangeEndPoint = node.IsSecure || (!old.IsSecure && old.EndPoint.Address.Equals(node.EndPoint.Address));
-            if (!old.EndPoint.Equals(node.EndPoint) && !mayChangeEndPoint)
+            var existingNode = bucket[existingIndex].Node;
+            var mayChangeEndPoint = node.IsSecure || (!existingNode.IsSecure && existingNode.EndPoint.Address.Equals(node.EndPoint.Address));
+            if (!existingNode.EndPoint.Equals(node.EndPoint) && !mayChangeEndPoint)
                 return false;
-            bucket.RemoveAt(known);
+            bucket.RemoveAt(existingIndex);
             bucket.Add(new Entry(node, now));
             return true;
         }
@@ -43,7 +43,7 @@ internal sealed class RoutingTable(NodeId localId)
             return false;
         if (bucket.Count >= BucketSize)
         {
-            if (now - bucket[0].SeenAt < StaleAfter)
+            if (now - bucket[0].SeenAt < StaleTimeout)
                 return false;
             bucket.RemoveAt(0);
         }
@@ -52,17 +52,17 @@ internal sealed class RoutingTable(NodeId localId)
         return true;
     }
 
-    public IEnumerable<DhtContact> Closest(NodeId target) => Nodes.OrderBy(n => n.Id.DistanceTo(target).SortKey).Take(BucketSize);
+    public IEnumerable<DhtContact> GetClosest(NodeId target) => Nodes.OrderBy(n => n.Id.DistanceTo(target).SortKey).Take(BucketSize);
 
     /// <summary>
     /// Removes stale nodes. Returns the remaining nodes that need a ping because they have been silent for longer than
-    /// <paramref name="pingAfter"/>.
+    /// <paramref name="idleTimeBeforePing"/>.
     /// </summary>
-    public DhtContact[] Prune(TimeSpan now, TimeSpan pingAfter)
+    public DhtContact[] Prune(TimeSpan now, TimeSpan idleTimeBeforePing)
     {
         foreach (var bucket in _buckets)
-            bucket.RemoveAll(e => now - e.SeenAt >= StaleAfter);
-        return [.. _buckets.SelectMany(static b => b).Where(e => now - e.SeenAt > pingAfter).Select(static e => e.Node)];
+            bucket.RemoveAll(e => now - e.SeenAt >= StaleTimeout);
+        return [.. _buckets.SelectMany(static b => b).Where(e => now - e.SeenAt > idleTimeBeforePing).Select(static e => e.Node)];
     }
 
     /// <summary>Rebuilds the table for a new local id.</summary>

@@ -18,40 +18,40 @@ internal sealed class MdnsDriver : IAsyncDisposable
     private static readonly TimeSpan RejoinDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly MdnsOptions _options;
-    private readonly IMulticast _multicast;
-    private readonly Mailbox<MulticastDatagram> _received;
-    private readonly Signal _wake;
-    private readonly Dictionary<int, MdnsCore> _networks = [];
+    private readonly IMulticastTransport _multicast;
+    private readonly Mailbox<MulticastDatagram> _receiveQueue;
+    private readonly Signal _wakeSignal;
+    private readonly Dictionary<int, MdnsCore> _coresByInterface = [];
     private readonly byte[] _query;
-    private readonly string _self;
-    private readonly long _epoch;
+    private readonly string _localInstance;
+    private readonly long _startTimestamp;
     private Task _loop = Task.CompletedTask;
     private TimeSpan? _joinAt = TimeSpan.Zero;
     private bool? _isAvailable;
-    private int _changed;
+    private int _interfacesChanged;
     private int _boostRequested;
-    private volatile bool _stopping;
+    private volatile bool _isStopping;
 
     /// <summary>Creates the driver without starting it.</summary>
     /// <param name="options">The settings and callbacks of the local node.</param>
     /// <param name="multicast">The multicast transport, which the driver disposes.</param>
-    public MdnsDriver(MdnsOptions options, IMulticast multicast)
+    public MdnsDriver(MdnsOptions options, IMulticastTransport multicast)
     {
         _options = options;
         _multicast = multicast;
-        _received = new Mailbox<MulticastDatagram>(ReceiveQueueCapacity, options.Scheduler);
-        _wake = new Signal(options.Scheduler, options.TimeProvider);
+        _receiveQueue = new Mailbox<MulticastDatagram>(ReceiveQueueCapacity, options.Scheduler);
+        _wakeSignal = new Signal(options.Scheduler, options.TimeProvider);
         _query = MdnsMessage.WriteQuery(options.Service);
-        _self = options.GetLocalAnnouncement().Instance;
-        _epoch = options.TimeProvider.GetTimestamp();
+        _localInstance = options.GetLocalAnnouncement().Instance;
+        _startTimestamp = options.TimeProvider.GetTimestamp();
     }
 
-    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
+    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_startTimestamp);
 
     public void Start()
     {
         using (CallerContext.Leave())
-            _multicast.Start(OnReceived, OnChanged);
+            _multicast.Start(OnReceived, OnInterfacesChanged);
         _loop = _options.Scheduler.Start(RunAsync);
     }
 
@@ -59,35 +59,35 @@ internal sealed class MdnsDriver : IAsyncDisposable
     public void BoostQueryRate()
     {
         Volatile.Write(ref _boostRequested, 1);
-        _wake.Set();
+        _wakeSignal.Set();
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        _stopping = true;
-        _wake.Set();
+        _isStopping = true;
+        _wakeSignal.Set();
         await _loop.ConfigureAwait(false);
         await _multicast.DisposeAsync().ConfigureAwait(false);
     }
 
     private void OnReceived(MulticastDatagram datagram)
     {
-        if (_received.TryPost(datagram))
-            _wake.Set();
+        if (_receiveQueue.TryPost(datagram))
+            _wakeSignal.Set();
     }
 
-    private void OnChanged()
+    private void OnInterfacesChanged()
     {
-        Volatile.Write(ref _changed, 1);
-        _wake.Set();
+        Volatile.Write(ref _interfacesChanged, 1);
+        _wakeSignal.Set();
     }
 
     private async Task RunAsync()
     {
         try
         {
-            await SearchAsync().ConfigureAwait(false);
+            await ProcessEventsAsync().ConfigureAwait(false);
         }
         catch (Exception e)
         {
@@ -95,44 +95,44 @@ internal sealed class MdnsDriver : IAsyncDisposable
         }
     }
 
-    private async Task SearchAsync()
+    private async Task ProcessEventsAsync()
     {
-        while (!_stopping)
+        while (!_isStopping)
         {
-            if (Interlocked.Exchange(ref _changed, 0) != 0)
-                _joinAt = _joinAt is { } at && at < Now + RejoinDelay ? at : Now + RejoinDelay; // also shortens the retry delay after a failed join
+            if (Interlocked.Exchange(ref _interfacesChanged, 0) != 0)
+                _joinAt = _joinAt is { } scheduledAt && scheduledAt < Now + RejoinDelay ? scheduledAt : Now + RejoinDelay; // also shortens the retry delay after a failed join
             if (_joinAt <= Now)
-                Join();
+                JoinGroups();
             if (Interlocked.Exchange(ref _boostRequested, 0) != 0)
             {
-                foreach (var core in _networks.Values)
+                foreach (var core in _coresByInterface.Values)
                     core.BoostQueryRate(Now);
             }
 
-            for (var i = 0; i < ReceiveQueueCapacity && _received.TryRead(out var datagram); i++)
+            for (var i = 0; i < ReceiveQueueCapacity && _receiveQueue.TryRead(out var datagram); i++)
                 HandleDatagram(datagram);
-            SendDue();
-            var next = _networks.Values.Select(static c => c.NextTimeout).Append(_joinAt ?? TimeSpan.MaxValue).Min() - Now;
-            await _wake.WaitAsync(next < MaxSleep ? RoundUp(next) : MaxSleep).ConfigureAwait(false);
+            SendDueMessages();
+            var delay = _coresByInterface.Values.Select(static c => c.NextTimeout).Append(_joinAt ?? TimeSpan.MaxValue).Min() - Now;
+            await _wakeSignal.WaitAsync(delay < MaxSleep ? RoundUp(delay) : MaxSleep).ConfigureAwait(false);
         }
     }
 
     /// <summary>Rounds a delay up to whole milliseconds. Timers truncate, so the loop would otherwise wake too early and spin.</summary>
     private static TimeSpan RoundUp(TimeSpan time) => TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(time.TotalMilliseconds)));
 
-    private void Join()
+    private void JoinGroups()
     {
         _joinAt = null;
         try
         {
-            var joined = _multicast.Join();
-            foreach (var gone in _networks.Keys.Except(joined.Select(static n => n.Index)).ToArray())
-                _networks.Remove(gone);
-            foreach (var network in joined)
+            var interfaces = _multicast.JoinGroups();
+            foreach (var removedIndex in _coresByInterface.Keys.Except(interfaces.Select(static n => n.Index)).ToArray())
+                _coresByInterface.Remove(removedIndex);
+            foreach (var networkInterface in interfaces)
             {
-                if (!_networks.TryGetValue(network.Index, out var core))
-                    _networks[network.Index] = core = new MdnsCore(_self, _options.Random, Now);
-                core.HasIpv4 = network.HasIpv4;
+                if (!_coresByInterface.TryGetValue(networkInterface.Index, out var core))
+                    _coresByInterface[networkInterface.Index] = core = new MdnsCore(_localInstance, _options.Random, Now);
+                core.HasIpv4 = networkInterface.HasIpv4;
                 core.BoostQueryRate(Now);
             }
 
@@ -140,7 +140,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         }
         catch (Exception e) when (e is SocketException or NetworkInformationException)
         {
-            _networks.Clear();
+            _coresByInterface.Clear();
             _joinAt = Now + MaxSleep; // retry later, in case the mDNS port becomes available
             ReportAvailability(e);
         }
@@ -156,28 +156,28 @@ internal sealed class MdnsDriver : IAsyncDisposable
 
     private void HandleDatagram(MulticastDatagram datagram)
     {
-        if (!_networks.TryGetValue(datagram.Network, out var core))
+        if (!_coresByInterface.TryGetValue(datagram.InterfaceIndex, out var core))
             return;
         var now = Now;
         var announcements = MdnsMessage.Read(datagram.Message, _options.Service, _options.NormalizeInstance, out var isQuery);
         if (isQuery)
             core.OnQuery(datagram.OverIpv6, now);
-        foreach (var node in announcements.Where(n => n.Instance != _self))
+        foreach (var node in announcements.Where(n => n.Instance != _localInstance))
         {
             var isNewOrMoved = core.OnResponse(node, now);
-            _options.OnAnnouncement(node, core.LifetimeAt(now), isNewOrMoved);
+            _options.OnAnnouncement(node, core.GetAnnouncementLifetime(now), isNewOrMoved);
         }
     }
 
-    private void SendDue()
+    private void SendDueMessages()
     {
         var isIsolated = _options.IsIsolated();
-        foreach (var (network, core) in _networks)
+        foreach (var (networkInterface, core) in _coresByInterface)
         {
-            if (core.TakeDue(Now, isIsolated) is not { } due)
+            if (core.TakeDueMessage(Now, isIsolated) is not { } sendRequest)
                 continue;
-            if ((due.IsQuery ? _query : MdnsMessage.WriteResponse(_options.Service, _options.GetLocalAnnouncement())) is { } message)
-                _multicast.Send(network, due.OverIpv6, message);
+            if ((sendRequest.IsQuery ? _query : MdnsMessage.WriteResponse(_options.Service, _options.GetLocalAnnouncement())) is { } message)
+                _multicast.Send(networkInterface, sendRequest.OverIpv6, message);
         }
     }
 }

@@ -8,68 +8,68 @@ namespace Mosaik.Mdns.Driver;
 /// <summary>Multicast over UDP, with one socket per IP version. The sockets share the mDNS port with other programs.</summary>
 /// <param name="interfaces">The names of the interfaces to use, or null to use all interfaces except loopback.</param>
 /// <param name="port">The port. Only tests override it.</param>
-internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = null, int port = UdpMulticast.MdnsPort) : IMulticast
+internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = null, int port = UdpMulticast.MdnsPort) : IMulticastTransport
 {
     private const int MdnsPort = 5353;
     private const int HopLimit = 16;
 
-    private static readonly IPEndPoint Group4 = new(IPAddress.Parse("224.0.0.251"), 0);
-    private static readonly IPEndPoint Group6 = new(IPAddress.Parse("ff02::fb"), 0);
+    private static readonly IPEndPoint Ipv4Group = new(IPAddress.Parse("224.0.0.251"), 0);
+    private static readonly IPEndPoint Ipv6Group = new(IPAddress.Parse("ff02::fb"), 0);
 
     private readonly Lock _lock = new();
-    private readonly HashSet<(int Index, bool IsIpv6)> _joined = [];
-    private readonly List<Task> _loops = [];
-    private Socket? _ipv4;
-    private Socket? _ipv6;
-    private Action<MulticastDatagram>? _received;
-    private Action? _changed;
+    private readonly HashSet<(int Index, bool IsIpv6)> _memberships = [];
+    private readonly List<Task> _receiveLoops = [];
+    private Socket? _ipv4Socket;
+    private Socket? _ipv6Socket;
+    private Action<MulticastDatagram>? _onReceived;
+    private Action? _onInterfacesChanged;
     private bool _disposed;
 
     /// <inheritdoc/>
-    public void Start(Action<MulticastDatagram> received, Action changed)
+    public void Start(Action<MulticastDatagram> onReceived, Action onInterfacesChanged)
     {
-        (_received, _changed) = (received, changed);
+        (_onReceived, _onInterfacesChanged) = (onReceived, onInterfacesChanged);
         NetworkChange.NetworkAddressChanged += OnAddressChanged;
         NetworkChange.NetworkAvailabilityChanged += OnAddressChanged; // the only event that Linux raises for IPv6 address changes
     }
 
     /// <inheritdoc/>
-    public IReadOnlyList<MulticastNetwork> Join()
+    public IReadOnlyList<MulticastInterface> JoinGroups()
     {
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
             SocketException? error = null;
-            _ipv4 ??= TryOpen(AddressFamily.InterNetwork, ref error);
-            _ipv6 ??= TryOpen(AddressFamily.InterNetworkV6, ref error);
-            if (_ipv4 is null && _ipv6 is null)
+            _ipv4Socket ??= TryOpen(AddressFamily.InterNetwork, ref error);
+            _ipv6Socket ??= TryOpen(AddressFamily.InterNetworkV6, ref error);
+            if (_ipv4Socket is null && _ipv6Socket is null)
                 throw error!; // not null: set by the failed TryOpen
-            var found = new List<(int Index, bool IsIpv6)>();
-            foreach (var nic in NetworkInterface.GetAllNetworkInterfaces().Where(IsUsed))
-                found.AddRange(FamiliesOf(nic));
-            _joined.IntersectWith(found); // the OS drops the group memberships of a removed interface
+            var candidates = new List<(int Index, bool IsIpv6)>();
+            foreach (var nic in NetworkInterface.GetAllNetworkInterfaces().Where(IsEligible))
+                candidates.AddRange(GetAddressFamilies(nic));
+            _memberships.IntersectWith(candidates); // the OS drops the group memberships of a removed interface
             return
             [
-                .. found.Where(TryJoin).GroupBy(static f => f.Index)
-                    .Select(static n => new MulticastNetwork(n.Key, n.Any(static f => !f.IsIpv6))),
+                .. candidates.Where(TryJoin).GroupBy(static f => f.Index)
+                    .Select(static n => new MulticastInterface(n.Key, n.Any(static f => !f.IsIpv6))),
             ];
         }
     }
 
     /// <inheritdoc/>
-    public void Send(int network, bool overIpv6, ReadOnlySpan<byte> message)
+    public void Send(int networkInterface, bool overIpv6, ReadOnlySpan<byte> message)
     {
         lock (_lock)
         {
-            if ((overIpv6 ? _ipv6 : _ipv4) is not { } socket)
+            if ((overIpv6 ? _ipv6Socket : _ipv4Socket) is not { } socket)
                 return;
             try
             {
                 if (overIpv6)
-                    socket.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.MulticastInterface, network);
+                    socket.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.MulticastInterface, networkInterface);
                 else
-                    socket.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.MulticastInterface, IPAddress.HostToNetworkOrder(network));
-                socket.SendTo(message, SocketFlags.None, new IPEndPoint((overIpv6 ? Group6 : Group4).Address, port));
+                    socket.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.MulticastInterface, IPAddress.HostToNetworkOrder(networkInterface));
+                socket.SendTo(message, SocketFlags.None, new IPEndPoint((overIpv6 ? Ipv6Group : Ipv4Group).Address, port));
             }
             catch (SocketException)
             {
@@ -87,41 +87,41 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         lock (_lock)
         {
             _disposed = true;
-            _ipv4?.Dispose();
-            _ipv6?.Dispose();
-            loops = [.. _loops];
+            _ipv4Socket?.Dispose();
+            _ipv6Socket?.Dispose();
+            loops = [.. _receiveLoops];
         }
 
         await Task.WhenAll(loops).ConfigureAwait(false);
     }
 
-    private void OnAddressChanged(object? sender, EventArgs e) => _changed?.Invoke();
+    private void OnAddressChanged(object? sender, EventArgs e) => _onInterfacesChanged?.Invoke();
 
-    private bool IsUsed(NetworkInterface nic) =>
+    private bool IsEligible(NetworkInterface nic) =>
         nic.OperationalStatus is OperationalStatus.Up or OperationalStatus.Unknown
         && (interfaces?.Contains(nic.Name, StringComparer.Ordinal)
             ?? (nic.SupportsMulticast && nic.NetworkInterfaceType != NetworkInterfaceType.Loopback));
 
-    private IEnumerable<(int Index, bool IsIpv6)> FamiliesOf(NetworkInterface nic)
+    private IEnumerable<(int Index, bool IsIpv6)> GetAddressFamilies(NetworkInterface nic)
     {
         var properties = nic.GetIPProperties();
         var families = properties.UnicastAddresses.Select(static u => u.Address.AddressFamily).ToHashSet();
-        if (_ipv4 is not null && families.Contains(AddressFamily.InterNetwork))
+        if (_ipv4Socket is not null && families.Contains(AddressFamily.InterNetwork))
             yield return (properties.GetIPv4Properties().Index, false);
-        if (_ipv6 is not null && families.Contains(AddressFamily.InterNetworkV6))
+        if (_ipv6Socket is not null && families.Contains(AddressFamily.InterNetworkV6))
             yield return (properties.GetIPv6Properties().Index, true);
     }
 
-    private bool TryJoin((int Index, bool IsIpv6) network)
+    private bool TryJoin((int Index, bool IsIpv6) networkInterface)
     {
-        if (_joined.Contains(network))
+        if (_memberships.Contains(networkInterface))
             return true;
         try
         {
-            if (network.IsIpv6)
-                _ipv6!.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.AddMembership, new IPv6MulticastOption(Group6.Address, network.Index));
+            if (networkInterface.IsIpv6)
+                _ipv6Socket!.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.AddMembership, new IPv6MulticastOption(Ipv6Group.Address, networkInterface.Index));
             else
-                _ipv4!.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.AddMembership, new MulticastOption(Group4.Address, network.Index));
+                _ipv4Socket!.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.AddMembership, new MulticastOption(Ipv4Group.Address, networkInterface.Index));
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
@@ -132,7 +132,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             return false; // the interface does not support multicast
         }
 
-        return _joined.Add(network);
+        return _memberships.Add(networkInterface);
     }
 
     private Socket? TryOpen(AddressFamily family, ref SocketException? error)
@@ -149,9 +149,9 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             socket.SetSocketOption(level, SocketOptionName.MulticastTimeToLive, HopLimit);
             socket.SetSocketOption(level, SocketOptionName.MulticastLoopback, true);
             socket.Bind(new IPEndPoint(isIpv6 ? IPAddress.IPv6Any : IPAddress.Any, port));
-            _joined.RemoveWhere(j => j.IsIpv6 == isIpv6);
-            _loops.RemoveAll(static l => l.IsCompleted);
-            _loops.Add(ReceiveAsync(socket, isIpv6));
+            _memberships.RemoveWhere(j => j.IsIpv6 == isIpv6);
+            _receiveLoops.RemoveAll(static l => l.IsCompleted);
+            _receiveLoops.Add(ReceiveAsync(socket, isIpv6));
             return socket;
         }
         catch (SocketException e)
@@ -171,8 +171,8 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         {
             try
             {
-                var read = await socket.ReceiveMessageFromAsync(buffer, SocketFlags.None, anyEndPoint).ConfigureAwait(false);
-                _received!(new MulticastDatagram(read.PacketInformation.Interface, isIpv6, buffer[..read.ReceivedBytes]));
+                var result = await socket.ReceiveMessageFromAsync(buffer, SocketFlags.None, anyEndPoint).ConfigureAwait(false);
+                _onReceived!(new MulticastDatagram(result.PacketInformation.Interface, isIpv6, buffer[..result.ReceivedBytes]));
             }
             catch (SocketException e) when (e.SocketErrorCode is SocketError.MessageSize or SocketError.ConnectionReset)
             {
@@ -190,11 +190,11 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
                 return;
             socket.Dispose(); // the socket failed; the next JoinGroups opens a new one
             if (isIpv6)
-                _ipv6 = null;
+                _ipv6Socket = null;
             else
-                _ipv4 = null;
+                _ipv4Socket = null;
         }
 
-        _changed!();
+        _onInterfacesChanged!();
     }
 }

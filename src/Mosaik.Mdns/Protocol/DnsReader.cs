@@ -15,16 +15,16 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
 
     public bool TryReadUInt16(out ushort value)
     {
-        var read = TryReadBytes(2, out var bytes);
-        value = read ? BinaryPrimitives.ReadUInt16BigEndian(bytes) : (ushort)0;
-        return read;
+        var success = TryReadBytes(2, out var bytes);
+        value = success ? BinaryPrimitives.ReadUInt16BigEndian(bytes) : (ushort)0;
+        return success;
     }
 
     public bool TryReadUInt32(out uint value)
     {
-        var read = TryReadBytes(4, out var bytes);
-        value = read ? BinaryPrimitives.ReadUInt32BigEndian(bytes) : 0;
-        return read;
+        var success = TryReadBytes(4, out var bytes);
+        value = success ? BinaryPrimitives.ReadUInt32BigEndian(bytes) : 0;
+        return success;
     }
 
     public bool TryReadBytes(int length, out ReadOnlySpan<byte> bytes)
@@ -57,39 +57,39 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
     {
         name = "";
         Span<char> text = stackalloc char[MaxNameLength + 1];
-        int length = 0, at = Position, end = -1, pointers = 0;
+        int length = 0, offset = Position, resumeOffset = -1, pointerCount = 0;
         while (true)
         {
-            if (at >= _message.Length)
+            if (offset >= _message.Length)
                 return false;
-            int head = _message[at];
-            if ((head & 0xc0) == 0xc0)
+            int lengthByte = _message[offset];
+            if ((lengthByte & 0xc0) == 0xc0)
             {
                 // Compression pointers must point backward and are limited in number, which rules out cycles.
-                if (at + 1 >= _message.Length || ++pointers > MaxPointers)
+                if (offset + 1 >= _message.Length || ++pointerCount > MaxPointers)
                     return false;
-                var target = ((head & 0x3f) << 8) | _message[at + 1];
-                if (target >= at)
+                var target = ((lengthByte & 0x3f) << 8) | _message[offset + 1];
+                if (target >= offset)
                     return false;
-                if (end < 0)
-                    end = at + 2;
-                at = target;
+                if (resumeOffset < 0)
+                    resumeOffset = offset + 2;
+                offset = target;
                 continue;
             }
 
-            if ((head & 0xc0) != 0 || at + 1 + head > _message.Length || length + head + 1 > MaxNameLength)
+            if ((lengthByte & 0xc0) != 0 || offset + 1 + lengthByte > _message.Length || length + lengthByte + 1 > MaxNameLength)
                 return false;
-            at++;
-            if (head == 0)
+            offset++;
+            if (lengthByte == 0)
                 break;
             if (length > 0)
                 text[length++] = '.';
-            foreach (var letter in _message.Slice(at, head))
+            foreach (var letter in _message.Slice(offset, lengthByte))
                 text[length++] = letter == (byte)'.' ? '\0' : (char)letter;
-            at += head;
+            offset += lengthByte;
         }
 
-        Position = end < 0 ? at : end;
+        Position = resumeOffset < 0 ? offset : resumeOffset;
         name = text[..length].ToString();
         return true;
     }

@@ -10,30 +10,30 @@ internal static class DnsTxtStrings
     public const int MaxLength = 254;
 
     /// <summary>Splits the data of a TXT record into strings. Returns false if the data is malformed.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> data, out ImmutableArray<string> texts)
+    public static bool TryRead(ReadOnlySpan<byte> data, out ImmutableArray<string> strings)
     {
-        var found = ImmutableArray.CreateBuilder<string>();
+        var builder = ImmutableArray.CreateBuilder<string>();
         while (data.Length > 0)
         {
             int length = data[0];
             if (length >= data.Length)
             {
-                texts = [];
+                strings = [];
                 return false;
             }
 
-            found.Add(Encoding.UTF8.GetString(data.Slice(1, length)));
+            builder.Add(Encoding.UTF8.GetString(data.Slice(1, length)));
             data = data[(1 + length)..];
         }
 
-        texts = found.ToImmutable();
+        strings = builder.ToImmutable();
         return true;
     }
 
     /// <summary>Returns the first value for the key, or null if there is none.</summary>
-    public static string? ValueOf(this ImmutableArray<string> texts, string key)
+    public static string? FindValue(this ImmutableArray<string> strings, string key)
     {
-        foreach (var text in texts)
+        foreach (var text in strings)
         {
             if (text.Length > key.Length && text[key.Length] == '=' && text.StartsWith(key, StringComparison.Ordinal))
                 return text[(key.Length + 1)..];

@@ -9,14 +9,14 @@ internal sealed class DnsWriter
     private const int MaxPointer = 0x3fff;
 
     private readonly List<byte> _bytes = [];
-    private readonly Dictionary<string, int> _names = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, int> _nameOffsets = new(StringComparer.Ordinal);
 
     public int Length => _bytes.Count;
 
     /// <summary>Writes the 12-byte header. The message id is 0, as is usual in mDNS and in DHT records.</summary>
-    public void WriteHeader(ushort flags, int questions, int answers, int additional)
+    public void WriteHeader(ushort flags, int questionCount, int answerCount, int additionalCount)
     {
-        foreach (var number in (ReadOnlySpan<int>)[0, flags, questions, answers, 0, additional])
+        foreach (var number in (ReadOnlySpan<int>)[0, flags, questionCount, answerCount, 0, additionalCount])
             WriteUInt16((ushort)number);
     }
 
@@ -33,21 +33,21 @@ internal sealed class DnsWriter
     /// <param name="uncompressed">Disables compression for this name. Later names may still point to it.</param>
     public void WriteName(string name, bool uncompressed = false)
     {
-        for (var rest = name; rest.Length > 0;)
+        for (var suffix = name; suffix.Length > 0;)
         {
-            if (!uncompressed && _names.TryGetValue(rest, out var at))
+            if (!uncompressed && _nameOffsets.TryGetValue(suffix, out var offset))
             {
-                WriteUInt16((ushort)(0xc000 | at));
+                WriteUInt16((ushort)(0xc000 | offset));
                 return;
             }
 
             if (Length <= MaxPointer)
-                _names.TryAdd(rest, Length);
-            var dot = rest.IndexOf('.', StringComparison.Ordinal);
-            var label = dot < 0 ? rest : rest[..dot];
+                _nameOffsets.TryAdd(suffix, Length);
+            var dot = suffix.IndexOf('.', StringComparison.Ordinal);
+            var label = dot < 0 ? suffix : suffix[..dot];
             _bytes.Add((byte)label.Length);
             WriteBytes(Encoding.Latin1.GetBytes(label));
-            rest = dot < 0 ? "" : rest[(dot + 1)..];
+            suffix = dot < 0 ? "" : suffix[(dot + 1)..];
         }
 
         _bytes.Add(0);
@@ -74,9 +74,9 @@ internal sealed class DnsWriter
     }
 
     /// <summary>Writes the data of a TXT record as length-prefixed strings.</summary>
-    public void WriteTxtStrings(IEnumerable<string> texts)
+    public void WriteTxtStrings(IEnumerable<string> strings)
     {
-        foreach (var text in texts)
+        foreach (var text in strings)
         {
             var bytes = Encoding.UTF8.GetBytes(text);
             _bytes.Add((byte)bytes.Length);

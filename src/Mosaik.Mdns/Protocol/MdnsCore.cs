@@ -7,7 +7,7 @@ namespace Mosaik.Mdns.Protocol;
 /// nodes respond first. A node that has responded delays its responses to the next queries, so that every node eventually responds.</para>
 /// <para>An idle node queries every 10 s. Startup, an address change or a peer lookup makes the node active, which shortens the interval to
 /// 0.7 s. The node stays active for 10 s, or for 60 s if it has no gossip neighbors.</para>
-/// <para>This class does no I/O and reads no clock. Call <see cref="TakeDue"/> at <see cref="NextTimeout"/>.</para>
+/// <para>This class does no I/O and reads no clock. Call <see cref="TakeDueMessage"/> at <see cref="NextTimeout"/>.</para>
 /// </remarks>
 internal sealed class MdnsCore
 {
@@ -19,55 +19,55 @@ internal sealed class MdnsCore
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan IdleJitter = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ResponseSlot = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan ActiveAfterEvent = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan ActiveWhileIsolated = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ActiveDuration = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan IsolatedActiveDuration = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan MinLifetime = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan MaxLifetime = TimeSpan.FromMinutes(5);
-    private static readonly TimeSpan ActiveRound = TimeSpan.FromSeconds(0.735);
-    private static readonly TimeSpan IdleRound = TimeSpan.FromSeconds(10.5);
+    private static readonly TimeSpan MeanActiveInterval = TimeSpan.FromSeconds(0.735);
+    private static readonly TimeSpan MeanIdleInterval = TimeSpan.FromSeconds(10.5);
 
-    private readonly string _self;
+    private readonly string _localInstance;
     private readonly Func<double> _random;
-    private readonly KnownNodes _known = new();
+    private readonly KnownNodes _knownNodes = new();
     private readonly HashSet<string> _responders = new(StringComparer.Ordinal);
     private bool _isResponsePending;
     private bool _overIpv6;
     private bool _isIsolated = true;
     private int _backoffSteps;
-    private TimeSpan _lastEvent;
+    private TimeSpan _activatedAt;
 
     /// <summary>Schedules the first query.</summary>
-    /// <param name="self">This node's mDNS instance name.</param>
+    /// <param name="localInstance">This node's mDNS instance name.</param>
     /// <param name="random">Returns a random number in [0, 1).</param>
     /// <param name="now">The monotonic time.</param>
-    public MdnsCore(string self, Func<double> random, TimeSpan now)
+    public MdnsCore(string localInstance, Func<double> random, TimeSpan now)
     {
-        _self = self;
+        _localInstance = localInstance;
         _random = random;
-        _lastEvent = now;
+        _activatedAt = now;
         ScheduleQuery(now);
     }
 
     /// <summary>Whether the interface has IPv4. Queries use IPv4 if it does, and IPv6 otherwise.</summary>
     public bool HasIpv4 { get; set; }
 
-    /// <summary>The time at which <see cref="TakeDue"/> must be called next.</summary>
+    /// <summary>The time at which <see cref="TakeDueMessage"/> must be called next.</summary>
     public TimeSpan NextTimeout { get; private set; }
 
     /// <summary>The number of other nodes known on this interface. The minimum is 1, because delays are multiplied by this value.</summary>
-    public int NodeCount => Math.Max(1, _known.Count);
+    public int NodeCount => Math.Max(1, _knownNodes.Count);
 
     /// <summary>Returns how long an announcement received at <paramref name="now"/> stays valid.</summary>
-    public TimeSpan LifetimeAt(TimeSpan now)
+    public TimeSpan GetAnnouncementLifetime(TimeSpan now)
     {
-        var lifetime = (IsActive(now) ? ActiveRound : IdleRound) * (1.5 * NodeCount);
+        var lifetime = (IsActive(now) ? MeanActiveInterval : MeanIdleInterval) * (1.5 * NodeCount);
         return lifetime < MinLifetime ? MinLifetime : lifetime > MaxLifetime ? MaxLifetime : lifetime;
     }
 
     /// <summary>Switches to the short query interval.</summary>
     public void BoostQueryRate(TimeSpan now)
     {
-        _lastEvent = now;
+        _activatedAt = now;
         if (!_isResponsePending && NextTimeout > now + ActiveInterval + ActiveJitter)
             ScheduleQuery(now);
     }
@@ -82,9 +82,9 @@ internal sealed class MdnsCore
     /// <summary>Handles a received response. Returns true if the sender is new or has changed its endpoints.</summary>
     public bool OnResponse(MdnsAnnouncement announcement, TimeSpan now)
     {
-        if (announcement.Instance == _self)
+        if (announcement.Instance == _localInstance)
             return false;
-        var isNewOrMoved = _known.AddOrUpdate(announcement, now + LifetimeAt(now));
+        var isNewOrMoved = _knownNodes.AddOrUpdate(announcement, now + GetAnnouncementLifetime(now));
         if (_isResponsePending && _responders.Add(announcement.Instance) && _responders.Count >= ResponsesPerQuery)
         {
             _backoffSteps = Math.Max(0, _backoffSteps - 1);
@@ -97,14 +97,14 @@ internal sealed class MdnsCore
     /// <summary>Returns the message to send, or null if none is due.</summary>
     /// <param name="now">The monotonic time.</param>
     /// <param name="isIsolated">Whether the node has no neighbors in its Mosaik network.</param>
-    public MdnsSendRequest? TakeDue(TimeSpan now, bool isIsolated)
+    public MdnsSendRequest? TakeDueMessage(TimeSpan now, bool isIsolated)
     {
         if (isIsolated && !_isIsolated)
-            _lastEvent = now;
+            _activatedAt = now;
         _isIsolated = isIsolated;
         if (now < NextTimeout)
             return null;
-        _known.Expire(now);
+        _knownNodes.Expire(now);
         if (_isResponsePending)
         {
             _backoffSteps = Math.Min(MaxBackoffSteps, NodeCount / ResponsesPerQuery);
@@ -116,7 +116,7 @@ internal sealed class MdnsCore
         return new MdnsSendRequest(IsQuery: true, _overIpv6);
     }
 
-    private bool IsActive(TimeSpan now) => now - _lastEvent < (_isIsolated ? ActiveWhileIsolated : ActiveAfterEvent);
+    private bool IsActive(TimeSpan now) => now - _activatedAt < (_isIsolated ? IsolatedActiveDuration : ActiveDuration);
 
     private void ScheduleQuery(TimeSpan now)
     {

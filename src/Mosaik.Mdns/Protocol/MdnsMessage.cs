@@ -22,7 +22,7 @@ internal static class MdnsMessage
 
     private const int MaxAddresses = 32;
     private const ushort ResponseFlags = 0x8400;
-    private const string Local = "local";
+    private const string LocalDomain = "local";
 
     /// <summary>Encodes a PTR query for the service.</summary>
     public static byte[] WriteQuery(string service)
@@ -67,10 +67,10 @@ internal static class MdnsMessage
     {
         isQuery = false;
         var reader = new DnsReader(message);
-        if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questions) || !reader.TryReadUInt16(out var answers)
-            || !reader.TryReadUInt16(out var authorities) || !reader.TryReadUInt16(out var additional))
+        if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questionCount) || !reader.TryReadUInt16(out var answerCount)
+            || !reader.TryReadUInt16(out var authorityCount) || !reader.TryReadUInt16(out var additionalCount))
             return [];
-        for (var i = 0; i < questions; i++)
+        for (var i = 0; i < questionCount; i++)
         {
             if (!reader.TryReadName(out var name) || !reader.TryReadUInt16(out var type) || !reader.TryReadUInt16(out var @class))
                 return [];
@@ -81,17 +81,17 @@ internal static class MdnsMessage
             return [];
         var builders = new Dictionary<string, AnnouncementBuilder>(StringComparer.Ordinal);
         var addresses = new List<(string Owner, IPAddress Address)>();
-        for (var i = 0; i < answers; i++)
+        for (var i = 0; i < answerCount; i++)
         {
             if (!reader.TryReadRecord(out var record) || !TryAddAnswer(message, record, service, normalizeInstance, builders))
                 return [];
         }
 
-        for (var i = 0; i < authorities + additional; i++)
+        for (var i = 0; i < authorityCount + additionalCount; i++)
         {
             if (!reader.TryReadRecord(out var record))
                 return [];
-            if (i >= authorities && ReadAddress(message, record) is { } address)
+            if (i >= authorityCount && ReadAddress(message, record) is { } address)
                 addresses.Add((record.Name, address));
         }
 
@@ -102,34 +102,34 @@ internal static class MdnsMessage
     {
         var instance = $"{announcement.Instance}.{service}";
         int[] ports = [.. endPoints.Select(static e => e.Port).Distinct().Order()];
-        string[] texts =
+        string[] txtStrings =
         [
-            .. announcement.Texts.Where(static t => Encoding.UTF8.GetByteCount(t) <= DnsTxtStrings.MaxLength)
+            .. announcement.TxtStrings.Where(static t => Encoding.UTF8.GetByteCount(t) <= DnsTxtStrings.MaxLength)
                 .Order(StringComparer.Ordinal),
         ];
         var writer = new DnsWriter();
-        writer.WriteHeader(ResponseFlags, 0, ports.Length + (texts.Length > 0 ? 1 : 0), endPoints.Length);
+        writer.WriteHeader(ResponseFlags, 0, ports.Length + (txtStrings.Length > 0 ? 1 : 0), endPoints.Length);
         foreach (var port in ports)
         {
             writer.WriteRecord(instance, DnsType.Srv, 0, data =>
             {
                 data.WriteBytes([0, 0, 0, 0]); // priority and weight
                 data.WriteUInt16((ushort)port);
-                data.WriteName(HostOf(port), uncompressed: true); // RFC 2782 forbids name compression here
+                data.WriteName(FormatHostName(port), uncompressed: true); // RFC 2782 forbids name compression here
             });
         }
 
-        if (texts.Length > 0)
-            writer.WriteRecord(instance, DnsType.Txt, 0, data => data.WriteTxtStrings(texts));
+        if (txtStrings.Length > 0)
+            writer.WriteRecord(instance, DnsType.Txt, 0, data => data.WriteTxtStrings(txtStrings));
         foreach (var endPoint in endPoints)
         {
             var type = IsIpv6(endPoint.Address) ? DnsType.Aaaa : DnsType.A;
-            writer.WriteRecord(HostOf(endPoint.Port), type, 0, data => data.WriteBytes(endPoint.Address.GetAddressBytes()));
+            writer.WriteRecord(FormatHostName(endPoint.Port), type, 0, data => data.WriteBytes(endPoint.Address.GetAddressBytes()));
         }
 
         return writer.ToArray();
 
-        string HostOf(int port) => $"{announcement.Instance}-{port}.{Local}";
+        string FormatHostName(int port) => $"{announcement.Instance}-{port}.{LocalDomain}";
     }
 
     /// <summary>Whether other hosts on the network can reach the address.</summary>
@@ -154,9 +154,9 @@ internal static class MdnsMessage
         var data = message[..(record.DataStart + record.DataLength)]; // a name may point backward, but must not extend past this record
         if (record.Type == DnsType.Txt)
         {
-            if (!DnsTxtStrings.TryRead(data[record.DataStart..], out var texts))
+            if (!DnsTxtStrings.TryRead(data[record.DataStart..], out var txtStrings))
                 return false;
-            builder.Texts.AddRange(texts);
+            builder.TxtStrings.AddRange(txtStrings);
             return true;
         }
 
@@ -171,7 +171,7 @@ internal static class MdnsMessage
     {
         var dot = record.Name.IndexOf('.', StringComparison.Ordinal);
         var isAddress = record is { Type: DnsType.A, DataLength: 4 } or { Type: DnsType.Aaaa, DataLength: 16 };
-        return isAddress && record.Class == DnsType.Internet && dot > 0 && NameEquals(record.Name[(dot + 1)..], Local)
+        return isAddress && record.Class == DnsType.Internet && dot > 0 && NameEquals(record.Name[(dot + 1)..], LocalDomain)
             ? new IPAddress(message.Slice(record.DataStart, record.DataLength))
             : null;
     }
@@ -181,7 +181,7 @@ internal static class MdnsMessage
     {
         public List<(string Target, ushort Port)> Hosts { get; } = [];
 
-        public List<string> Texts { get; } = [];
+        public List<string> TxtStrings { get; } = [];
 
         public MdnsAnnouncement Build(string instance, List<(string Owner, IPAddress Address)> addresses)
         {
@@ -191,7 +191,7 @@ internal static class MdnsMessage
                 from address in addresses
                 where NameEquals(address.Owner, host.Target)
                 select new IPEndPoint(address.Address, host.Port);
-            return new MdnsAnnouncement(instance, [.. endPoints.Distinct().Take(MaxAddresses)], [.. Texts]);
+            return new MdnsAnnouncement(instance, [.. endPoints.Distinct().Take(MaxAddresses)], [.. TxtStrings]);
         }
     }
 }

@@ -21,5 +21,5 @@ internal sealed class ClusteringProviderBuilder : IProviderBuilder<ISiloBuilder>
         builder.UseMosaikClustering(options => Read(configurationSection, options));
 
     private static void Read(IConfigurationSection section, MosaikClusteringOptions options) =>
-        (options.Shared, options.Timeout, options.NodeKey) = ProviderSettings.Read(section, options.Shared, options.Timeout, options.NodeKey);
+        (options.BaseReplicationOptions, options.Timeout, options.NodeKey) = ProviderSettings.Read(section, options.BaseReplicationOptions, options.Timeout, options.NodeKey);
 }

@@ -35,7 +35,7 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
     // These methods resume on the grain's scheduler, because they modify the grain's state.
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
-        var row = await _table.GetAsync(KeyOf(stateName, grainId)).TranslateErrorsAsync().ConfigureAwait(true);
+        var row = await _table.GetAsync(CreateKey(stateName, grainId)).TranslateErrorsAsync().ConfigureAwait(true);
         grainState.State = row is not null && _serializer.Deserialize<T>(new BinaryData(row.Value)) is { } state ? state : _activators.GetActivator<T>().Create();
         (grainState.ETag, grainState.RecordExists) = (row?.Revision.ToString(), row is not null);
     }
@@ -46,17 +46,17 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
 
         // The default serializer can serialize some types and properties that it cannot deserialize. Verify the round trip, so that the
         // error surfaces in this write instead of the grain's next activation.
-        RoundTrip.Require(grainState.State, _serializer.Deserialize<T>(new BinaryData(bytes)), bytes, state => _serializer.Serialize(state).ToArray());
-        var revision = await _table.CompareAndSetAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag), bytes).TranslateErrorsAsync().ConfigureAwait(true)
-            ?? throw Conflict(stateName, grainId, eTag);
+        RoundTripVerifier.Verify(grainState.State, _serializer.Deserialize<T>(new BinaryData(bytes)), bytes, state => _serializer.Serialize(state).ToArray());
+        var revision = await _table.CompareAndSetAsync(CreateKey(stateName, grainId), SiloTables.ParseETag(eTag), bytes).TranslateErrorsAsync().ConfigureAwait(true)
+            ?? throw CreateConflictError(stateName, grainId, eTag);
         (grainState.ETag, grainState.RecordExists) = (revision.ToString(), true);
     }
 
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
         var eTag = grainState.ETag;
-        if (!await _table.CompareAndRemoveAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag)).TranslateErrorsAsync().ConfigureAwait(true))
-            throw Conflict(stateName, grainId, eTag);
+        if (!await _table.CompareAndRemoveAsync(CreateKey(stateName, grainId), SiloTables.ParseETag(eTag)).TranslateErrorsAsync().ConfigureAwait(true))
+            throw CreateConflictError(stateName, grainId, eTag);
         (grainState.State, grainState.ETag, grainState.RecordExists) = (_activators.GetActivator<T>().Create(), null, false);
     }
 
@@ -64,10 +64,10 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    private static (string, string, string) KeyOf(string stateName, GrainId grain) =>
-        (SiloTables.TextOf(grain.Type.AsSpan()), SiloTables.TextOf(grain.Key.AsSpan()), stateName);
+    private static (string, string, string) CreateKey(string stateName, GrainId grain) =>
+        (SiloTables.FormatId(grain.Type.AsSpan()), SiloTables.FormatId(grain.Key.AsSpan()), stateName);
 
-    private InconsistentStateException Conflict(string stateName, GrainId grain, string? eTag) => new(
+    private InconsistentStateException CreateConflictError(string stateName, GrainId grain, string? eTag) => new(
         $"The state \"{stateName}\" of the grain {grain} has changed since this activation read it. Nothing was written. Read the state again.",
-        _table.Find(KeyOf(stateName, grain))?.Revision.ToString(), eTag);
+        _table.Find(CreateKey(stateName, grain))?.Revision.ToString(), eTag);
 }

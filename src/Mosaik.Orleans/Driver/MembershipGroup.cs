@@ -18,7 +18,7 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
 {
     private const int MaxCommandBytes = 32 * 1024;
 
-    private static readonly DataType Type = new("membership-table") { PartitionHazard = "form their own cluster" };
+    private static readonly DataType MembershipDataType = new("membership-table") { PartitionHazard = "form their own cluster" };
 
     private readonly Group<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply> _group;
     private readonly TimeProvider _time;
@@ -30,8 +30,8 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
     /// <param name="role">The member's role. A client is a learner, which does not count toward the quorum.</param>
     public MembershipGroup(Network network, ClusterOptions cluster, MosaikClusteringOptions options, GroupRole role)
     {
-        var shared = (options.Replication?.Invoke(options.Shared) ?? options.Shared).WithQuorumHold(options.Timeout, nameof(MosaikClusteringOptions));
-        var group = Type.GroupOptionsOf(cluster.ClusterId, role == GroupRole.Learner ? shared with { Role = role, IsStored = false } : shared, network.Groups.DefaultSafety);
+        var replication = (options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions).WithQuorumHold(options.Timeout, nameof(MosaikClusteringOptions));
+        var groupOptions = MembershipDataType.CreateGroupOptions(cluster.ClusterId, role == GroupRole.Learner ? replication with { Role = role, IsStored = false } : replication, network.Groups.DefaultSafety);
         _time = network.TimeProvider;
         _callOptions = new CallOptions { Timeout = options.Timeout };
         ClusterId = cluster.ClusterId;
@@ -40,7 +40,7 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
         _group = network.Groups.Join(
             GroupKey.FromName(name),
             static () => new MembershipMachine(), // a factory lets a client start over if the silos bootstrap a new table
-            group with { Name = "orleans", RepeatableCalls = true, MaxCommandBytes = MaxCommandBytes, DescribesProcesses = true });
+            groupOptions with { Name = "orleans", RepeatableCalls = true, MaxCommandBytes = MaxCommandBytes, ListsRunningProcesses = true });
     }
 
     public string ClusterId { get; }

@@ -35,15 +35,15 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken = default)
     {
         _hasInserted = true;
-        return WriteAsync(RowOwner.With(RowOf(entry), group.NodeId), null, tableVersion, cancellationToken);
+        return WriteAsync(RowOwner.WithNodeId(ToRow(entry), group.NodeId), null, tableVersion, cancellationToken);
     }
 
     public async Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken = default)
     {
-        var row = RowOf(entry);
+        var row = ToRow(entry);
         var table = await group.ReadAsync(row.Silo, Consistency.Strong, cancellationToken).ConfigureAwait(false);
-        var owner = table.Rows is [var old] ? RowOwner.Of(old) : null;
-        return await WriteAsync(RowOwner.With(row, owner), RevisionOf(etag), tableVersion, cancellationToken).ConfigureAwait(false);
+        var owner = table.Rows is [var existingRow] ? RowOwner.GetNodeId(existingRow) : null;
+        return await WriteAsync(RowOwner.WithNodeId(row, owner), ParseETag(etag), tableVersion, cancellationToken).ConfigureAwait(false);
     }
 
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken = default) =>
@@ -65,33 +65,33 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
 
     Task IMembershipTable.UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry);
 
-    private static string ETagOf(long revision) => revision.ToString(CultureInfo.InvariantCulture);
+    private static string FormatETag(long revision) => revision.ToString(CultureInfo.InvariantCulture);
 
     /// <summary>Parses an ETag. Returns -1, which matches no revision, if the ETag is not in this table's format.</summary>
-    private static long RevisionOf(string? eTag) => long.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var revision) ? revision : -1;
+    private static long ParseETag(string? eTag) => long.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var revision) ? revision : -1;
 
-    private static DateTime TimeOf(long ticks) => new(ticks, DateTimeKind.Utc);
+    private static DateTime ToUtcDateTime(long ticks) => new(ticks, DateTimeKind.Utc);
 
-    private static Row RowOf(MembershipEntry entry) => new(
+    private static Row ToRow(MembershipEntry entry) => new(
         entry.SiloAddress.ToParsableString(), (int)entry.Status, entry.ProxyPort, entry.HostName, entry.SiloName, entry.RoleName, entry.UpdateZone,
         entry.FaultZone, entry.StartTime.Ticks, entry.IAmAliveTime.Ticks,
         [.. entry.SuspectTimes?.Select(static vote => new Suspicion(vote.Item1.ToParsableString(), vote.Item2.Ticks)) ?? []]);
 
-    private static MembershipEntry EntryOf(Row row) => new()
+    private static MembershipEntry ToEntry(Row row) => new()
     {
         SiloAddress = SiloAddress.FromParsableString(row.Silo),
         Status = (SiloStatus)row.Status,
         ProxyPort = row.ProxyPort,
         HostName = row.HostName!, // null only if Orleans wrote null
         SiloName = row.SiloName!, // null only if Orleans wrote null
-        RoleName = RowOwner.RoleOf(row),
+        RoleName = RowOwner.GetRoleName(row),
         UpdateZone = row.UpdateZone,
         FaultZone = row.FaultZone,
-        StartTime = TimeOf(row.StartedAt),
-        IAmAliveTime = TimeOf(row.AliveAt),
+        StartTime = ToUtcDateTime(row.StartedAt),
+        IAmAliveTime = ToUtcDateTime(row.AliveAt),
         SuspectTimes = row.Suspicions is []
             ? null // the default of a new MembershipEntry
-            : [.. row.Suspicions.Select(static vote => Tuple.Create(SiloAddress.FromParsableString(vote.Silo), TimeOf(vote.At)))],
+            : [.. row.Suspicions.Select(static vote => Tuple.Create(SiloAddress.FromParsableString(vote.Silo), ToUtcDateTime(vote.At)))],
     };
 
     /// <summary>
@@ -104,10 +104,10 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
         while (true)
         {
             var table = await group.ReadAsync(null, Consistency.Strong, cancellationToken).ConfigureAwait(false);
-            if (Array.Find(table.Rows, row => row.Status != Row.Dead && RowOwner.Of(row) == group.NodeId) is not { } old)
+            if (Array.Find(table.Rows, row => row.Status != Row.DeadStatus && RowOwner.GetNodeId(row) == group.NodeId) is not { } existingRow)
                 return;
-            var dead = old with { Status = Row.Dead, Suspicions = [.. old.Suspicions, new Suspicion(old.Silo, group.Now.UtcTicks)] };
-            await group.ExecuteAsync(new MembershipCommand.Write(dead, old.Revision, table.Version + 1, table.Revision), cancellationToken).ConfigureAwait(false);
+            var deadRow = existingRow with { Status = Row.DeadStatus, Suspicions = [.. existingRow.Suspicions, new Suspicion(existingRow.Silo, group.Now.UtcTicks)] };
+            await group.ExecuteAsync(new MembershipCommand.Write(deadRow, existingRow.Revision, table.Version + 1, table.Revision), cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -115,12 +115,12 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
     {
         var table = await group.ReadAsync(silo, Consistency.Strong, cancellationToken).ConfigureAwait(false);
         return new MembershipTableData(
-            [.. table.Rows.Select(static row => Tuple.Create(EntryOf(row), ETagOf(row.Revision)))], new TableVersion(table.Version, ETagOf(table.Revision)));
+            [.. table.Rows.Select(static row => Tuple.Create(ToEntry(row), FormatETag(row.Revision)))], new TableVersion(table.Version, FormatETag(table.Revision)));
     }
 
     private async Task<bool> WriteAsync(Row row, long? revision, TableVersion version, CancellationToken cancellationToken)
     {
-        var write = new MembershipCommand.Write(row, revision, version.Version, RevisionOf(version.VersionEtag));
+        var write = new MembershipCommand.Write(row, revision, version.Version, ParseETag(version.VersionEtag));
         var reply = await group.ExecuteAsync(write, cancellationToken).ConfigureAwait(false);
         return reply == MembershipReply.Full
             ? throw new InvalidOperationException(

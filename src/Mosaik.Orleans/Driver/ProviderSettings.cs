@@ -10,16 +10,16 @@ internal static class ProviderSettings
 {
     /// <summary>Applies a provider's configuration section. Aspire adds <c>ServiceKey</c> and <c>ConnectionName</c> to each.</summary>
     public static (ReplicationOptions Shared, TimeSpan Timeout, string? NodeKey) Read(
-        IConfigurationSection section, ReplicationOptions shared, TimeSpan timeout, string? nodeKey, params string[] ownKeys) => (
-        new SettingsSection(section).Bind(shared, [.. ownKeys, "Timeout", "NodeKey", "ProviderType", "ServiceKey", "ConnectionName"]),
-        new SettingsSection(section).Value("Timeout", DurationText.Parse, timeout),
+        IConfigurationSection section, ReplicationOptions replication, TimeSpan timeout, string? nodeKey, params string[] additionalKeys) => (
+        new SettingsSection(section).Bind(replication, [.. additionalKeys, "Timeout", "NodeKey", "ProviderType", "ServiceKey", "ConnectionName"]),
+        new SettingsSection(section).GetValue("Timeout", DurationText.Parse, timeout),
         section["NodeKey"] is [_, ..] key ? key : nodeKey);
 
     /// <summary>
     /// Validates the timeout and uses it as the default <c>QuorumHoldTime</c>: how long a stopping silo stays in the group to preserve the
     /// quorum. When all silos stop together, the slowest silo still needs a quorum to save its grains and to mark itself as dead.
     /// </summary>
-    public static ReplicationOptions WithQuorumHold(this ReplicationOptions options, TimeSpan timeout, string owner) => timeout.TotalDays is > 0 and <= 1
+    public static ReplicationOptions WithQuorumHold(this ReplicationOptions options, TimeSpan timeout, string optionsName) => timeout.TotalDays is > 0 and <= 1
         ? options with { QuorumHoldTime = options.QuorumHoldTime ?? timeout }
-        : throw new MosaikConfigurationException($"{owner}.Timeout", "must be greater than zero and at most one day");
+        : throw new MosaikConfigurationException($"{optionsName}.Timeout", "must be greater than zero and at most one day");
 }

@@ -22,8 +22,8 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
 
     public async Task<ReminderTableData> ReadRows(GrainId grainId)
     {
-        var (hash, type, grain, _) = KeyOf(grainId, "");
-        return new((await CurrentAsync().ConfigureAwait(false)).StartingWith((hash, type, grain)).Select(EntryOf));
+        var (hash, type, grain, _) = CreateKey(grainId, "");
+        return new((await GetLatestSnapshotAsync().ConfigureAwait(false)).StartingWith((hash, type, grain)).Select(ToEntry));
     }
 
     public Task<ReminderTableData> ReadRows(uint begin, uint end) => ReadRows(begin, end, CancellationToken.None);
@@ -40,44 +40,44 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
-        var all = await WaitForCurrentAsync(stop.Token).TranslateErrorsAsync().ConfigureAwait(false);
-        return new((begin < end ? Between(begin, end) : Between(begin, uint.MaxValue).Concat(Between(-1, end))).Select(EntryOf));
+        var snapshot = await WaitForLatestSnapshotAsync(stop.Token).TranslateErrorsAsync().ConfigureAwait(false);
+        return new((begin < end ? GetRange(begin, end) : GetRange(begin, uint.MaxValue).Concat(GetRange(-1, end))).Select(ToEntry));
 
-        IEnumerable<TableRow<Key, Schedule>> Between(long after, long last) => all.Range((after + 1, "", "", ""), (last + 1, "", "", ""));
+        IEnumerable<TableRow<Key, Schedule>> GetRange(long afterHash, long lastHash) => snapshot.Range((afterHash + 1, "", "", ""), (lastHash + 1, "", "", ""));
     }
 
     public async Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName) =>
-        await _table.GetAsync(KeyOf(grainId, reminderName)).TranslateErrorsAsync().ConfigureAwait(false) is { } row ? EntryOf(row) : null;
+        await _table.GetAsync(CreateKey(grainId, reminderName)).TranslateErrorsAsync().ConfigureAwait(false) is { } row ? ToEntry(row) : null;
 
     public async Task<string?> UpsertRow(ReminderEntry entry)
     {
         var start = entry.StartAt.Kind == DateTimeKind.Local ? entry.StartAt.ToUniversalTime() : entry.StartAt;
-        return (await _table.SetAsync(KeyOf(entry.GrainId, entry.ReminderName), (start.Ticks, entry.Period.Ticks)).TranslateErrorsAsync().ConfigureAwait(false)).ToString();
+        return (await _table.SetAsync(CreateKey(entry.GrainId, entry.ReminderName), (start.Ticks, entry.Period.Ticks)).TranslateErrorsAsync().ConfigureAwait(false)).ToString();
     }
 
     public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag) => !string.IsNullOrEmpty(eTag)
-        && await _table.CompareAndRemoveAsync(KeyOf(grainId, reminderName), SiloTables.RevisionOf(eTag)).TranslateErrorsAsync().ConfigureAwait(false);
+        && await _table.CompareAndRemoveAsync(CreateKey(grainId, reminderName), SiloTables.ParseETag(eTag)).TranslateErrorsAsync().ConfigureAwait(false);
 
     public async Task TestOnlyClearTable() =>
-        await Task.WhenAll((await CurrentAsync().ConfigureAwait(false)).Select(row => _table.RemoveAsync(row.Key).TranslateErrorsAsync())).ConfigureAwait(false);
+        await Task.WhenAll((await GetLatestSnapshotAsync().ConfigureAwait(false)).Select(row => _table.RemoveAsync(row.Key).TranslateErrorsAsync())).ConfigureAwait(false);
 
     public ValueTask DisposeAsync() => _table.DisposeAsync();
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    private static Key KeyOf(GrainId grain, string name) =>
-        (grain.GetUniformHashCode(), SiloTables.TextOf(grain.Type.AsSpan()), SiloTables.TextOf(grain.Key.AsSpan()), name);
+    private static Key CreateKey(GrainId grain, string name) =>
+        (grain.GetUniformHashCode(), SiloTables.FormatId(grain.Type.AsSpan()), SiloTables.FormatId(grain.Key.AsSpan()), name);
 
-    private static ReminderEntry EntryOf(TableRow<Key, Schedule> row) => new()
+    private static ReminderEntry ToEntry(TableRow<Key, Schedule> row) => new()
     {
-        GrainId = new GrainId(new GrainType(SiloTables.IdOf(row.Key.Type)), SiloTables.IdOf(row.Key.Grain)),
+        GrainId = new GrainId(new GrainType(SiloTables.ParseId(row.Key.Type)), SiloTables.ParseId(row.Key.Grain)),
         ReminderName = row.Key.Name,
         StartAt = new DateTime(row.Value.StartTicks, DateTimeKind.Utc),
         Period = new TimeSpan(row.Value.PeriodTicks),
         ETag = row.Revision.ToString(),
     };
 
-    private async ValueTask<TableSnapshot<Key, Schedule>> WaitForCurrentAsync(CancellationToken stop)
+    private async ValueTask<TableSnapshot<Key, Schedule>> WaitForLatestSnapshotAsync(CancellationToken stop)
     {
         while (true)
         {
@@ -94,7 +94,7 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
         }
     }
 
-    private async Task<TableSnapshot<Key, Schedule>> CurrentAsync()
+    private async Task<TableSnapshot<Key, Schedule>> GetLatestSnapshotAsync()
     {
         await _table.CatchUpAsync().TranslateErrorsAsync().ConfigureAwait(false);
         return _table.Snapshot();

@@ -16,20 +16,20 @@ namespace Mosaik.Orleans.Driver;
 internal static class SiloTables
 {
     /// <summary>Opens a table without waiting for it to come online, so that a provider can be added in a rolling update.</summary>
-    public static Table<TKey, TValue> Open<TKey, TValue>(IServiceProvider services, string name, MosaikTableOptions options, string method)
+    public static Table<TKey, TValue> Open<TKey, TValue>(IServiceProvider services, string name, MosaikTableOptions options, string registrationMethod)
         where TKey : notnull
     {
-        var (owner, service) = (options.GetType().Name, services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId);
-        var shared = (options.Replication?.Invoke(options.Shared) ?? options.Shared).WithQuorumHold(options.Timeout, owner);
+        var (optionsName, serviceId) = (options.GetType().Name, services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId);
+        var replication = (options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions).WithQuorumHold(options.Timeout, optionsName);
         try
         {
-            return services.RequireNode($"{method}()", options.NodeKey).Collections.Table<TKey, TValue>(
-                $"orleans/{Uri.EscapeDataString(service)}/{name}", new CollectionOptions(shared) { Format = DatumFormat.Postcard, WriteTimeout = options.Timeout });
+            return services.RequireNode($"{registrationMethod}()", options.NodeKey).Collections.Table<TKey, TValue>(
+                $"orleans/{Uri.EscapeDataString(serviceId)}/{name}", new CollectionOptions(replication) { Format = DatumFormat.Postcard, WriteTimeout = options.Timeout });
         }
         catch (MosaikConfigurationException error) when (error.Property == nameof(options.IsStored))
         {
             throw new MosaikConfigurationException(
-                "Mosaik:DataDirectory", $"must be set for {method}(), or the data would be lost when all silos stop. To accept that, set {owner}.IsStored to false");
+                "Mosaik:DataDirectory", $"must be set for {registrationMethod}(), or the data would be lost when all silos stop. To accept that, set {optionsName}.IsStored to false");
         }
     }
 
@@ -37,12 +37,12 @@ internal static class SiloTables
     /// Converts the type or key of a grain id to a string. Input that is not valid UTF-8 or starts with NUL is encoded as NUL followed by
     /// hexadecimal digits, so that different ids never produce the same string.
     /// </summary>
-    public static string TextOf(ReadOnlySpan<byte> id) => Utf8.IsValid(id) && id is not [0, ..] ? Encoding.UTF8.GetString(id) : $"\0{Convert.ToHexString(id)}";
+    public static string FormatId(ReadOnlySpan<byte> id) => Utf8.IsValid(id) && id is not [0, ..] ? Encoding.UTF8.GetString(id) : $"\0{Convert.ToHexString(id)}";
 
-    public static IdSpan IdOf(string text) => text.Length == 0 ? default : new(text[0] == '\0' ? Convert.FromHexString(text.AsSpan(1)) : Encoding.UTF8.GetBytes(text));
+    public static IdSpan ParseId(string text) => text.Length == 0 ? default : new(text[0] == '\0' ? Convert.FromHexString(text.AsSpan(1)) : Encoding.UTF8.GetBytes(text));
 
     /// <summary>A null or empty ETag means that the row does not exist. A malformed ETag yields a revision that matches no row.</summary>
-    public static Revision RevisionOf(string? eTag) => new(
+    public static Revision ParseETag(string? eTag) => new(
         string.IsNullOrEmpty(eTag) ? 0 : ulong.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0 ? number : ulong.MaxValue);
 
     /// <summary>

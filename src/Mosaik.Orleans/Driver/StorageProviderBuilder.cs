@@ -14,8 +14,8 @@ namespace Mosaik.Orleans.Driver;
 /// <summary>Adds grain storage when the setting <c>Orleans:GrainStorage:NAME:ProviderType</c> is <c>Mosaik</c>.</summary>
 internal sealed class StorageProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
-    public static void Read(IConfigurationSection section, MosaikTableOptions options, params string[] ownKeys) =>
-        (options.Shared, options.Timeout, options.NodeKey) = ProviderSettings.Read(section, options.Shared, options.Timeout, options.NodeKey, ownKeys);
+    public static void Read(IConfigurationSection section, MosaikTableOptions options, params string[] additionalKeys) =>
+        (options.BaseReplicationOptions, options.Timeout, options.NodeKey) = ProviderSettings.Read(section, options.BaseReplicationOptions, options.Timeout, options.NodeKey, additionalKeys);
 
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {

@@ -42,12 +42,12 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
         {
             case MembershipCommand.Write write:
                 return Write(write);
-            case MembershipCommand.Alive(var silo, var at) when _rows.TryGetValue(silo, out var row) && at > row.AliveAt:
-                _rows[silo] = row with { AliveAt = at };
+            case MembershipCommand.Alive(var silo, var aliveAt) when _rows.TryGetValue(silo, out var row) && aliveAt > row.AliveAt:
+                _rows[silo] = row with { AliveAt = aliveAt };
                 break;
-            case MembershipCommand.Sweep(var before):
-                foreach (var dead in _rows.Values.Where(row => row.Status == Row.Dead && LastActivityOf(row) < before).ToArray())
-                    _rows.Remove(dead.Silo);
+            case MembershipCommand.Sweep(var cutoff):
+                foreach (var deadRow in _rows.Values.Where(row => row.Status == Row.DeadStatus && GetLastActivity(row) < cutoff).ToArray())
+                    _rows.Remove(deadRow.Silo);
                 break;
             case MembershipCommand.Clear:
                 _rows.Clear();
@@ -77,9 +77,9 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
     {
         _rows.Clear();
-        foreach (var piece in pieces)
+        foreach (var chunk in pieces)
         {
-            (_version, _revision, var rows) = PostcardSerializer.Default.Decode<MembershipSnapshot>(piece.Span, PostcardForm.Canonical);
+            (_version, _revision, var rows) = PostcardSerializer.Default.Decode<MembershipSnapshot>(chunk.Span, PostcardForm.Canonical);
             foreach (var row in rows)
                 _rows.Add(row.Silo, row);
         }
@@ -89,22 +89,22 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
     /// Returns the latest timestamp in a row, including the suspicion votes. A silo that was just declared dead may have a very old
     /// heartbeat, and its row must be retained so that the other silos can see the new status.
     /// </summary>
-    private static long LastActivityOf(Row row) => row.Suspicions.Select(static vote => vote.At).Append(row.StartedAt).Append(row.AliveAt).Max();
+    private static long GetLastActivity(Row row) => row.Suspicions.Select(static vote => vote.At).Append(row.StartedAt).Append(row.AliveAt).Max();
 
     private MembershipReply Write(MembershipCommand.Write write)
     {
-        var old = _rows.GetValueOrDefault(write.Row.Silo);
-        if (write.TableRevision != _revision || write.RowRevision != old?.Revision)
+        var existingRow = _rows.GetValueOrDefault(write.Row.Silo);
+        if (write.TableRevision != _revision || write.RowRevision != existingRow?.Revision)
             return MembershipReply.Conflict;
-        if (old is null && _rows.Count >= capacity)
+        if (existingRow is null && _rows.Count >= capacity)
         {
-            if (_rows.Values.Where(static row => row.Status == Row.Dead).MinBy(LastActivityOf) is not { } oldest)
+            if (_rows.Values.Where(static row => row.Status == Row.DeadStatus).MinBy(GetLastActivity) is not { } oldestDeadRow)
                 return MembershipReply.Full;
-            _rows.Remove(oldest.Silo);
+            _rows.Remove(oldestDeadRow.Silo);
         }
 
         (_version, _revision) = (write.Version, _revision + 1);
-        _rows[write.Row.Silo] = write.Row with { Revision = _revision, AliveAt = Math.Max(write.Row.AliveAt, old?.AliveAt ?? 0) };
+        _rows[write.Row.Silo] = write.Row with { Revision = _revision, AliveAt = Math.Max(write.Row.AliveAt, existingRow?.AliveAt ?? 0) };
         return MembershipReply.Done;
     }
 }

@@ -17,7 +17,7 @@ internal sealed record Row(
     Suspicion[] Suspicions)
 {
     /// <summary>The value of <c>SiloStatus.Dead</c> in Orleans.</summary>
-    public const int Dead = 6;
+    public const int DeadStatus = 6;
 
     /// <summary>The table's revision when the row was written. A heartbeat does not change it.</summary>
     public long Revision { get; init; }

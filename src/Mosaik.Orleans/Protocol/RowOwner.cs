@@ -10,13 +10,13 @@ internal static class RowOwner
     private const string Separator = ";mosaik-node=";
 
     /// <summary>Returns the node id stored in the row, or null if the row has no node id.</summary>
-    public static string? Of(Row row) => IndexIn(row) is >= 0 and var at ? row.RoleName?[(at + Separator.Length)..] : null;
+    public static string? GetNodeId(Row row) => IndexOfSeparator(row) is >= 0 and var index ? row.RoleName?[(index + Separator.Length)..] : null;
 
     /// <summary>Returns the original role name, without the node id. An empty name is returned as null.</summary>
-    public static string? RoleOf(Row row) => IndexIn(row) switch { < 0 => row.RoleName, 0 => null, var at => row.RoleName?[..at] };
+    public static string? GetRoleName(Row row) => IndexOfSeparator(row) switch { < 0 => row.RoleName, 0 => null, var index => row.RoleName?[..index] };
 
     /// <summary>Appends a node id to the role name of a row that does not have a node id yet.</summary>
-    public static Row With(Row row, string? owner) => owner is null ? row : row with { RoleName = row.RoleName + Separator + owner };
+    public static Row WithNodeId(Row row, string? nodeId) => nodeId is null ? row : row with { RoleName = row.RoleName + Separator + nodeId };
 
-    private static int IndexIn(Row row) => row.RoleName?.LastIndexOf(Separator, StringComparison.Ordinal) ?? -1;
+    private static int IndexOfSeparator(Row row) => row.RoleName?.LastIndexOf(Separator, StringComparison.Ordinal) ?? -1;
 }

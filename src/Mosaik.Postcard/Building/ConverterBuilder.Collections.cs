@@ -14,15 +14,15 @@ internal sealed partial class ConverterBuilder
         IEnumerableTypeShape<TEnumerable, TElement> enumerableShape, object? state = null)
     {
         if (enumerableShape.Rank > 1)
-            throw Unsupported<TEnumerable>("multidimensional arrays are not supported");
+            throw CreateUnsupportedError<TEnumerable>("multidimensional arrays are not supported");
         if (enumerableShape.IsAsyncEnumerable)
-            throw Unsupported<TEnumerable>("asynchronous sequences are not supported");
+            throw CreateUnsupportedError<TEnumerable>("asynchronous sequences are not supported");
         if (IsStack(typeof(TEnumerable)))
-            throw Unsupported<TEnumerable>("its elements would be deserialized in reverse order; use Stack<T> or a list");
+            throw CreateUnsupportedError<TEnumerable>("its elements would be deserialized in reverse order; use Stack<T> or a list");
 
         var element = enumerableShape.IsSetType
-            ? ConverterOf(enumerableShape.ElementType)
-            : ElementConverterOf<TEnumerable, TElement>(enumerableShape.ElementType, state);
+            ? GetConverter(enumerableShape.ElementType)
+            : GetElementConverter<TEnumerable, TElement>(enumerableShape.ElementType, state);
         if (typeof(TEnumerable) == typeof(Stack<TElement>))
             return new ArrayBackedConverter<Stack<TElement>, TElement>(element, static stack => stack?.ToArray(), static topFirst => new(topFirst.Reverse()));
         if (typeof(TEnumerable) == typeof(TElement[]))
@@ -38,7 +38,7 @@ internal sealed partial class ConverterBuilder
         if (typeof(TEnumerable).IsDefined(typeof(InlineArrayAttribute), inherit: false))
             return new InlineArrayConverter<TEnumerable, TElement>(element);
         if (enumerableShape.ConstructionStrategy == CollectionConstructionStrategy.None)
-            throw Unsupported<TEnumerable>("it has no usable constructor or factory method");
+            throw CreateUnsupportedError<TEnumerable>("it has no usable constructor or factory method");
 
         var isOrdered = enumerableShape.SupportedComparer == CollectionComparerOptions.Comparer;
         if (!enumerableShape.IsSetType)
@@ -52,49 +52,49 @@ internal sealed partial class ConverterBuilder
     public override object? VisitDictionary<TDictionary, TKey, TValue>(
         IDictionaryTypeShape<TDictionary, TKey, TValue> dictionaryShape, object? state = null)
     {
-        var key = ConverterOf(dictionaryShape.KeyType);
-        var value = ElementConverterOf<TDictionary, TValue>(dictionaryShape.ValueType, state);
+        var key = GetConverter(dictionaryShape.KeyType);
+        var value = GetElementConverter<TDictionary, TValue>(dictionaryShape.ValueType, state);
         if (typeof(TDictionary) == typeof(Dictionary<TKey, TValue>))
             return new DictionaryConverter<TKey, TValue>(key, value);
         if (dictionaryShape.ConstructionStrategy == CollectionConstructionStrategy.None)
-            throw Unsupported<TDictionary>("it has no usable constructor or factory method");
+            throw CreateUnsupportedError<TDictionary>("it has no usable constructor or factory method");
 
-        var order = dictionaryShape.SupportedComparer == CollectionComparerOptions.Comparer ? MapOrder.Keys
+        var order = dictionaryShape.SupportedComparer == CollectionComparerOptions.Comparer ? MapOrder.ByKey
             : typeof(TDictionary).IsAssignableTo(typeof(OrderedDictionary<TKey, TValue>)) ? MapOrder.Preserved
-            : MapOrder.Bytes;
-        if (order == MapOrder.Keys)
+            : MapOrder.ByEncodedKey;
+        if (order == MapOrder.ByKey)
             RequireComparable<TDictionary, TKey>();
         return ExtendedCollectionConverter<TDictionary>.WrapIfNeeded(new MapConverter<TDictionary, TKey, TValue>(dictionaryShape, key, value, order));
     }
 
     // The visitor state for a collection whose elements are annotated as non-nullable.
-    private static readonly object NoNulls = new();
+    private static readonly object NonNullElementsState = new();
 
     /// <summary>
     /// Returns the converter for a collection's elements. String elements may be null, unless the property or field that holds the
     /// collection annotates its elements as non-nullable.
     /// </summary>
-    private PostcardConverter<T> ElementConverterOf<TCollection, T>(ITypeShape<T> element, object? state)
+    private PostcardConverter<T> GetElementConverter<TCollection, T>(ITypeShape<T> element, object? state)
     {
-        if (!ReferenceEquals(state, NoNulls))
+        if (!ReferenceEquals(state, NonNullElementsState))
         {
-            return typeof(T) == typeof(string) && !custom.ContainsKey(typeof(string))
+            return typeof(T) == typeof(string) && !customConverters.ContainsKey(typeof(string))
                 ? (PostcardConverter<T>)BuiltInConverters.NullableString
-                : ConverterOf(element);
+                : GetConverter(element);
         }
 
         // Nullability annotations apply only if the element type is an array element or a type argument of the collection. This check also
         // prevents infinite recursion when a collection's element type is the collection type itself.
         var isAnnotated = typeof(TCollection).IsArray || typeof(TCollection).GenericTypeArguments.Contains(typeof(T));
-        return isAnnotated ? ConverterWithoutNulls(element) : ConverterOf(element);
+        return isAnnotated ? GetNonNullElementsConverter(element) : GetConverter(element);
     }
 
     // Builds a collection converter that rejects null strings. The converter cache is bypassed, because List<string> and List<string?> are
     // the same run-time type and would share one cached converter.
-    private PostcardConverter<T> ConverterWithoutNulls<T>(ITypeShape<T> shape) =>
+    private PostcardConverter<T> GetNonNullElementsConverter<T>(ITypeShape<T> shape) =>
         shape is IEnumerableTypeShape or IDictionaryTypeShape && HasStringArgument(typeof(T)) && !HasPredefinedConverter(shape)
-            ? (PostcardConverter<T>)shape.Accept(this, NoNulls)! // not null: every Visit method returns a converter
-            : ConverterOf(shape);
+            ? (PostcardConverter<T>)shape.Accept(this, NonNullElementsState)! // not null: every Visit method returns a converter
+            : GetConverter(shape);
 
     private static bool HasStringArgument(Type type) =>
         (type.GetElementType() is { } element ? [element] : type.GenericTypeArguments).Any(static t => t == typeof(string) || HasStringArgument(t));
@@ -103,8 +103,8 @@ internal sealed partial class ConverterBuilder
     {
         if (!typeof(IComparable<T>).IsAssignableFrom(typeof(T)) && !typeof(IComparable).IsAssignableFrom(typeof(T))
             && Nullable.GetUnderlyingType(typeof(T)) is null)
-            throw Unsupported<TCollection>(
-                $"{typeof(T).DisplayName()} is not comparable, so a sorted collection cannot order its elements");
+            throw CreateUnsupportedError<TCollection>(
+                $"{typeof(T).GetDisplayName()} is not comparable, so a sorted collection cannot order its elements");
     }
 
     private static bool IsStack(Type type) =>

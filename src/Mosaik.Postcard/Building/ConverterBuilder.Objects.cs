@@ -13,43 +13,43 @@ internal sealed partial class ConverterBuilder
     public override object? VisitObject<T>(IObjectTypeShape<T> objectShape, object? state = null)
     {
         if (IsOptional(typeof(T)))
-            return objectShape.Properties.Single(p => p.Name == nameof(Optional<int>.Value)).Accept(this, OptionalValue);
-        if (IsUnmapped(typeof(T)))
-            throw Unsupported<T>("the postcard format has no representation for this type");
+            return objectShape.Properties.Single(p => p.Name == nameof(Optional<int>.Value)).Accept(this, OptionalValueState);
+        if (HasNoEncoding(typeof(T)))
+            throw CreateUnsupportedError<T>("the postcard format has no representation for this type");
         if (objectShape.Constructor is not { } constructor)
-            throw Unsupported<T>("it has no public constructor, no constructor with [ConstructorShape], and no declared "
+            throw CreateUnsupportedError<T>("it has no public constructor, no constructor with [ConstructorShape], and no declared "
                 + "derived types");
 
         var parameters = constructor.Parameters;
         foreach (var parameter in parameters.Where(static p => p.Kind == ParameterKind.MethodParameter))
         {
-            if (WireMember.Find(objectShape, parameter) is null)
+            if (WireMember.FindProperty(objectShape, parameter) is null)
             {
-                throw Unsupported<T>("no readable property or field has both the name and the type of the constructor parameter "
-                    + $"'{parameter.Name}', {parameter.ParameterType.Type.DisplayName()}");
+                throw CreateUnsupportedError<T>("no readable property or field has both the name and the type of the constructor parameter "
+                    + $"'{parameter.Name}', {parameter.ParameterType.Type.GetDisplayName()}");
             }
         }
 
-        var members = WireMember.Of(objectShape);
+        var members = WireMember.GetMembers(objectShape);
         foreach (var property in objectShape.Properties)
         {
             var member = members.Find(m => m.Property == property);
-            if (member is null && HiddenState.IsStoredIn(property))
-                throw UnsettableMember<T>(property.Name);
+            if (member is null && HiddenState.StoresValue(property))
+                throw CreateUnsettableMemberError<T>(property.Name);
             if (member is not null && !property.HasGetter)
-                throw Unsupported<T>($"the member '{property.Name}' has a setter but no getter");
-            if (member is { Parameter: null, IsLate: false } && parameters.Count > 0)
-                throw Unsupported<T>($"the member '{property.Name}' cannot be set while the object is constructed");
+                throw CreateUnsupportedError<T>($"the member '{property.Name}' has a setter but no getter");
+            if (member is { Parameter: null, NeedsLateSetter: false } && parameters.Count > 0)
+                throw CreateUnsupportedError<T>($"the member '{property.Name}' cannot be set while the object is constructed");
         }
 
-        if (members.Count == 0 && !ReferenceEquals(state, Variant) && HiddenState.ExistsIn(typeof(T)))
-            throw Unsupported<T>("none of its state is publicly readable and settable, so it would be deserialized empty");
+        if (members.Count == 0 && !ReferenceEquals(state, UnionCaseState) && HiddenState.HasInstanceState(typeof(T)))
+            throw CreateUnsupportedError<T>("none of its state is publicly readable and settable, so it would be deserialized empty");
         var converter = (PostcardConverter<T>)constructor.Accept(this, members)!; // VisitConstructor returns a converter
         GetterProbe<T>[] probes =
         [
-            .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayBeExposedBy(p))
-                .Select(p => (GetterProbe<T>)p.Accept(this, Probe)!), // VisitProperty returns a probe
-            .. members.Where(m => custom.Count == 0 && HiddenState.MayBeConvertedTwice(m)).Select(m => (GetterProbe<T>)m.Property.Accept(this, ExactProbe)!),
+            .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayExposePrivateField(p))
+                .Select(p => (GetterProbe<T>)p.Accept(this, GetterProbeState)!), // VisitProperty returns a probe
+            .. members.Where(m => customConverters.Count == 0 && HiddenState.MayBeConvertedTwice(m)).Select(m => (GetterProbe<T>)m.Property.Accept(this, SerializedMemberProbeState)!),
         ];
         return probes.Length == 0 ? converter : new ProbingConverter<T>(converter, probes);
     }
@@ -73,11 +73,11 @@ internal sealed partial class ConverterBuilder
             return new MutableObjectConverter<TDeclaringType>(
                 constructorShape.GetDefaultConstructor(),
                 writers,
-                Array.ConvertAll(readers, static r => r is LateMember<TDeclaringType> late ? late.Reader() : (MemberReader<TDeclaringType>)r));
+                Array.ConvertAll(readers, static r => r is LateMember<TDeclaringType> lateMember ? lateMember.CreateReader() : (MemberReader<TDeclaringType>)r));
         }
 
         var (createArguments, create) = (constructorShape.GetArgumentStateConstructor(), constructorShape.GetParameterizedConstructor());
-        if (!members.Exists(static m => m.IsLate))
+        if (!members.Exists(static m => m.NeedsLateSetter))
         {
             return new ConstructedObjectConverter<TDeclaringType, TArgumentState>(
                 createArguments, create, writers, Array.ConvertAll(readers, static r => (MemberReader<TArgumentState>)r));
@@ -87,37 +87,37 @@ internal sealed partial class ConverterBuilder
             () => new() { Arguments = createArguments() },
             (ref state) => state.Construct(create),
             writers,
-            Array.ConvertAll(readers, static r => r is LateMember<TDeclaringType> late
-                ? late.Reader<TArgumentState>()
+            Array.ConvertAll(readers, static r => r is LateMember<TDeclaringType> lateMember
+                ? lateMember.CreateReader<TArgumentState>()
                 : new EarlyMemberReader<TDeclaringType, TArgumentState>((MemberReader<TArgumentState>)r)));
     }
 
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
         IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null)
     {
-        if (ReferenceEquals(state, Probe) || ReferenceEquals(state, ExactProbe))
-            return new GetterProbe<TDeclaringType, TPropertyType>(propertyShape.Name, propertyShape.GetGetter(), isSerialized: ReferenceEquals(state, ExactProbe));
-        var annotations = ElementAnnotations.Of(propertyShape);
-        var converter = annotations.HasNoNulls ? ConverterWithoutNulls(propertyShape.PropertyType) : ConverterOf(propertyShape.PropertyType);
-        if (ReferenceEquals(state, OptionalValue))
+        if (ReferenceEquals(state, GetterProbeState) || ReferenceEquals(state, SerializedMemberProbeState))
+            return new GetterProbe<TDeclaringType, TPropertyType>(propertyShape.Name, propertyShape.GetGetter(), isSerialized: ReferenceEquals(state, SerializedMemberProbeState));
+        var annotations = ElementAnnotations.Read(propertyShape);
+        var converter = annotations.HasNoNulls ? GetNonNullElementsConverter(propertyShape.PropertyType) : GetConverter(propertyShape.PropertyType);
+        if (ReferenceEquals(state, OptionalValueState))
             return new OptionalConverter<TPropertyType>(converter);
 
         // A custom converter handles null itself.
-        if (converter.GetType().Assembly == typeof(PostcardConverter).Assembly && annotations.Unsupported is { } nullable)
-            throw Unsupported<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard supports only for strings and "
-                + $"Optional<{nullable.Name}>");
+        if (converter.GetType().Assembly == typeof(PostcardConverter).Assembly && annotations.UnsupportedType is { } nullableType)
+            throw CreateUnsupportedError<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard supports only for strings and "
+                + $"Optional<{nullableType.Name}>");
         var member = (WireMember)state!; // passed by VisitConstructor
-        var isOption = IsOption(propertyShape);
+        var isOption = IsNullableReference(propertyShape);
         var getter = propertyShape.GetGetter();
         var writer = isOption
             ? new NullableMemberWriter<TDeclaringType, TPropertyType>(getter, converter)
             : converter.CreateMemberWriter(getter);
         var reader = member.Parameter is { } parameter
             ? parameter.Accept(this, (converter, isOption))! // VisitParameter returns a reader
-            : member.IsLate ? new LateMember<TDeclaringType, TPropertyType>(LateSetters.Of(propertyShape), converter, isOption)
+            : member.NeedsLateSetter ? new LateMember<TDeclaringType, TPropertyType>(LateSetters.Create(propertyShape), converter, isOption)
             : CreateReader(propertyShape.GetSetter(), converter, isOption);
         (writer.Converter, writer.IsOption) = (converter, isOption);
-        writer.Default = DefaultOf(propertyShape, member.Parameter, writer, converter, isOption);
+        writer.Default = CreateDefaultWriter(propertyShape, member.Parameter, writer, converter, isOption);
         return (writer, reader);
     }
 
@@ -128,19 +128,19 @@ internal sealed partial class ConverterBuilder
         return CreateReader(parameterShape.GetSetter(), converter, isOption);
     }
 
-    private static readonly object OptionalValue = new();
-    private static readonly object Probe = new(), ExactProbe = new();
+    private static readonly object OptionalValueState = new();
+    private static readonly object GetterProbeState = new(), SerializedMemberProbeState = new();
 
     // The visitor state for a union case that is represented by the union type itself, as in F#. Such a case skips the check for lost
     // private state, because its only private state is the tag, which the union converter serializes.
-    private static readonly object Variant = new();
+    private static readonly object UnionCaseState = new();
 
     private static object CreateReader<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter, bool isOption) =>
         isOption
             ? new NullableMemberReader<TOwner, T>(setter, converter)
             : converter.CreateMemberReader(setter);
 
-    private static MemberDefault<TOwner>? DefaultOf<TOwner, T>(
+    private static DefaultValueWriter<TOwner>? CreateDefaultWriter<TOwner, T>(
         IPropertyShape<TOwner, T> property, IParameterShape? parameter, MemberWriter<TOwner> member, PostcardConverter<T> converter,
         bool isOption)
     {
@@ -148,7 +148,7 @@ internal sealed partial class ConverterBuilder
             return null;
         if (parameter is { Kind: ParameterKind.MethodParameter, HasDefaultValue: true })
         {
-            var value = parameter.DefaultValue is T given ? given : default;
+            var value = parameter.DefaultValue is T defaultValue ? defaultValue : default;
             return (ref writer, _) =>
             {
                 if (isOption)
@@ -166,10 +166,10 @@ internal sealed partial class ConverterBuilder
             return (ref writer, _) => converter.Write(ref writer, default!); // the default of an option type is "none"
         if (parameter is { Kind: ParameterKind.MethodParameter } or { IsRequired: true })
             return null;
-        return (ref writer, createBlank) =>
+        return (ref writer, createDefault) =>
         {
-            var blank = createBlank();
-            member.Write(ref writer, ref blank);
+            var defaultInstance = createDefault();
+            member.Write(ref writer, ref defaultInstance);
         };
     }
 
@@ -178,7 +178,7 @@ internal sealed partial class ConverterBuilder
     // Whether a member is a nullable reference, which is encoded as a postcard option. Tuple elements and members declared as a type
     // parameter (T or T?) never qualify, because their nullability is not reliably known: run-time types do not record the annotations of
     // type arguments, and PolyType's shape providers report type parameters inconsistently.
-    private static bool IsOption(IPropertyShape property) =>
+    private static bool IsNullableReference(IPropertyShape property) =>
         !property.PropertyType.Type.IsValueType
         && !property.IsGetterNonNullable
         && !property.DeclaringType.IsTupleType
@@ -188,14 +188,14 @@ internal sealed partial class ConverterBuilder
         "The shape refers to the member, so the trimmer keeps it in the definition as well.")]
     private static bool IsOfTypeParameter(IPropertyShape property)
     {
-        if (property.MemberInfo is not { DeclaringType: { IsGenericType: true } closed } member)
+        if (property.MemberInfo is not { DeclaringType: { IsGenericType: true } closedType } member)
             return false;
-        var definition = closed.GetGenericTypeDefinition().GetMemberWithSameMetadataDefinitionAs(member);
+        var definition = closedType.GetGenericTypeDefinition().GetMemberWithSameMetadataDefinitionAs(member);
         return (definition is PropertyInfo p ? p.PropertyType : ((FieldInfo)definition).FieldType).IsGenericParameter;
     }
 
     // Whether postcard has no encoding for the type. These types need an explicit check, because PolyType describes them as empty objects.
-    private static bool IsUnmapped(Type type) =>
+    private static bool HasNoEncoding(Type type) =>
         type == typeof(object) || type == typeof(Half) || type == typeof(StringBuilder)
         || type.IsPointer || type.IsAssignableTo(typeof(Delegate)) || type.IsAssignableTo(typeof(Exception))
         || type.IsAssignableTo(typeof(System.Reflection.MemberInfo));

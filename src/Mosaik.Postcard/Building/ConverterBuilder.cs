@@ -13,19 +13,19 @@ namespace Mosaik.Postcard.Building;
 /// The builder uses the first available of: a converter registered with the serializer, a converter named by
 /// <see cref="PostcardConverterAttribute"/>, a built-in converter, and a converter generated from the shape.
 /// </remarks>
-internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardConverter> custom, ITypeShapeFunc self)
+internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardConverter> customConverters, ITypeShapeFunc converterCache)
     : TypeShapeVisitor, ITypeShapeFunc
 {
     private readonly Stack<string> _path = new();
 
     object? ITypeShapeFunc.Invoke<T>(ITypeShape<T> typeShape, object? state)
     {
-        if (custom.TryGetValue(typeof(T), out var given))
-            return given;
+        if (customConverters.TryGetValue(typeof(T), out var customConverter))
+            return customConverter;
         if (typeShape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } attribute)
         {
             return Activator.CreateInstance(attribute.ConverterType) as PostcardConverter<T>
-                ?? throw Unsupported<T>($"its converter {attribute.ConverterType} does not derive from PostcardConverter<{typeof(T).DisplayName()}>");
+                ?? throw CreateUnsupportedError<T>($"its converter {attribute.ConverterType} does not derive from PostcardConverter<{typeof(T).GetDisplayName()}>");
         }
 
         return BuiltInConverters.Find(typeof(T)) ?? typeShape.Accept(this);
@@ -37,11 +37,11 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
             optionalShape.GetDeconstructor(),
             optionalShape.GetNoneConstructor(),
             optionalShape.GetSomeConstructor(),
-            ConverterOf(optionalShape.ElementType));
+            GetConverter(optionalShape.ElementType));
 
     public override object? VisitSurrogate<T, TSurrogate>(
         ISurrogateTypeShape<T, TSurrogate> surrogateShape, object? state = null) =>
-        new SurrogateConverter<T, TSurrogate>(surrogateShape.Marshaler, ConverterOf(surrogateShape.SurrogateType));
+        new SurrogateConverter<T, TSurrogate>(surrogateShape.Marshaler, GetConverter(surrogateShape.SurrogateType));
 
     public override object? VisitEnum<TEnum, TUnderlying>(
         IEnumTypeShape<TEnum, TUnderlying> enumShape, object? state = null) => new EnumConverter<TEnum>();
@@ -53,7 +53,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         foreach (var unionCase in unionShape.UnionCases)
         {
             if (unionCase.Tag is < 0 or > MaxUnionTag || !tags.Add(unionCase.Tag))
-                throw Unsupported<TUnion>($"the tag {unionCase.Tag} of {unionCase.Name} is a duplicate or is outside the range 0 to {MaxUnionTag}");
+                throw CreateUnsupportedError<TUnion>($"the tag {unionCase.Tag} of {unionCase.Name} is a duplicate or is outside the range 0 to {MaxUnionTag}");
             cases[unionCase.Index] = (UnionCase<TUnion>)unionCase.Accept(this)!; // VisitUnionCase returns a case
         }
 
@@ -66,32 +66,32 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         // If the union's base type is also one of its cases, build an object converter directly. The cache would return the union
         // converter.
         var converter = typeof(TUnionCase) == typeof(TUnion)
-            ? (PostcardConverter<TUnionCase>)unionCaseShape.UnionCaseType.Accept(this, Variant)! // not null: every Visit method returns a converter
-            : ConverterOf(unionCaseShape.UnionCaseType);
+            ? (PostcardConverter<TUnionCase>)unionCaseShape.UnionCaseType.Accept(this, UnionCaseState)! // not null: every Visit method returns a converter
+            : GetConverter(unionCaseShape.UnionCaseType);
         return new UnionCase<TUnionCase, TUnion>(unionCaseShape.Tag, unionCaseShape.Marshaler, converter);
     }
 
     public override object? VisitFunction<TFunction, TArgumentState, TResult>(
         IFunctionTypeShape<TFunction, TArgumentState, TResult> functionShape, object? state = null) =>
-        throw Unsupported<TFunction>("delegates are not supported");
+        throw CreateUnsupportedError<TFunction>("delegates are not supported");
 
     private const int MaxUnionTag = ushort.MaxValue;
 
     private bool HasPredefinedConverter(ITypeShape shape) =>
-        custom.ContainsKey(shape.Type) || BuiltInConverters.Find(shape.Type) is not null
+        customConverters.ContainsKey(shape.Type) || BuiltInConverters.Find(shape.Type) is not null
         || shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null;
 
-    private PostcardConverter<T> ConverterOf<T>(ITypeShape<T> shape) =>
-        (PostcardConverter<T>)self.Invoke(shape, this)!; // the converter for a shape of T is always a PostcardConverter<T>
+    private PostcardConverter<T> GetConverter<T>(ITypeShape<T> shape) =>
+        (PostcardConverter<T>)converterCache.Invoke(shape, this)!; // the converter for a shape of T is always a PostcardConverter<T>
 
-    private NotSupportedException UnsettableMember<T>(string member) => new(
-        $"{typeof(T).DisplayName()} cannot be encoded as postcard{FormatPath()}: its member '{member}' has no public setter, so it would "
+    private NotSupportedException CreateUnsettableMemberError<T>(string member) => new(
+        $"{typeof(T).GetDisplayName()} cannot be encoded as postcard{FormatPath()}: its member '{member}' has no public setter, so it would "
         + "be deserialized empty. Add a public 'set' or 'init' accessor or a constructor parameter of the same name and type, add "
         + "[PropertyShape] or [JsonInclude] to use a private setter, or exclude the member with [PropertyShape(Ignore = true)].");
 
     private string FormatPath() => _path.Count == 0 ? "" : $" (reached through {string.Join(" → ", _path.Reverse())})";
 
-    private NotSupportedException Unsupported<T>(string reason) => new(
-        $"{typeof(T).DisplayName()} cannot be encoded as postcard{FormatPath()}: {reason}. Set Format to DatumFormat.Json(), register a "
+    private NotSupportedException CreateUnsupportedError<T>(string reason) => new(
+        $"{typeof(T).GetDisplayName()} cannot be encoded as postcard{FormatPath()}: {reason}. Set Format to DatumFormat.Json(), register a "
         + "PostcardConverter for the type with the serializer, or use your own type with a PostcardConverterAttribute.");
 }

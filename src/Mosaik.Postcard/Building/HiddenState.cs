@@ -15,7 +15,7 @@ internal static class HiddenState
     /// <summary>
     /// Whether a member stores a value instead of computing it: it is a field, has a setter, or has a compiler-generated getter.
     /// </summary>
-    public static bool IsStoredIn(IPropertyShape property) => property.MemberInfo switch
+    public static bool StoresValue(IPropertyShape property) => property.MemberInfo switch
     {
         FieldInfo => true,
         PropertyInfo p => p.SetMethod is not null
@@ -29,7 +29,7 @@ internal static class HiddenState
     /// </summary>
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification =
         "Without dynamic code, fields may have been trimmed, so every collection is checked.")]
-    public static bool MayBeExposedBy(IPropertyShape property)
+    public static bool MayExposePrivateField(IPropertyShape property)
     {
         var isCollection = IsCollection(property.PropertyType.Type);
         if (isCollection && !RuntimeFeature.IsDynamicCodeSupported)
@@ -39,7 +39,7 @@ internal static class HiddenState
             foreach (var field in current.GetFields(DeclaredFields).Where(static f => !f.IsPublic))
             {
                 var isBackingField = field.Name.EndsWith("k__BackingField", StringComparison.Ordinal);
-                if (string.Equals(PlainName(field.Name), property.Name, StringComparison.OrdinalIgnoreCase)
+                if (string.Equals(StripDecorations(field.Name), property.Name, StringComparison.OrdinalIgnoreCase)
                     || (isCollection && !isBackingField && IsCollection(field.FieldType))
                     || (!isBackingField && IsNumber(field.FieldType) && IsNumber(property.PropertyType.Type)))
                     return true;
@@ -53,7 +53,7 @@ internal static class HiddenState
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification =
         "Trimmed fields are missed, but framework types, the likeliest mistake, are recognized by namespace.")]
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The same holds for base types.")]
-    public static bool ExistsIn(Type type)
+    public static bool HasInstanceState(Type type)
     {
         if (type == typeof(ValueTuple))
             return false;
@@ -82,6 +82,6 @@ internal static class HiddenState
     /// <summary>
     /// Strips field name decorations: <c>_lines</c>, <c>m_lines</c> and the compiler's <c>&lt;lines&gt;P</c> all become <c>lines</c>.
     /// </summary>
-    private static string PlainName(string field) =>
+    private static string StripDecorations(string field) =>
         field.StartsWith('<') ? field[1..].Split('>')[0] : field.StartsWith("m_", StringComparison.Ordinal) ? field[2..] : field.Trim('_');
 }

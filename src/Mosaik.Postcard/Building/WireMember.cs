@@ -9,7 +9,7 @@ namespace Mosaik.Postcard.Building;
 internal sealed record WireMember(IPropertyShape Property, IParameterShape? Parameter)
 {
     /// <summary>Whether the member has no accessible setter or constructor parameter, and so needs <see cref="LateSetters"/>.</summary>
-    public bool IsLate => Parameter is null && !Property.HasSetter;
+    public bool NeedsLateSetter => Parameter is null && !Property.HasSetter;
 
     /// <summary>
     /// Returns an object's serialized members in wire order. A property or field is serialized if it can be set through a constructor
@@ -17,13 +17,13 @@ internal sealed record WireMember(IPropertyShape Property, IParameterShape? Para
     /// <c>PropertyShape.Order</c> if any member specifies it. Otherwise a positional record's parameters come first, followed by the other
     /// members in declaration order.
     /// </summary>
-    public static List<WireMember> Of(IObjectTypeShape shape)
+    public static List<WireMember> GetMembers(IObjectTypeShape shape)
     {
         var parameters = shape.Constructor?.Parameters ?? [];
         var members = new List<WireMember>();
         foreach (var parameter in parameters.Where(static p => p.Kind == ParameterKind.MethodParameter))
         {
-            if (Find(shape, parameter) is { } property)
+            if (FindProperty(shape, parameter) is { } property)
                 members.Add(new WireMember(property, parameter));
         }
 
@@ -44,7 +44,7 @@ internal sealed record WireMember(IPropertyShape Property, IParameterShape? Para
     }
 
     /// <summary>Finds the property or field that corresponds to a constructor parameter.</summary>
-    public static IPropertyShape? Find(IObjectTypeShape shape, IParameterShape parameter) =>
+    public static IPropertyShape? FindProperty(IObjectTypeShape shape, IParameterShape parameter) =>
         Match(shape, parameter, StringComparison.Ordinal) ?? Match(shape, parameter, StringComparison.OrdinalIgnoreCase);
 
     private static IPropertyShape? Match(IObjectTypeShape shape, IParameterShape parameter, StringComparison comparison) =>

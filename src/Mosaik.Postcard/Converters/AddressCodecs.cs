@@ -7,8 +7,8 @@ namespace Mosaik.Postcard.Converters;
 /// <summary>Encodes IPAddress as Rust's IpAddr: tag 0 followed by 4 bytes, or tag 1 followed by 16 bytes. The scope id is not encoded.</summary>
 internal readonly struct IPAddressCodec : IValueCodec<IPAddress>
 {
-    private const byte V4 = 0;
-    private const byte V6 = 1;
+    private const byte IPv4Tag = 0;
+    private const byte IPv6Tag = 1;
 
     public static int MinimumSize => 5;
 
@@ -17,14 +17,14 @@ internal readonly struct IPAddressCodec : IValueCodec<IPAddress>
         if (value is null)
             NullValue.Throw<IPAddress>();
         var isV4 = value.AddressFamily == AddressFamily.InterNetwork;
-        writer.WriteByte(isV4 ? V4 : V6);
+        writer.WriteByte(isV4 ? IPv4Tag : IPv6Tag);
         value.TryWriteBytes(writer.Take(isV4 ? 4 : 16), out _);
     }
 
     public static bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out IPAddress value)
     {
         value = null;
-        if (!reader.TryReadVariant(2, out var family) || !reader.TryReadRaw(family == V4 ? 4 : 16, out var octets))
+        if (!reader.TryReadVariant(2, out var family) || !reader.TryReadRaw(family == IPv4Tag ? 4 : 16, out var octets))
             return false;
         value = new IPAddress(octets);
         return true;

@@ -18,10 +18,10 @@ internal readonly struct BigIntegerCodec : IValueCodec<BigInteger>
         var bytes = value.IsZero ? [] : BigInteger.Abs(value).ToByteArray(isUnsigned: true);
         writer.WriteCount((bytes.Length + DigitSize - 1) / DigitSize);
         Span<byte> digitBytes = stackalloc byte[DigitSize];
-        for (var at = 0; at < bytes.Length; at += DigitSize)
+        for (var offset = 0; offset < bytes.Length; offset += DigitSize)
         {
             digitBytes.Clear();
-            bytes.AsSpan(at, Math.Min(DigitSize, bytes.Length - at)).CopyTo(digitBytes);
+            bytes.AsSpan(offset, Math.Min(DigitSize, bytes.Length - offset)).CopyTo(digitBytes);
             writer.WriteUInt32(BinaryPrimitives.ReadUInt32LittleEndian(digitBytes));
         }
     }

@@ -23,9 +23,9 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
     [UnconditionalSuppressMessage("Trimming", "IL2090", Justification = "The dependencies keep the fields.")]
     public BoxedTupleConverter() => _items =
     [
-        .. typeof(T).GenericTypeArguments.Select(static (type, i) => typeof(T).GetField(FormattableString.Invariant($"Item{i + 1}")) is { } field && ConverterOf(type) is { } converter
+        .. typeof(T).GenericTypeArguments.Select(static (type, i) => typeof(T).GetField(FormattableString.Invariant($"Item{i + 1}")) is { } field && FindConverter(type) is { } converter
             ? (field, converter)
-            : throw new NotSupportedException($"Without dynamic code, a tuple can have only built-in types and enums. Replace {typeof(T).DisplayName()} with a record that has [GenerateShape].")),
+            : throw new NotSupportedException($"Without dynamic code, a tuple can have only built-in types and enums. Replace {typeof(T).GetDisplayName()} with a record that has [GenerateShape].")),
     ];
 
     public static bool IsNeeded => !RuntimeFeature.IsDynamicCodeSupported && typeof(T).IsValueType && default(T) is ITuple && typeof(T).Namespace == nameof(System);
@@ -54,10 +54,10 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
     }
 
     internal override LayoutNode Describe(LayoutBuilder builder) =>
-        new(NodeKind.Record, LayoutBuilder.NameOf(Type), [.. _items.Select(item => builder.Member(item.Field.Name, item.Converter))]);
+        new(NodeKind.Record, LayoutBuilder.GetTypeName(Type), [.. _items.Select(item => builder.CreateMember(item.Field.Name, item.Converter))]);
 
-    private static PostcardConverter? ConverterOf(Type type) =>
-        type.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } named ? Activator.CreateInstance(named.ConverterType) as PostcardConverter
+    private static PostcardConverter? FindConverter(Type type) =>
+        type.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } attribute ? Activator.CreateInstance(attribute.ConverterType) as PostcardConverter
         : !type.IsEnum ? BuiltInConverters.Find(type)
         : Type.GetTypeCode(type) switch
         {

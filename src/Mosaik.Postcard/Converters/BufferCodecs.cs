@@ -18,9 +18,9 @@ internal readonly struct ByteArrayCodec : IValueCodec<byte[]>
 
     public static bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out byte[] value)
     {
-        var read = reader.TryReadBytes(out var bytes);
-        value = read ? bytes.ToArray() : null;
-        return read;
+        var success = reader.TryReadBytes(out var bytes);
+        value = success ? bytes.ToArray() : null;
+        return success;
     }
 }
 
@@ -33,9 +33,9 @@ internal readonly struct MemoryCodec : IValueCodec<Memory<byte>>
 
     public static bool TryRead(ref PostcardReader reader, out Memory<byte> value)
     {
-        var read = reader.TryReadBytes(out var bytes);
-        value = read ? bytes.ToArray() : default;
-        return read;
+        var success = reader.TryReadBytes(out var bytes);
+        value = success ? bytes.ToArray() : default;
+        return success;
     }
 }
 
@@ -48,9 +48,9 @@ internal readonly struct ReadOnlyMemoryCodec : IValueCodec<ReadOnlyMemory<byte>>
 
     public static bool TryRead(ref PostcardReader reader, out ReadOnlyMemory<byte> value)
     {
-        var read = reader.TryReadBytes(out var bytes);
-        value = read ? bytes.ToArray() : default;
-        return read;
+        var success = reader.TryReadBytes(out var bytes);
+        value = success ? bytes.ToArray() : default;
+        return success;
     }
 }
 
@@ -68,8 +68,8 @@ internal readonly struct ImmutableBytesCodec : IValueCodec<ImmutableArray<byte>>
 
     public static bool TryRead(ref PostcardReader reader, out ImmutableArray<byte> value)
     {
-        var read = reader.TryReadBytes(out var bytes);
-        value = read ? ImmutableCollectionsMarshal.AsImmutableArray(bytes.ToArray()) : default;
-        return read;
+        var success = reader.TryReadBytes(out var bytes);
+        value = success ? ImmutableCollectionsMarshal.AsImmutableArray(bytes.ToArray()) : default;
+        return success;
     }
 }

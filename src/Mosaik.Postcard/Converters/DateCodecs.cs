@@ -38,14 +38,14 @@ internal readonly struct DateOnlyCodec : IValueCodec<DateOnly>
 /// </summary>
 internal readonly struct TimeOnlyCodec : IValueCodec<TimeOnly>
 {
-    private const int SecondsEnd = 8;
+    private const int LengthWithoutFraction = 8;
 
-    public static int MinimumSize => 1 + SecondsEnd;
+    public static int MinimumSize => 1 + LengthWithoutFraction;
 
     public static void Write(ref PostcardWriter writer, TimeOnly value)
     {
         var fraction = (int)(value.Ticks % TimeSpan.TicksPerSecond);
-        var length = SecondsEnd + Rfc3339.FractionLength(fraction);
+        var length = LengthWithoutFraction + Rfc3339.GetFractionLength(fraction);
         writer.WriteByte((byte)length);
         var text = writer.Take(length);
         Rfc3339.WriteDigits(text, 0, 2, value.Hour);
@@ -53,7 +53,7 @@ internal readonly struct TimeOnlyCodec : IValueCodec<TimeOnly>
         Rfc3339.WriteDigits(text, 3, 2, value.Minute);
         text[5] = (byte)':';
         Rfc3339.WriteDigits(text, 6, 2, value.Second);
-        Rfc3339.WriteFraction(text[SecondsEnd..], fraction);
+        Rfc3339.WriteFraction(text[LengthWithoutFraction..], fraction);
     }
 
     public static bool TryRead(ref PostcardReader reader, out TimeOnly value)
@@ -62,10 +62,10 @@ internal readonly struct TimeOnlyCodec : IValueCodec<TimeOnly>
         value = default;
         if (!reader.TryReadUtf8(out var text))
             return false;
-        if (text.Length < SecondsEnd || !Rfc3339.TryParseDigits(text, 0, 2, out var hour) || text[2] != ':'
+        if (text.Length < LengthWithoutFraction || !Rfc3339.TryParseDigits(text, 0, 2, out var hour) || text[2] != ':'
             || !Rfc3339.TryParseDigits(text, 3, 2, out var minute) || text[5] != ':' || !Rfc3339.TryParseDigits(text, 6, 2, out var second)
             || hour > 23 || minute > 59 || second > 60
-            || !Rfc3339.TryParseFraction(text, SecondsEnd, out var fraction, out var end) || end != text.Length)
+            || !Rfc3339.TryParseFraction(text, LengthWithoutFraction, out var fraction, out var end) || end != text.Length)
             return reader.Fail(PostcardError.InvalidValue, start);
 
         // TimeOnly cannot represent a leap second, so use the last tick of second 59.

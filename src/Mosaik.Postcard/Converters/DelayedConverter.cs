@@ -8,24 +8,24 @@ namespace Mosaik.Postcard.Converters;
 /// A placeholder for the converter of a recursive type. Member converters can reference the placeholder while the real converter is still
 /// being built. Afterward, the placeholder forwards all calls to the real converter.
 /// </summary>
-internal sealed class DelayedConverter<T>(DelayedValue<PostcardConverter<T>> self) : PostcardConverter<T>
+internal sealed class DelayedConverter<T>(DelayedValue<PostcardConverter<T>> target) : PostcardConverter<T>
 {
-    public override int MinimumSize => self.IsCompleted ? self.Result.MinimumSize : 0;
+    public override int MinimumSize => target.IsCompleted ? target.Result.MinimumSize : 0;
 
-    internal override PostcardConverter Inner => self.Result;
+    internal override PostcardConverter Inner => target.Result;
 
-    public override void Write(ref PostcardWriter writer, in T value) => self.Result.Write(ref writer, in value);
+    public override void Write(ref PostcardWriter writer, in T value) => target.Result.Write(ref writer, in value);
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
-        self.Result.TryRead(ref reader, out value);
+        target.Result.TryRead(ref reader, out value);
 
     internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
-        self.Result.TryReadOutermost(ref reader, out value);
+        target.Result.TryReadOutermost(ref reader, out value);
 }
 
 /// <summary>Creates a <see cref="DelayedConverter{T}"/> for each cycle in the type graph.</summary>
 internal sealed class DelayedConverterFactory : IDelayedValueFactory
 {
     public DelayedValue Create<T>(ITypeShape<T> typeShape) =>
-        new DelayedValue<PostcardConverter<T>>(self => new DelayedConverter<T>(self));
+        new DelayedValue<PostcardConverter<T>>(target => new DelayedConverter<T>(target));
 }

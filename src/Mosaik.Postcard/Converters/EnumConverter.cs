@@ -34,7 +34,7 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
             .Select(value => _isSigned ? (ulong)value.ToInt64(null) : value.ToUInt64(null));
         _members = [.. Enum.GetNames(_type).Zip(values).OrderBy(static m => m.Second).ThenBy(static m => m.First, StringComparer.Ordinal)];
         _values = [.. _members.Select(static m => m.Value).Distinct()];
-        _allBits = _values.Aggregate(0UL, static (all, value) => all | value);
+        _allBits = _values.Aggregate(0UL, static (mask, value) => mask | value);
         while (Array.BinarySearch(_values, _denseCount) >= 0)
             _denseCount++;
     }
@@ -93,13 +93,13 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
     // flag is added.
     internal override LayoutNode Describe(LayoutBuilder builder)
     {
-        var bits = Enumerable.Range(0, 64).Where(bit => ((_allBits >> bit) & 1) != 0 && Array.BinarySearch(_values, 1UL << bit) < 0);
+        var unnamedBits = Enumerable.Range(0, 64).Where(bit => ((_allBits >> bit) & 1) != 0 && Array.BinarySearch(_values, 1UL << bit) < 0);
         var members = _isFlags
-            ? _members.Where(static m => BitOperations.PopCount(m.Value) <= 1).Concat(bits.Select(static bit => (Name: $"bit {bit}", Value: 1UL << bit)))
+            ? _members.Where(static m => BitOperations.PopCount(m.Value) <= 1).Concat(unnamedBits.Select(static bit => (Name: $"bit {bit}", Value: 1UL << bit)))
             : _members;
         return new LayoutNode(
             _isFlags ? NodeKind.Flags : NodeKind.Enum,
-            LayoutBuilder.NameOf(_type),
-            [.. members.Select(static m => new LayoutMember(LayoutCodec.Truncate(m.Name), LayoutMember.NoType, m.Value))]);
+            LayoutBuilder.GetTypeName(_type),
+            [.. members.Select(static m => new LayoutMember(LayoutCodec.TruncateName(m.Name), LayoutMember.NoType, m.Value))]);
     }
 }

@@ -28,11 +28,11 @@ internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner,
         var copy = inner.Decode(writer.Written[start..]);
         foreach (var property in properties)
         {
-            var (written, read) = (property.GetValue(value), property.GetValue(copy));
-            if (written is string or IFormattable or bool ? !written.Equals(read) : written?.GetType() != read?.GetType())
+            var (originalValue, decodedValue) = (property.GetValue(value), property.GetValue(copy));
+            if (originalValue is string or IFormattable or bool ? !originalValue.Equals(decodedValue) : originalValue?.GetType() != decodedValue?.GetType())
             {
                 PostcardWriter.ThrowEncodeError(
-                    $"The member '{property.Name}' of {typeof(T).DisplayName()} would be lost, because only the elements of a collection are serialized. "
+                    $"The member '{property.Name}' of {typeof(T).GetDisplayName()} would be lost, because only the elements of a collection are serialized. "
                     + "Move it to a type that contains the collection, or exclude it with [PropertyShape(Ignore = true)].");
             }
         }

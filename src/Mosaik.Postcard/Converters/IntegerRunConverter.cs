@@ -12,12 +12,12 @@ internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
     {
         while (VarintRuns.IsSupported && values.Length >= VarintRuns.BlockSize)
         {
-            var part = values[..Math.Min(values.Length, WriteBatchSize)];
-            writer.Reserve(part.Length * VarintRuns.MaxNumberBytes);
-            var count = VarintRuns.Write(part, writer.Free, out var length);
+            var batch = values[..Math.Min(values.Length, WriteBatchSize)];
+            writer.Reserve(batch.Length * VarintRuns.MaxVarintBytes);
+            var count = VarintRuns.Write(batch, writer.FreeSpan, out var length);
             writer.Advance(length);
             values = values[count..];
-            if (part.Length - count >= VarintRuns.BlockSize)
+            if (batch.Length - count >= VarintRuns.BlockSize)
             {
                 WriteEach(ref writer, values[..VarintRuns.BlockSize]);
                 values = values[VarintRuns.BlockSize..];
@@ -33,19 +33,19 @@ internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
         {
             if (VarintRuns.IsSupported && values.Length >= VarintRuns.BlockSize)
             {
-                var count = VarintRuns.Read(reader.Unread, values, reader.IsCanonical, out var used);
-                reader.Advance(used);
+                var count = VarintRuns.Read(reader.Unread, values, reader.IsCanonical, out var bytesConsumed);
+                reader.Advance(bytesConsumed);
                 values = values[count..];
             }
 
-            var each = values[..Math.Min(values.Length, VarintRuns.BlockSize)];
-            for (var i = 0; i < each.Length; i++)
+            var scalarBatch = values[..Math.Min(values.Length, VarintRuns.BlockSize)];
+            for (var i = 0; i < scalarBatch.Length; i++)
             {
-                if (!TCodec.TryRead(ref reader, out each[i]))
+                if (!TCodec.TryRead(ref reader, out scalarBatch[i]))
                     return false;
             }
 
-            values = values[each.Length..];
+            values = values[scalarBatch.Length..];
         }
 
         return true;

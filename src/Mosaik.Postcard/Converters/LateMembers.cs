@@ -32,22 +32,22 @@ internal sealed class EarlyMemberReader<TOwner, TArguments>(MemberReader<TArgume
 internal abstract class LateMember<TOwner>
 {
     /// <summary>Creates a reader that sets the member immediately. Used for types with a parameterless constructor.</summary>
-    public abstract MemberReader<TOwner> Reader();
+    public abstract MemberReader<TOwner> CreateReader();
 
     /// <summary>
     /// Creates a reader that defers the assignment until the object is constructed. Used for types with constructor parameters.
     /// </summary>
-    public abstract MemberReader<LateArguments<TOwner, TArguments>> Reader<TArguments>();
+    public abstract MemberReader<LateArguments<TOwner, TArguments>> CreateReader<TArguments>();
 }
 
 /// <inheritdoc/>
 internal sealed class LateMember<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter, bool isOption) : LateMember<TOwner>
 {
-    public override MemberReader<TOwner> Reader() => Create(setter);
+    public override MemberReader<TOwner> CreateReader() => Create(setter);
 
-    public override MemberReader<LateArguments<TOwner, TArguments>> Reader<TArguments>() =>
+    public override MemberReader<LateArguments<TOwner, TArguments>> CreateReader<TArguments>() =>
         Create<LateArguments<TOwner, TArguments>>((ref state, value) => state.Assignments += (ref owner) => setter(ref owner, value));
 
-    private MemberReader<TState> Create<TState>(Setter<TState, T> set) =>
-        isOption ? new NullableMemberReader<TState, T>(set, converter) : new ConverterMemberReader<TState, T>(set, converter);
+    private MemberReader<TState> Create<TState>(Setter<TState, T> assign) =>
+        isOption ? new NullableMemberReader<TState, T>(assign, converter) : new ConverterMemberReader<TState, T>(assign, converter);
 }

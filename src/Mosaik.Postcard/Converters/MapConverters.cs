@@ -6,11 +6,11 @@ using PolyType.Abstractions;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>Encodes a Dictionary as a count and the entries, sorted by encoded key. For duplicate keys, the last entry wins.</summary>
-internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> key, PostcardConverter<TValue> element)
+internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> keyConverter, PostcardConverter<TValue> valueConverter)
     : PostcardConverter<Dictionary<TKey, TValue>>
     where TKey : notnull
 {
-    private readonly MapReader<TKey, TValue> _reader = new(key, element, MapOrder.Bytes);
+    private readonly MapReader<TKey, TValue> _reader = new(keyConverter, valueConverter, MapOrder.ByEncodedKey);
 
     public override int MinimumSize => 1;
 
@@ -21,17 +21,17 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
         writer.Enter();
         writer.WriteCount(value.Count);
         var origin = writer.Position;
-        var order = new EncodedOrder(value.Count);
+        var order = new EncodedEntrySorter(value.Count);
         foreach (var (k, v) in value)
         {
             var start = writer.Position;
-            key.Write(ref writer, in k);
+            keyConverter.Write(ref writer, in k);
             var keyEnd = writer.Position;
-            element.Write(ref writer, in v);
-            order.Mark(start, keyEnd, writer.Position);
+            valueConverter.Write(ref writer, in v);
+            order.RecordEntry(start, keyEnd, writer.Position);
         }
 
-        order.Apply(ref writer, origin);
+        order.Finish(ref writer, origin);
         writer.Leave();
     }
 
@@ -45,7 +45,7 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
         // Each entry also needs 12 bytes for a bucket, a hash code and a next index.
         var entrySize = Unsafe.SizeOf<KeyValuePair<TKey, TValue>>() + 12;
         var map = new Dictionary<TKey, TValue>(PostcardReader.InitialCapacity(count, entrySize));
-        var state = MapReader<TKey, TValue>.Start();
+        var state = MapReader<TKey, TValue>.CreateState();
         for (var i = 0; i < count; i++)
         {
             if (!_reader.TryRead(ref reader, ref state, out var k, out var v))
@@ -58,17 +58,17 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
         return true;
     }
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Map, key, element);
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Map, keyConverter, valueConverter);
 }
 
 /// <summary>The order in which the entries of a map are written.</summary>
 internal enum MapOrder
 {
     /// <summary>The map is unordered, so entries are sorted by their encoded keys.</summary>
-    Bytes,
+    ByEncodedKey,
 
     /// <summary>The map is sorted, so entries are written in key order.</summary>
-    Keys,
+    ByKey,
 
     /// <summary>The enumeration order is part of the value and is preserved, as for OrderedDictionary.</summary>
     Preserved,
@@ -78,26 +78,26 @@ internal enum MapOrder
 internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
     where TKey : notnull
 {
-    private readonly PostcardConverter<TKey> _key;
-    private readonly PostcardConverter<TValue> _value;
+    private readonly PostcardConverter<TKey> _keyConverter;
+    private readonly PostcardConverter<TValue> _valueConverter;
     private readonly MapReader<TKey, TValue> _reader;
     private readonly MapOrder _order;
-    private readonly Func<TMap, IReadOnlyDictionary<TKey, TValue>> _get;
+    private readonly Func<TMap, IReadOnlyDictionary<TKey, TValue>> _getDictionary;
     private readonly MutableCollectionConstructor<TKey, TMap>? _create;
     private readonly DictionaryInserter<TMap, TKey, TValue>? _insert;
-    private readonly ParameterizedCollectionConstructor<TKey, KeyValuePair<TKey, TValue>, TMap>? _createFrom;
+    private readonly ParameterizedCollectionConstructor<TKey, KeyValuePair<TKey, TValue>, TMap>? _createFromEntries;
 
     public MapConverter(
         IDictionaryTypeShape<TMap, TKey, TValue> shape,
-        PostcardConverter<TKey> key,
+        PostcardConverter<TKey> keyConverter,
         PostcardConverter<TValue> value,
         MapOrder order)
     {
-        _key = key;
-        _value = value;
+        _keyConverter = keyConverter;
+        _valueConverter = value;
         _order = order;
-        _reader = new MapReader<TKey, TValue>(key, value, order);
-        _get = shape.GetGetDictionary();
+        _reader = new MapReader<TKey, TValue>(keyConverter, value, order);
+        _getDictionary = shape.GetGetDictionary();
         if (shape.ConstructionStrategy == CollectionConstructionStrategy.Mutable)
         {
             _create = shape.GetDefaultConstructor();
@@ -105,7 +105,7 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
         }
         else
         {
-            _createFrom = shape.GetParameterizedConstructor();
+            _createFromEntries = shape.GetParameterizedConstructor();
         }
     }
 
@@ -115,24 +115,24 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
     {
         if (value is null)
             NullValue.Throw<TMap>();
-        var map = _get(value);
+        var map = _getDictionary(value);
         writer.Enter();
         writer.WriteCount(map.Count);
         var origin = writer.Position;
-        var order = new EncodedOrder(map.Count);
-        var entries = _order == MapOrder.Keys && WireOrder<TKey>.RequiresSorting
+        var order = new EncodedEntrySorter(map.Count);
+        var entries = _order == MapOrder.ByKey && WireOrder<TKey>.RequiresSorting
             ? map.OrderBy(static e => e.Key, WireOrder<TKey>.Comparer)
             : map.AsEnumerable();
         foreach (var (k, v) in entries)
         {
             var start = writer.Position;
-            _key.Write(ref writer, in k);
+            _keyConverter.Write(ref writer, in k);
             var keyEnd = writer.Position;
-            _value.Write(ref writer, in v);
-            order.Mark(start, keyEnd, writer.Position);
+            _valueConverter.Write(ref writer, in v);
+            order.RecordEntry(start, keyEnd, writer.Position);
         }
 
-        order.Apply(ref writer, origin, keepOrder: _order != MapOrder.Bytes);
+        order.Finish(ref writer, origin, keepOrder: _order != MapOrder.ByEncodedKey);
         writer.Leave();
     }
 
@@ -144,7 +144,7 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
         reader.Leave();
         if (_insert is null)
         {
-            value = _createFrom!(entries); // not null when _insert is null
+            value = _createFromEntries!(entries); // not null when _insert is null
             return true;
         }
 
@@ -155,12 +155,12 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
         return true;
     }
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Map, _key, _value);
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Map, _keyConverter, _valueConverter);
 }
 
 /// <summary>Reads the entries of a map. For duplicate keys, the last entry wins.</summary>
 internal sealed class MapReader<TKey, TValue>(
-    PostcardConverter<TKey> key, PostcardConverter<TValue> value, MapOrder order)
+    PostcardConverter<TKey> keyConverter, PostcardConverter<TValue> value, MapOrder order)
     where TKey : notnull
 {
     /// <summary>Holds the previously read key, so that the reader can verify that keys are in canonical (ascending) order.</summary>
@@ -168,15 +168,15 @@ internal sealed class MapReader<TKey, TValue>(
     {
         public int PreviousStart;
         public int PreviousEnd;
-        public TKey? Previous;
+        public TKey? PreviousKey;
     }
 
-    public static State Start() => new() { PreviousStart = -1 };
+    public static State CreateState() => new() { PreviousStart = -1 };
 
     public bool TryReadCount(ref PostcardReader reader, out int count) =>
         reader.TryReadCount(
-            (int)Math.Min((long)key.MinimumSize + value.MinimumSize, int.MaxValue),
-            Elements.EstimateMemory<KeyValuePair<TKey, TValue>>(),
+            (int)Math.Min((long)keyConverter.MinimumSize + value.MinimumSize, int.MaxValue),
+            ElementReader.EstimateMemory<KeyValuePair<TKey, TValue>>(),
             out count);
 
     public bool TryRead(
@@ -187,7 +187,7 @@ internal sealed class MapReader<TKey, TValue>(
     {
         v = default;
         var start = reader.Position;
-        if (!key.TryRead(ref reader, out k))
+        if (!keyConverter.TryRead(ref reader, out k))
             return false;
         if (reader.IsCanonical && !TryCheckOrder(ref reader, ref state, k, start))
             return false;
@@ -203,7 +203,7 @@ internal sealed class MapReader<TKey, TValue>(
             return false;
         var size = Unsafe.SizeOf<KeyValuePair<TKey, TValue>>();
         var items = new KeyValuePair<TKey, TValue>[PostcardReader.InitialCapacity(count, size)];
-        var state = Start();
+        var state = CreateState();
         for (var i = 0; i < count; i++)
         {
             if (!TryRead(ref reader, ref state, out var k, out var v))
@@ -213,7 +213,7 @@ internal sealed class MapReader<TKey, TValue>(
             items[i] = new(k, v);
         }
 
-        entries = order == MapOrder.Keys ? DeduplicateOrdered(items) : DeduplicateUnordered(items);
+        entries = order == MapOrder.ByKey ? DeduplicateOrdered(items) : DeduplicateUnordered(items);
 
         // Canonical input must not contain duplicate keys. For other maps, TryCheckOrder detects duplicates. An order-preserving map skips
         // that check, so test whether deduplication removed any entries.
@@ -226,11 +226,11 @@ internal sealed class MapReader<TKey, TValue>(
         if (order == MapOrder.Preserved)
             return true;
         var isFirst = state.PreviousStart < 0;
-        var inOrder = order == MapOrder.Keys
-            ? isFirst || WireOrder<TKey>.Comparer.Compare(state.Previous, k) < 0
+        var inOrder = order == MapOrder.ByKey
+            ? isFirst || WireOrder<TKey>.Comparer.Compare(state.PreviousKey, k) < 0
                 || reader.Fail(PostcardError.NotCanonical, start)
             : reader.TryCheckAscending(state.PreviousStart, state.PreviousEnd, start, reader.Position);
-        state = new() { PreviousStart = start, PreviousEnd = reader.Position, Previous = k };
+        state = new() { PreviousStart = start, PreviousEnd = reader.Position, PreviousKey = k };
         return inOrder;
     }
 
@@ -251,14 +251,14 @@ internal sealed class MapReader<TKey, TValue>(
         if (isAscending)
             return entries;
 
-        var sorted = entries.OrderBy(static e => e.Key, comparer).ToArray(); // stable: equal keys keep their order
-        var kept = 0;
-        for (var i = 0; i < sorted.Length; i++)
+        var sortedEntries = entries.OrderBy(static e => e.Key, comparer).ToArray(); // stable: equal keys keep their order
+        var uniqueCount = 0;
+        for (var i = 0; i < sortedEntries.Length; i++)
         {
-            if (i + 1 == sorted.Length || comparer.Compare(sorted[i].Key, sorted[i + 1].Key) != 0)
-                sorted[kept++] = sorted[i];
+            if (i + 1 == sortedEntries.Length || comparer.Compare(sortedEntries[i].Key, sortedEntries[i + 1].Key) != 0)
+                sortedEntries[uniqueCount++] = sortedEntries[i];
         }
 
-        return sorted[..kept];
+        return sortedEntries[..uniqueCount];
     }
 }

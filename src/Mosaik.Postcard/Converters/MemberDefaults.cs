@@ -4,8 +4,8 @@ namespace Mosaik.Postcard.Converters;
 /// Writes the default value of a property or field. The default is used when the serialized data does not include that member.
 /// </summary>
 /// <param name="writer">The destination.</param>
-/// <param name="createBlank">Creates an object without setting any member.</param>
-internal delegate void MemberDefault<TOwner>(ref PostcardWriter writer, Func<TOwner> createBlank);
+/// <param name="createDefault">Creates an object without setting any member.</param>
+internal delegate void DefaultValueWriter<TOwner>(ref PostcardWriter writer, Func<TOwner> createDefault);
 
 /// <summary>
 /// The encoded default values of an object's trailing properties and fields. Data written by an earlier version of the type may lack these
@@ -25,16 +25,16 @@ internal sealed class MemberDefaults
     public byte[]? this[int member] => _defaults[member];
 
     /// <summary>Evaluates the defaults. Call this only after the converters of all members have been built.</summary>
-    public static MemberDefaults Of<T>(MemberWriter<T>[] members, Func<T> createBlank)
+    public static MemberDefaults Evaluate<T>(MemberWriter<T>[] members, Func<T> createDefault)
     {
         var defaults = new byte[]?[members.Length];
         for (var i = members.Length - 1; i >= 0; i--)
         {
             // Evaluate the default twice, and treat the member as required if the results differ. An initializer such as Guid.NewGuid()
             // would otherwise produce a different value on every replica and every read.
-            if (members[i].Default is not { } source
-                || Encode(source, createBlank) is not { } first
-                || Encode(source, createBlank) is not { } second
+            if (members[i].Default is not { } writeDefault
+                || Encode(writeDefault, createDefault) is not { } first
+                || Encode(writeDefault, createDefault) is not { } second
                 || !first.AsSpan().SequenceEqual(second))
                 break;
             defaults[i] = first;
@@ -43,12 +43,12 @@ internal sealed class MemberDefaults
         return new MemberDefaults(defaults);
     }
 
-    private static byte[]? Encode<T>(MemberDefault<T> source, Func<T> createBlank)
+    private static byte[]? Encode<T>(DefaultValueWriter<T> writeDefault, Func<T> createDefault)
     {
         var writer = new PostcardWriter([]);
         try
         {
-            source(ref writer, createBlank);
+            writeDefault(ref writer, createDefault);
             return writer.Written.ToArray();
         }
         catch (Exception error) when (error is not OutOfMemoryException)

@@ -7,5 +7,5 @@ internal static class NullValue
 {
     [DoesNotReturn]
     public static void Throw<T>() => throw new PostcardEncodeException(
-        $"A null of type {typeof(T).DisplayName()} cannot be encoded. Declare the member as nullable; for an element or a type argument, use Optional<T>.");
+        $"A null of type {typeof(T).GetDisplayName()} cannot be encoded. Declare the member as nullable; for an element or a type argument, use Optional<T>.");
 }

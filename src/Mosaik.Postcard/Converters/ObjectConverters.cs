@@ -8,20 +8,20 @@ namespace Mosaik.Postcard.Converters;
 /// <summary>Encodes a class, struct, record or tuple as its members in order, without a length or tag.</summary>
 internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : PostcardConverter<T>
 {
-    private const int Unknown = -1;
+    private const int UnknownSize = -1;
 
     // The converter whose ComputeMinimumSize is running on this thread, used to detect recursive types. The field is thread-static so that
     // other threads never get the provisional size 0, which could make them reject valid long collections.
     [ThreadStatic]
-    private static ObjectConverter<T>? InComputation;
+    private static ObjectConverter<T>? SizingConverter;
 
-    private int _minimumSize = Unknown;
+    private int _minimumSize = UnknownSize;
     private MemberDefaults? _defaults;
 
-    public sealed override int MinimumSize => _minimumSize != Unknown ? _minimumSize : ComputeMinimumSize();
+    public sealed override int MinimumSize => _minimumSize != UnknownSize ? _minimumSize : ComputeMinimumSize();
 
     // Evaluated lazily, because the member converters may be incomplete when this converter is constructed.
-    internal sealed override MemberDefaults Defaults => _defaults ??= MemberDefaults.Of(members, CreateBlank);
+    internal sealed override MemberDefaults Defaults => _defaults ??= MemberDefaults.Evaluate(members, CreateDefaultInstance);
 
     public sealed override void Write(ref PostcardWriter writer, in T value)
     {
@@ -49,10 +49,10 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     }
 
     internal sealed override LayoutNode Describe(LayoutBuilder builder) =>
-        new(NodeKind.Record, LayoutBuilder.NameOf(Type), [.. members.Select(m => builder.Member(m.Name, m.Converter, isOption: m.IsOption))]);
+        new(NodeKind.Record, LayoutBuilder.GetTypeName(Type), [.. members.Select(m => builder.CreateMember(m.Name, m.Converter, isOption: m.IsOption))]);
 
     /// <summary>Creates an object without setting any member.</summary>
-    protected abstract T CreateBlank();
+    protected abstract T CreateDefaultInstance();
 
     /// <summary>Reads the members of the top-level object. If the input ends early, the remaining members get their default values.</summary>
     protected bool TryReadOrDefault<TOwner>(ref PostcardReader reader, MemberReader<TOwner>[] readers, ref TOwner owner)
@@ -61,7 +61,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
             return false;
         for (var i = 0; i < readers.Length; i++)
         {
-            if (!(reader.IsAtEnd ? TryReadAtEnd(ref reader, readers[i], i, ref owner) : readers[i].TryRead(ref reader, ref owner)))
+            if (!(reader.IsAtEnd ? TryReadMissingMember(ref reader, readers[i], i, ref owner) : readers[i].TryRead(ref reader, ref owner)))
                 return false;
         }
 
@@ -70,15 +70,15 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     }
 
     private static void ThrowUndeclaredSubclass(Type type) => PostcardWriter.ThrowEncodeError(
-        $"A {type.DisplayName()} was serialized as {typeof(T).DisplayName()} and would be deserialized as that base class. Add [DerivedTypeShape(typeof("
-        + $"{type.DisplayName()}), Tag = …)] to {typeof(T).DisplayName()} for each derived class that you serialize.");
+        $"A {type.GetDisplayName()} was serialized as {typeof(T).GetDisplayName()} and would be deserialized as that base class. Add [DerivedTypeShape(typeof("
+        + $"{type.GetDisplayName()}), Tag = …)] to {typeof(T).GetDisplayName()} for each derived class that you serialize.");
 
-    private bool TryReadAtEnd<TOwner>(ref PostcardReader reader, MemberReader<TOwner> member, int index, ref TOwner owner)
+    private bool TryReadMissingMember<TOwner>(ref PostcardReader reader, MemberReader<TOwner> member, int index, ref TOwner owner)
     {
         if (Defaults[index] is not { } bytes)
             return member.TryRead(ref reader, ref owner); // fails, unless the member encodes to zero bytes
-        var substitute = new PostcardReader(bytes);
-        return member.TryRead(ref substitute, ref owner) || reader.Fail(substitute.Error);
+        var defaultReader = new PostcardReader(bytes);
+        return member.TryRead(ref defaultReader, ref owner) || reader.Fail(defaultReader.Error);
     }
 
     private void WriteWithErrorPath(ref PostcardWriter writer, ref T owner)
@@ -102,10 +102,10 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     // union), and no value of such a type can be encoded.
     private int ComputeMinimumSize()
     {
-        if (InComputation == this)
+        if (SizingConverter == this)
             return 0;
-        var outer = InComputation;
-        InComputation = this;
+        var outer = SizingConverter;
+        SizingConverter = this;
         try
         {
             long sum = 0;
@@ -115,7 +115,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
         }
         finally
         {
-            InComputation = outer;
+            SizingConverter = outer;
         }
     }
 }
@@ -147,7 +147,7 @@ internal sealed class MutableObjectConverter<T>(
         return TryReadOrDefault(ref reader, readers, ref value);
     }
 
-    protected override T CreateBlank() => create();
+    protected override T CreateDefaultInstance() => create();
 }
 
 /// <summary>Deserializes an object through constructor arguments and initializers.</summary>
@@ -184,7 +184,7 @@ internal sealed class ConstructedObjectConverter<T, TArguments>(
         return true;
     }
 
-    protected override T CreateBlank()
+    protected override T CreateDefaultInstance()
     {
         var arguments = createArguments();
         return create(ref arguments);

@@ -9,7 +9,7 @@ internal sealed class OptionConverter<TOption, T>(
     OptionDeconstructor<TOption, T> deconstruct,
     Func<TOption> createNone,
     Func<T, TOption> createSome,
-    PostcardConverter<T> element) : PostcardConverter<TOption>
+    PostcardConverter<T> valueConverter) : PostcardConverter<TOption>
 {
     public override int MinimumSize => 1;
 
@@ -18,7 +18,7 @@ internal sealed class OptionConverter<TOption, T>(
         var isSome = deconstruct(value, out var inner);
         writer.WriteOption(isSome);
         if (isSome)
-            element.Write(ref writer, in inner!); // not null when isSome is true
+            valueConverter.Write(ref writer, in inner!); // not null when isSome is true
     }
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TOption value)
@@ -32,17 +32,17 @@ internal sealed class OptionConverter<TOption, T>(
             return true;
         }
 
-        if (!element.TryRead(ref reader, out var inner))
+        if (!valueConverter.TryRead(ref reader, out var inner))
             return false;
         value = createSome(inner);
         return true;
     }
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Option, element);
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Option, valueConverter);
 }
 
 /// <summary>Encodes <see cref="Optional{T}"/> as tag 0, or tag 1 followed by the value.</summary>
-internal sealed class OptionalConverter<T>(PostcardConverter<T> element) : PostcardConverter<Optional<T>>
+internal sealed class OptionalConverter<T>(PostcardConverter<T> valueConverter) : PostcardConverter<Optional<T>>
 {
     public override int MinimumSize => 1;
 
@@ -50,7 +50,7 @@ internal sealed class OptionalConverter<T>(PostcardConverter<T> element) : Postc
     {
         writer.WriteOption(value.HasValue);
         if (value.HasValue)
-            element.Write(ref writer, value.Value);
+            valueConverter.Write(ref writer, value.Value);
     }
 
     public override bool TryRead(ref PostcardReader reader, out Optional<T> value)
@@ -60,11 +60,11 @@ internal sealed class OptionalConverter<T>(PostcardConverter<T> element) : Postc
             return false;
         if (!isSome)
             return true;
-        if (!element.TryRead(ref reader, out var inner))
+        if (!valueConverter.TryRead(ref reader, out var inner))
             return false;
         value = new Optional<T>(inner);
         return true;
     }
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Option, element);
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Option, valueConverter);
 }

@@ -170,9 +170,9 @@ internal readonly struct UIntPtrCodec : IValueCodec<nuint>
     public static bool TryRead(ref PostcardReader reader, out nuint value)
     {
         var start = reader.Position;
-        var read = reader.TryReadUInt64(out var wide);
-        value = (nuint)wide;
-        return read && (value == wide || reader.Fail(PostcardError.InvalidValue, start));
+        var success = reader.TryReadUInt64(out var value64);
+        value = (nuint)value64;
+        return success && (value == value64 || reader.Fail(PostcardError.InvalidValue, start));
     }
 }
 
@@ -186,9 +186,9 @@ internal readonly struct IntPtrCodec : IValueCodec<nint>
     public static bool TryRead(ref PostcardReader reader, out nint value)
     {
         var start = reader.Position;
-        var read = reader.TryReadInt64(out var wide);
-        value = (nint)wide;
-        return read && (value == wide || reader.Fail(PostcardError.InvalidValue, start));
+        var success = reader.TryReadInt64(out var value64);
+        value = (nint)value64;
+        return success && (value == value64 || reader.Fail(PostcardError.InvalidValue, start));
     }
 }
 

@@ -39,11 +39,11 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
         // A decoding failure is ignored here, and reported when the value is actually read.
         var isRead = inner.TryDecode(encoded, out var copy).IsSuccess;
         if (isRead && probe.IsChanged(value, copy!)) // copy is set on success
-            PostcardWriter.ThrowEncodeError($"The constructor of {typeof(T).DisplayName()} changes the member '{probe.Name}' each time it is read. Convert the value in a factory method instead.");
+            PostcardWriter.ThrowEncodeError($"The constructor of {typeof(T).GetDisplayName()} changes the member '{probe.Name}' each time it is read. Convert the value in a factory method instead.");
         if (isRead && probe.GetSize(copy!) < size) // copy is set on success
         {
             PostcardWriter.ThrowEncodeError(
-                $"The member '{probe.Name}' of {typeof(T).DisplayName()} exposes a private field and has no public setter, so its value would "
+                $"The member '{probe.Name}' of {typeof(T).GetDisplayName()} exposes a private field and has no public setter, so its value would "
                 + "be lost. Add an 'init' accessor or a constructor parameter of the same name and type, add [PropertyShape] to the field to "
                 + "serialize the field, or exclude the member with [PropertyShape(Ignore = true)].");
         }

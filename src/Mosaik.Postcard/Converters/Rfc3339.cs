@@ -7,7 +7,7 @@ namespace Mosaik.Postcard.Converters;
 internal static class Rfc3339
 {
     /// <summary>The length of <c>YYYY-MM-DDThh:mm:ss</c>.</summary>
-    private const int SecondsEnd = 19;
+    private const int LengthWithoutFraction = 19;
 
     private const int TicksPerMillisecond = (int)TimeSpan.TicksPerMillisecond;
 
@@ -17,7 +17,7 @@ internal static class Rfc3339
     {
         var time = new DateTime(utcTicks, DateTimeKind.Utc);
         var fraction = (int)(utcTicks % TimeSpan.TicksPerSecond);
-        var length = SecondsEnd + FractionLength(fraction) + offset.Length;
+        var length = LengthWithoutFraction + GetFractionLength(fraction) + offset.Length;
         writer.WriteByte((byte)length);
         var text = writer.Take(length);
         WriteDigits(text, 0, 4, time.Year);
@@ -31,7 +31,7 @@ internal static class Rfc3339
         WriteDigits(text, 14, 2, time.Minute);
         text[16] = (byte)':';
         WriteDigits(text, 17, 2, time.Second);
-        WriteFraction(text[SecondsEnd..^offset.Length], fraction);
+        WriteFraction(text[LengthWithoutFraction..^offset.Length], fraction);
         offset.CopyTo(text[^offset.Length..]);
     }
 
@@ -48,7 +48,7 @@ internal static class Rfc3339
     private static bool TryParse(scoped ReadOnlySpan<byte> text, bool needsOffset, out long utcTicks)
     {
         utcTicks = 0;
-        if (text.Length < SecondsEnd
+        if (text.Length < LengthWithoutFraction
             || !TryParseDigits(text, 0, 4, out var year) || text[4] != '-'
             || !TryParseDigits(text, 5, 2, out var month) || text[7] != '-'
             || !TryParseDigits(text, 8, 2, out var day) || (text[10] | 0x20) is not ('t' or ' ')
@@ -58,17 +58,17 @@ internal static class Rfc3339
             return false;
 
         // DateTime cannot represent a leap second, so it maps to the last tick of second 59.
-        var leap = second == 60;
+        var isLeapSecond = second == 60;
         if (year < 1 || month is < 1 or > 12 || day < 1 || day > DateTime.DaysInMonth(year, month)
             || hour > 23 || minute > 59 || second > 60)
             return false;
         long offset = 0;
-        if (!TryParseFraction(text, SecondsEnd, out var fraction, out var at)
-            || !((at == text.Length && !needsOffset) || TryParseOffset(text[at..], out offset)))
+        if (!TryParseFraction(text, LengthWithoutFraction, out var fraction, out var index)
+            || !((index == text.Length && !needsOffset) || TryParseOffset(text[index..], out offset)))
             return false;
-        var local = new DateTime(year, month, day, hour, minute, leap ? 59 : second, DateTimeKind.Utc).Ticks
-            + (leap ? TimeSpan.TicksPerSecond - 1 : fraction);
-        utcTicks = local - offset;
+        var localTicks = new DateTime(year, month, day, hour, minute, isLeapSecond ? 59 : second, DateTimeKind.Utc).Ticks
+            + (isLeapSecond ? TimeSpan.TicksPerSecond - 1 : fraction);
+        utcTicks = localTicks - offset;
         var inRange = utcTicks >= 0 && utcTicks <= DateTime.MaxValue.Ticks;
         utcTicks = inRange ? utcTicks : 0;
         return inRange;
@@ -104,10 +104,10 @@ internal static class Rfc3339
     }
 
     /// <summary>Returns the number of characters needed for the fractional seconds: none, or a decimal point plus 3, 6 or 9 digits.</summary>
-    public static int FractionLength(int ticks) =>
+    public static int GetFractionLength(int ticks) =>
         ticks == 0 ? 0 : ticks % TicksPerMillisecond == 0 ? 4 : ticks % 10 == 0 ? 7 : 10;
 
-    /// <summary>Writes a fraction into a span of <see cref="FractionLength"/> bytes.</summary>
+    /// <summary>Writes a fraction into a span of <see cref="GetFractionLength"/> bytes.</summary>
     public static void WriteFraction(Span<byte> text, int ticks)
     {
         if (text.IsEmpty)
@@ -117,9 +117,9 @@ internal static class Rfc3339
     }
 
     /// <summary>Writes a number with leading zeros.</summary>
-    public static void WriteDigits(Span<byte> text, int at, int digits, int value)
+    public static void WriteDigits(Span<byte> text, int index, int digits, int value)
     {
-        for (var i = at + digits - 1; i >= at; i--)
+        for (var i = index + digits - 1; i >= index; i--)
         {
             text[i] = (byte)('0' + (value % 10));
             value /= 10;
@@ -127,10 +127,10 @@ internal static class Rfc3339
     }
 
     /// <summary>Parses a number with a fixed count of digits.</summary>
-    public static bool TryParseDigits(scoped ReadOnlySpan<byte> text, int at, int digits, out int value)
+    public static bool TryParseDigits(scoped ReadOnlySpan<byte> text, int index, int digits, out int value)
     {
         value = 0;
-        for (var i = at; i < at + digits; i++)
+        for (var i = index; i < index + digits; i++)
         {
             if (!char.IsAsciiDigit((char)text[i]))
                 return false;

@@ -24,13 +24,13 @@ internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : Postcard
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T[] value)
     {
         value = null;
-        if (!reader.TryEnter() || !Elements.TryReadArray(ref reader, element, out value))
+        if (!reader.TryEnter() || !ElementReader.TryReadArray(ref reader, element, out value))
             return false;
         reader.Leave();
         return true;
     }
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Sequence, element);
 }
 
 /// <summary>
@@ -81,7 +81,7 @@ internal sealed class ListConverter<T>(PostcardConverter<T> element) : PostcardC
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out List<T> value)
     {
         value = null;
-        if (!reader.TryEnter() || !Elements.TryReadCount(ref reader, element, out var count))
+        if (!reader.TryEnter() || !ElementReader.TryReadCount(ref reader, element, out var count))
             return false;
         var list = new List<T>(PostcardReader.InitialCapacity(count, Unsafe.SizeOf<T>()));
         while (list.Count < count)
@@ -98,7 +98,7 @@ internal sealed class ListConverter<T>(PostcardConverter<T> element) : PostcardC
         return true;
     }
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Sequence, element);
 }
 
 /// <summary>Encodes an inline array as its elements, without a count.</summary>
@@ -127,7 +127,7 @@ internal sealed class InlineArrayConverter<TArray, T>(PostcardConverter<T> eleme
     private static Span<T> AsSpan(scoped ref TArray array) =>
         MemoryMarshal.CreateSpan(ref Unsafe.As<TArray, T>(ref Unsafe.AsRef(in array)), Length);
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Array, element) with { Size = Length };
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Array, element) with { Size = Length };
 }
 
 /// <summary>
@@ -136,7 +136,7 @@ internal sealed class InlineArrayConverter<TArray, T>(PostcardConverter<T> eleme
 /// </summary>
 internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TEnumerable>
 {
-    private readonly PostcardConverter<T> _element;
+    private readonly PostcardConverter<T> _elementConverter;
     private readonly Func<TEnumerable, IEnumerable<T>> _enumerate;
     private readonly MutableCollectionConstructor<T, TEnumerable>? _create;
     private readonly EnumerableAppender<TEnumerable, T>? _append;
@@ -146,7 +146,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
     public EnumerableConverter(
         IEnumerableTypeShape<TEnumerable, T> shape, PostcardConverter<T> element, bool isOrderedSet)
     {
-        _element = element;
+        _elementConverter = element;
         _isOrderedSet = isOrderedSet;
         _enumerate = shape.GetGetEnumerable();
         if (shape.ConstructionStrategy == CollectionConstructionStrategy.Mutable)
@@ -177,14 +177,14 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
 
         writer.Enter();
         writer.WriteCount(count);
-        var written = 0;
+        var writtenCount = 0;
         foreach (var element in elements)
         {
-            _element.Write(ref writer, in element);
-            written++;
+            _elementConverter.Write(ref writer, in element);
+            writtenCount++;
         }
 
-        if (written != count)
+        if (writtenCount != count)
             PostcardWriter.ThrowEncodeError("The collection was modified during serialization.");
         writer.Leave();
     }
@@ -193,14 +193,14 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
     {
         value = default;
         return reader.TryEnter()
-            && (_append is not null ? TryAppend(ref reader, out value) : TryCreateFrom(ref reader, out value));
+            && (_append is not null ? TryReadByAppending(ref reader, out value) : TryReadViaArray(ref reader, out value));
     }
 
-    private bool TryCreateFrom(ref PostcardReader reader, [MaybeNullWhen(false)] out TEnumerable value)
+    private bool TryReadViaArray(ref PostcardReader reader, [MaybeNullWhen(false)] out TEnumerable value)
     {
         value = default;
         var start = reader.Position;
-        if (!Elements.TryReadArray(ref reader, _element, out var array))
+        if (!ElementReader.TryReadArray(ref reader, _elementConverter, out var array))
             return false;
         for (var i = 1; i < array.Length; i++)
         {
@@ -213,17 +213,17 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
         return true;
     }
 
-    private bool TryAppend(ref PostcardReader reader, [MaybeNullWhen(false)] out TEnumerable value)
+    private bool TryReadByAppending(ref PostcardReader reader, [MaybeNullWhen(false)] out TEnumerable value)
     {
         value = default;
-        if (!Elements.TryReadCount(ref reader, _element, out var count))
+        if (!ElementReader.TryReadCount(ref reader, _elementConverter, out var count))
             return false;
         var result = _create!(new() { Capacity = PostcardReader.InitialCapacity(count, Unsafe.SizeOf<T>()) });
         T? previous = default;
         for (var i = 0; i < count; i++)
         {
             var start = reader.Position;
-            if (!_element.TryRead(ref reader, out var element)
+            if (!_elementConverter.TryRead(ref reader, out var element)
                 || (i > 0 && !TryCheckOrder(ref reader, previous!, element, start))) // set by the previous iteration
                 return false;
             _append!(ref result, element); // checked by the caller
@@ -240,7 +240,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
         || reader.Fail(PostcardError.NotCanonical, offset);
 
     internal override LayoutNode Describe(LayoutBuilder builder) =>
-        builder.Container(_isOrderedSet ? NodeKind.Set : NodeKind.Sequence, _element);
+        builder.CreateContainer(_isOrderedSet ? NodeKind.Set : NodeKind.Sequence, _elementConverter);
 }
 
 /// <summary>Encodes a Queue as a count followed by the elements, front first.</summary>
@@ -262,7 +262,7 @@ internal sealed class QueueConverter<T>(PostcardConverter<T> element) : Postcard
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out Queue<T> value)
     {
         value = null;
-        if (!reader.TryEnter() || !Elements.TryReadCount(ref reader, element, out var count))
+        if (!reader.TryEnter() || !ElementReader.TryReadCount(ref reader, element, out var count))
             return false;
         var queue = new Queue<T>(PostcardReader.InitialCapacity(count, Unsafe.SizeOf<T>()));
         for (var i = 0; i < count; i++)
@@ -277,5 +277,5 @@ internal sealed class QueueConverter<T>(PostcardConverter<T> element) : Postcard
         return true;
     }
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Sequence, element);
 }

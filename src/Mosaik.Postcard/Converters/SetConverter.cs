@@ -6,7 +6,7 @@ using PolyType.Abstractions;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>Encodes a HashSet as a count followed by the elements, sorted by their encoded bytes. Duplicates are merged on reading.</summary>
-internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : PostcardConverter<HashSet<T>>
+internal sealed class HashSetConverter<T>(PostcardConverter<T> elementConverter) : PostcardConverter<HashSet<T>>
 {
     public override int MinimumSize => 1;
 
@@ -17,22 +17,22 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : Postca
         writer.Enter();
         writer.WriteCount(value.Count);
         var origin = writer.Position;
-        var order = new EncodedOrder(value.Count);
+        var sorter = new EncodedEntrySorter(value.Count);
         foreach (var item in value)
         {
             var start = writer.Position;
-            element.Write(ref writer, in item);
-            order.Mark(start, writer.Position, writer.Position);
+            elementConverter.Write(ref writer, in item);
+            sorter.RecordEntry(start, writer.Position, writer.Position);
         }
 
-        order.Apply(ref writer, origin);
+        sorter.Finish(ref writer, origin);
         writer.Leave();
     }
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out HashSet<T> value)
     {
         value = null;
-        if (!reader.TryEnter() || !Elements.TryReadCount(ref reader, element, out var count))
+        if (!reader.TryEnter() || !ElementReader.TryReadCount(ref reader, elementConverter, out var count))
             return false;
 
         // Each entry also needs 12 bytes for a bucket, a hash code and a next index.
@@ -41,7 +41,7 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : Postca
         for (var i = 0; i < count; i++)
         {
             var start = reader.Position;
-            if (!element.TryRead(ref reader, out var item)
+            if (!elementConverter.TryRead(ref reader, out var item)
                 || !reader.TryCheckAscending(previousStart, previousEnd, start, reader.Position))
                 return false;
             (previousStart, previousEnd) = (start, reader.Position);
@@ -53,7 +53,7 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : Postca
         return true;
     }
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Set, element);
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Set, elementConverter);
 }
 
 /// <summary>Encodes unordered sets other than HashSet, in the same format as <see cref="HashSetConverter{T}"/>.</summary>
@@ -65,9 +65,9 @@ internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
     private readonly EnumerableAppender<TSet, T>? _append;
     private readonly ParameterizedCollectionConstructor<T, T, TSet>? _createFrom;
 
-    public UnorderedSetConverter(IEnumerableTypeShape<TSet, T> shape, PostcardConverter<T> element)
+    public UnorderedSetConverter(IEnumerableTypeShape<TSet, T> shape, PostcardConverter<T> elementConverter)
     {
-        _inner = new HashSetConverter<T>(element);
+        _inner = new HashSetConverter<T>(elementConverter);
         _enumerate = shape.GetGetEnumerable();
         if (shape.ConstructionStrategy == CollectionConstructionStrategy.Mutable)
         {
@@ -94,9 +94,9 @@ internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
         value = default;
         if (!_inner.TryRead(ref reader, out var set))
             return false;
-        if (set is TSet same)
+        if (set is TSet compatibleSet)
         {
-            value = same;
+            value = compatibleSet;
         }
         else if (_append is not null)
         {

@@ -25,16 +25,16 @@ internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
         if (!reader.TryReadUInt64(out var seconds))
             return false;
         var start = reader.Position;
-        if (!reader.TryReadUInt64(out var signed))
+        if (!reader.TryReadUInt64(out var nanosecondsAndSign))
             return false;
-        if (signed >= 2 * NegativeFlag)
+        if (nanosecondsAndSign >= 2 * NegativeFlag)
             return reader.Fail(PostcardError.VarintRange, start);
-        var nanoseconds = (uint)signed;
+        var nanoseconds = (uint)nanosecondsAndSign;
 
         // As in Rust, whole seconds in the nanoseconds field are added to the seconds.
         var ticks = (((UInt128)seconds + (nanoseconds / NanosecondsPerSecond)) * (ulong)TimeSpan.TicksPerSecond)
             + ((nanoseconds % NanosecondsPerSecond) / (uint)TimeSpan.NanosecondsPerTick);
-        if (signed >= NegativeFlag)
+        if (nanosecondsAndSign >= NegativeFlag)
         {
             value = new TimeSpan((long)(0 - (ulong)ticks));
             return (ticks > 0 && ticks <= 1UL << 63) || reader.Fail(PostcardError.InvalidValue, start);
@@ -55,9 +55,9 @@ internal readonly struct DateTimeOffsetCodec : IValueCodec<DateTimeOffset>
 
     public static bool TryRead(ref PostcardReader reader, out DateTimeOffset value)
     {
-        var read = RustTimestamp.TryRead(ref reader, out var ticks);
+        var success = RustTimestamp.TryRead(ref reader, out var ticks);
         value = new DateTimeOffset(ticks, TimeSpan.Zero);
-        return read;
+        return success;
     }
 }
 
@@ -70,17 +70,17 @@ internal readonly struct DateTimeCodec : IValueCodec<DateTime>
 {
     public static int MinimumSize => RustTimestamp.MinimumSize;
 
-    private static ReadOnlySpan<byte> Local => "+00:00"u8;
+    private static ReadOnlySpan<byte> LocalSuffix => "+00:00"u8;
 
-    private static ReadOnlySpan<byte> Unspecified => "-00:00"u8;
+    private static ReadOnlySpan<byte> UnspecifiedSuffix => "-00:00"u8;
 
     public static void Write(ref PostcardWriter writer, DateTime value)
     {
         // default(DateTime) is written with Z, for compatibility with existing data.
         if (value.Kind == DateTimeKind.Local)
-            Rfc3339.Write(ref writer, value.ToUniversalTime().Ticks, Local);
+            Rfc3339.Write(ref writer, value.ToUniversalTime().Ticks, LocalSuffix);
         else if (value.Kind == DateTimeKind.Unspecified && value.Ticks != 0)
-            Rfc3339.Write(ref writer, value.Ticks, Unspecified);
+            Rfc3339.Write(ref writer, value.Ticks, UnspecifiedSuffix);
         else
             Rfc3339.Write(ref writer, value.Ticks);
     }
@@ -93,8 +93,8 @@ internal readonly struct DateTimeCodec : IValueCodec<DateTime>
             return false;
         var text = reader.Slice(start, reader.Position);
         var isText = text[0] == text.Length - 1;
-        value = new DateTime(ticks, ticks == 0 || (isText && text.EndsWith(Unspecified)) ? DateTimeKind.Unspecified : DateTimeKind.Utc);
-        if (isText && text.EndsWith(Local))
+        value = new DateTime(ticks, ticks == 0 || (isText && text.EndsWith(UnspecifiedSuffix)) ? DateTimeKind.Unspecified : DateTimeKind.Utc);
+        if (isText && text.EndsWith(LocalSuffix))
             value = value.ToLocalTime();
         return true;
     }

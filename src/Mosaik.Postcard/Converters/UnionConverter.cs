@@ -29,9 +29,9 @@ internal sealed class UnionCase<TCase, TUnion>(
     public override bool TryRead(ref PostcardReader reader, bool isOutermost, [MaybeNullWhen(false)] out TUnion value)
     {
         value = default;
-        if (!(isOutermost ? converter.TryReadOutermost(ref reader, out var read) : converter.TryRead(ref reader, out read)))
+        if (!(isOutermost ? converter.TryReadOutermost(ref reader, out var caseValue) : converter.TryRead(ref reader, out caseValue)))
             return false;
-        value = marshaler.Marshal(read)!; // not null, because the decoded case is not null
+        value = marshaler.Marshal(caseValue)!; // not null, because the decoded case is not null
         return true;
     }
 }
@@ -54,7 +54,7 @@ internal sealed class UnionConverter<TUnion>(Getter<TUnion, int> getCaseIndex, U
             NullValue.Throw<TUnion>();
         var index = getCaseIndex(ref System.Runtime.CompilerServices.Unsafe.AsRef(in value));
         if ((uint)index >= (uint)cases.Length)
-            PostcardWriter.ThrowEncodeError($"{value.GetType().DisplayName()} is not a declared derived type (union case) of {typeof(TUnion).DisplayName()}.");
+            PostcardWriter.ThrowEncodeError($"{value.GetType().GetDisplayName()} is not a declared derived type (union case) of {typeof(TUnion).GetDisplayName()}.");
         var unionCase = cases[index];
         writer.WriteVariant(unionCase.Tag);
         unionCase.Write(ref writer, in value);
@@ -86,6 +86,6 @@ internal sealed class UnionConverter<TUnion>(Getter<TUnion, int> getCaseIndex, U
     }
 
     internal override LayoutNode Describe(LayoutBuilder builder) =>
-        new(NodeKind.Union, LayoutBuilder.NameOf(Type),
-            [.. cases.Select(c => builder.Member(LayoutBuilder.NameOf(c.Converter.Type), c.Converter, c.Tag))]);
+        new(NodeKind.Union, LayoutBuilder.GetTypeName(Type),
+            [.. cases.Select(c => builder.CreateMember(LayoutBuilder.GetTypeName(c.Converter.Type), c.Converter, c.Tag))]);
 }

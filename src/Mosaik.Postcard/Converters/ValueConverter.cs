@@ -39,6 +39,6 @@ internal class ValueConverter<T, TCodec> : PostcardConverter<T>
         new ValueMemberReader<TOwner, T, TCodec>(setter);
 
     internal override LayoutNode Describe(LayoutBuilder builder) => typeof(TCodec) == typeof(NullableStringCodec)
-        ? BuiltInLayouts.Of(typeof(T), builder) with { Size = BuiltInLayouts.NullableString }
-        : BuiltInLayouts.Of(typeof(T), builder);
+        ? BuiltInLayouts.CreateNode(typeof(T), builder) with { Size = BuiltInLayouts.NullableString }
+        : BuiltInLayouts.CreateNode(typeof(T), builder);
 }

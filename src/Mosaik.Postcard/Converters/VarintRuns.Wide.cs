@@ -9,9 +9,9 @@ namespace Mosaik.Postcard.Converters;
 internal static partial class VarintRuns
 {
     /// <summary>The number of integers written, or bytes read, per iteration of the AVX-512 loop.</summary>
-    private const int WideBlock = 32;
+    private const int WideBlockSize = 32;
 
-    private static bool IsWide => Avx512Vbmi2.IsSupported;
+    private static bool IsAvx512Supported => Avx512Vbmi2.IsSupported;
 
     // Returns the number of bytes written, or 0 if an integer needs more than two bytes.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -23,41 +23,41 @@ internal static partial class VarintRuns
         var lanes = Vector512.Create(lower, upper);
         if (IsSigned<T>())
             lanes = (lanes << 1) ^ (lanes.AsInt16() >> 15).AsUInt16();
-        var isLong = Vector512.GreaterThan(lanes, Vector512.Create((ushort)0x7F));
+        var needsTwoBytes = Vector512.GreaterThan(lanes, Vector512.Create((ushort)0x7F));
         var pairs = (lanes & Vector512.Create((ushort)0x7F))
             | ((lanes << 1) & Vector512.Create((ushort)0x7F00))
-            | (isLong & Vector512.Create((ushort)0x80));
-        var kept = isLong | Vector512.Create((ushort)0xFF);
-        Avx512Vbmi2.Compress(Vector512<byte>.Zero, kept.AsByte(), pairs.AsByte()).StoreUnsafe(ref destination);
-        return WideBlock + BitOperations.PopCount(isLong.ExtractMostSignificantBits());
+            | (needsTwoBytes & Vector512.Create((ushort)0x80));
+        var keepMask = needsTwoBytes | Vector512.Create((ushort)0xFF);
+        Avx512Vbmi2.Compress(Vector512<byte>.Zero, keepMask.AsByte(), pairs.AsByte()).StoreUnsafe(ref destination);
+        return WideBlockSize + BitOperations.PopCount(needsTwoBytes.ExtractMostSignificantBits());
     }
 
     // Returns the number of varints that end in this block. Returns 0 if a varint is longer than two bytes, or if canonical input is
     // required and a varint has an overlong encoding.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static int TryReadWide<T>(ref byte source, ref T destination, bool canonical)
+    private static int TryReadWide<T>(ref byte source, ref T destination, bool requireCanonical)
         where T : unmanaged
     {
         var bytes = Vector256.LoadUnsafe(ref source);
-        var before = Vector256.LoadUnsafe(ref Unsafe.Subtract(ref source, 1));
+        var previousBytes = Vector256.LoadUnsafe(ref Unsafe.Subtract(ref source, 1));
         var continuationBits = bytes.ExtractMostSignificantBits();
-        var previousContinuationBits = before.ExtractMostSignificantBits();
+        var previousContinuationBits = previousBytes.ExtractMostSignificantBits();
         if ((continuationBits & previousContinuationBits) != 0
-            || (canonical && (Vector256.Equals(bytes, Vector256<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0))
+            || (requireCanonical && (Vector256.Equals(bytes, Vector256<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0))
         {
             return 0;
         }
 
-        var last = Avx512BW.ConvertToVector512UInt16(bytes);
-        var low = Avx512BW.ConvertToVector512UInt16(before);
+        var finalBytes = Avx512BW.ConvertToVector512UInt16(bytes);
+        var lowBytes = Avx512BW.ConvertToVector512UInt16(previousBytes);
         var lanes = Vector512.ConditionalSelect(
-            Vector512.GreaterThan(low, Vector512.Create((ushort)0x7F)),
-            (last << 7) | (low & Vector512.Create((ushort)0x7F)),
-            last);
+            Vector512.GreaterThan(lowBytes, Vector512.Create((ushort)0x7F)),
+            (finalBytes << 7) | (lowBytes & Vector512.Create((ushort)0x7F)),
+            finalBytes);
         if (IsSigned<T>())
             lanes = (lanes >>> 1) ^ (Vector512<ushort>.Zero - (lanes & Vector512<ushort>.One));
-        var ends = Vector512.LessThan(last, Vector512.Create((ushort)0x80));
-        lanes = Avx512Vbmi2.Compress(Vector512<ushort>.Zero, ends, lanes);
+        var isFinalByte = Vector512.LessThan(finalBytes, Vector512.Create((ushort)0x80));
+        lanes = Avx512Vbmi2.Compress(Vector512<ushort>.Zero, isFinalByte, lanes);
         StoreWide(lanes.GetLower(), ref destination);
         StoreWide(lanes.GetUpper(), ref Unsafe.Add(ref destination, BlockSize));
         return BitOperations.PopCount(~continuationBits);
@@ -69,12 +69,12 @@ internal static partial class VarintRuns
     {
         if (Unsafe.SizeOf<T>() == sizeof(uint))
         {
-            var all = IsSigned<T>() ? Avx512F.ConvertToVector512Int32(v.AsInt16()) : Avx512F.ConvertToVector512Int32(v);
-            all.StoreUnsafe(ref Unsafe.As<T, int>(ref destination));
+            var widenedLanes = IsSigned<T>() ? Avx512F.ConvertToVector512Int32(v.AsInt16()) : Avx512F.ConvertToVector512Int32(v);
+            widenedLanes.StoreUnsafe(ref Unsafe.As<T, int>(ref destination));
             return;
         }
 
         Store(v.GetLower(), ref destination);
-        Store(v.GetUpper(), ref Unsafe.Add(ref destination, HalfBlock));
+        Store(v.GetUpper(), ref Unsafe.Add(ref destination, HalfBlockSize));
     }
 }

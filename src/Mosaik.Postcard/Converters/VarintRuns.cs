@@ -23,40 +23,40 @@ internal static partial class VarintRuns
     public const int BlockSize = 16;
 
     /// <summary>The length of the longest varint that this class writes.</summary>
-    public const int MaxNumberBytes = 2;
+    public const int MaxVarintBytes = 2;
 
-    private const int HalfBlock = BlockSize / 2;
+    private const int HalfBlockSize = BlockSize / 2;
     private const int PatternSize = 16;
-    private const ushort Limit = 1 << 14;
+    private const ushort TwoByteLimit = 1 << 14;
 
-    private static readonly byte[] PackPatterns = MakePatterns(packsBytes: true);
-    private static readonly byte[] GatherPatterns = MakePatterns(packsBytes: false);
+    private static readonly byte[] PackPatterns = CreatePatterns(packsBytes: true);
+    private static readonly byte[] GatherPatterns = CreatePatterns(packsBytes: false);
 
     public static bool IsSupported => Vector128.IsHardwareAccelerated && BitConverter.IsLittleEndian;
 
     /// <summary>
-    /// Writes whole blocks of integers. The destination needs <see cref="MaxNumberBytes"/> bytes per integer. <paramref name="used"/>
+    /// Writes whole blocks of integers. The destination needs <see cref="MaxVarintBytes"/> bytes per integer. <paramref name="byteCount"/>
     /// receives the number of bytes written.
     /// </summary>
     /// <returns>The number of integers written. Writing stops at a block that is incomplete or contains a value that is too large.</returns>
-    public static int Write<T>(ReadOnlySpan<T> numbers, Span<byte> destination, out int used)
+    public static int Write<T>(ReadOnlySpan<T> numbers, Span<byte> destination, out int byteCount)
         where T : unmanaged
     {
-        ArgumentOutOfRangeException.ThrowIfLessThan(destination.Length / MaxNumberBytes, numbers.Length, nameof(destination));
+        ArgumentOutOfRangeException.ThrowIfLessThan(destination.Length / MaxVarintBytes, numbers.Length, nameof(destination));
         ref var source = ref MemoryMarshal.GetReference(numbers);
         ref var bytes = ref MemoryMarshal.GetReference(destination);
         var count = 0;
-        used = 0;
-        for (int length; IsWide && numbers.Length - count >= WideBlock; count += WideBlock, used += length)
+        byteCount = 0;
+        for (int length; IsAvx512Supported && numbers.Length - count >= WideBlockSize; count += WideBlockSize, byteCount += length)
         {
-            length = TryWriteWide(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, used));
+            length = TryWriteWide(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, byteCount));
             if (length == 0)
                 break;
         }
 
-        for (int length; numbers.Length - count >= BlockSize; count += BlockSize, used += length)
+        for (int length; numbers.Length - count >= BlockSize; count += BlockSize, byteCount += length)
         {
-            length = TryWrite(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, used));
+            length = TryWrite(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, byteCount));
             if (length == 0)
                 break;
         }
@@ -71,9 +71,9 @@ internal static partial class VarintRuns
             return 0;
         if (IsSigned<T>())
             lanes = (lanes << 1) ^ (lanes.AsInt16() >> 15).AsUInt16();
-        var isLong = Vector256.GreaterThan(lanes.AsInt16(), Vector256.Create((short)0x7F)).AsUInt16();
-        var longs = isLong.ExtractMostSignificantBits();
-        if (longs == 0)
+        var needsTwoBytes = Vector256.GreaterThan(lanes.AsInt16(), Vector256.Create((short)0x7F)).AsUInt16();
+        var twoByteMask = needsTwoBytes.ExtractMostSignificantBits();
+        if (twoByteMask == 0)
         {
             Vector128.Narrow(lanes.GetLower(), lanes.GetUpper()).StoreUnsafe(ref destination);
             return BlockSize;
@@ -81,76 +81,76 @@ internal static partial class VarintRuns
 
         var pairs = (lanes & Vector256.Create((ushort)0x7F))
             | ((lanes << 1) & Vector256.Create((ushort)0x7F00))
-            | (isLong & Vector256.Create((ushort)0x80));
-        var first = longs & 0xFF;
-        var second = longs >> 8;
-        Shuffle(pairs.GetLower(), PackPatterns, first).StoreUnsafe(ref destination);
-        var length = HalfBlock + BitOperations.PopCount(first);
-        Shuffle(pairs.GetUpper(), PackPatterns, second).StoreUnsafe(ref destination, (nuint)length);
-        return length + HalfBlock + BitOperations.PopCount(second);
+            | (needsTwoBytes & Vector256.Create((ushort)0x80));
+        var lowerMask = twoByteMask & 0xFF;
+        var upperMask = twoByteMask >> 8;
+        Shuffle(pairs.GetLower(), PackPatterns, lowerMask).StoreUnsafe(ref destination);
+        var length = HalfBlockSize + BitOperations.PopCount(lowerMask);
+        Shuffle(pairs.GetUpper(), PackPatterns, upperMask).StoreUnsafe(ref destination, (nuint)length);
+        return length + HalfBlockSize + BitOperations.PopCount(upperMask);
     }
 
-    /// <summary>Reads as many integers as possible. <paramref name="used"/> receives the number of bytes consumed.</summary>
+    /// <summary>Reads as many integers as possible. <paramref name="byteCount"/> receives the number of bytes consumed.</summary>
     /// <returns>The number of integers read.</returns>
-    public static int Read<T>(ReadOnlySpan<byte> input, Span<T> numbers, bool canonical, out int used)
+    public static int Read<T>(ReadOnlySpan<byte> input, Span<T> numbers, bool requireCanonical, out int byteCount)
         where T : unmanaged
     {
         ref var source = ref MemoryMarshal.GetReference(input);
         ref var destination = ref MemoryMarshal.GetReference(numbers);
-        nuint at = 0;
+        nuint offset = 0;
         nuint count = 0;
-        while (at + BlockSize <= (uint)input.Length && count + BlockSize <= (uint)numbers.Length)
+        while (offset + BlockSize <= (uint)input.Length && count + BlockSize <= (uint)numbers.Length)
         {
             // The AVX-512 path loads the preceding byte, so it cannot start at offset 0.
-            if (IsWide && at > 0 && at + WideBlock <= (uint)input.Length && count + WideBlock <= (uint)numbers.Length)
+            if (IsAvx512Supported && offset > 0 && offset + WideBlockSize <= (uint)input.Length && count + WideBlockSize <= (uint)numbers.Length)
             {
-                var read = TryReadWide(ref Unsafe.Add(ref source, at), ref Unsafe.Add(ref destination, count), canonical);
-                if (read > 0)
+                var readCount = TryReadWide(ref Unsafe.Add(ref source, offset), ref Unsafe.Add(ref destination, count), requireCanonical);
+                if (readCount > 0)
                 {
-                    at += WideBlock;
-                    count += (uint)read;
+                    offset += WideBlockSize;
+                    count += (uint)readCount;
                     continue;
                 }
             }
 
-            var bytes = Vector128.LoadUnsafe(ref source, at);
+            var bytes = Vector128.LoadUnsafe(ref source, offset);
             // Load the byte that precedes each input byte. At offset 0, shift in a zero to avoid reading out of bounds.
-            var before = at == 0
+            var previousBytes = offset == 0
                 ? Vector128.Shuffle(bytes, Vector128.Create((byte)16, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14))
-                : Vector128.LoadUnsafe(ref source, at - 1);
+                : Vector128.LoadUnsafe(ref source, offset - 1);
             var continuationBits = bytes.ExtractMostSignificantBits();
-            var previousContinuationBits = before.ExtractMostSignificantBits();
+            var previousContinuationBits = previousBytes.ExtractMostSignificantBits();
             if ((continuationBits & previousContinuationBits) != 0
-                || (canonical && (Vector128.Equals(bytes, Vector128<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0))
+                || (requireCanonical && (Vector128.Equals(bytes, Vector128<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0))
                 break;
 
-            var last = Widen(bytes);
+            var finalBytes = Widen(bytes);
             if ((continuationBits | previousContinuationBits) == 0)
             {
-                last = ZigzagDecode<T>(last);
-                Store(last.GetLower(), ref Unsafe.Add(ref destination, count));
-                Store(last.GetUpper(), ref Unsafe.Add(ref destination, count + HalfBlock));
-                at += BlockSize;
+                finalBytes = ZigzagDecode<T>(finalBytes);
+                Store(finalBytes.GetLower(), ref Unsafe.Add(ref destination, count));
+                Store(finalBytes.GetUpper(), ref Unsafe.Add(ref destination, count + HalfBlockSize));
+                offset += BlockSize;
                 count += BlockSize;
                 continue;
             }
 
-            var low = Widen(before);
+            var lowBytes = Widen(previousBytes);
             var lanes = ZigzagDecode<T>(Vector256.ConditionalSelect(
-                Vector256.GreaterThan(low.AsInt16(), Vector256.Create((short)0x7F)).AsUInt16(),
-                (last << 7) | (low & Vector256.Create((ushort)0x7F)),
-                last));
-            var first = ~continuationBits & 0xFF;
-            var second = (~continuationBits >> 8) & 0xFF;
-            Store(Shuffle(lanes.GetLower(), GatherPatterns, first).AsUInt16(), ref Unsafe.Add(ref destination, count));
-            count += (uint)BitOperations.PopCount(first);
-            Store(Shuffle(lanes.GetUpper(), GatherPatterns, second).AsUInt16(), ref Unsafe.Add(ref destination, count));
-            count += (uint)BitOperations.PopCount(second);
-            at += BlockSize;
+                Vector256.GreaterThan(lowBytes.AsInt16(), Vector256.Create((short)0x7F)).AsUInt16(),
+                (finalBytes << 7) | (lowBytes & Vector256.Create((ushort)0x7F)),
+                finalBytes));
+            var lowerMask = ~continuationBits & 0xFF;
+            var upperMask = (~continuationBits >> 8) & 0xFF;
+            Store(Shuffle(lanes.GetLower(), GatherPatterns, lowerMask).AsUInt16(), ref Unsafe.Add(ref destination, count));
+            count += (uint)BitOperations.PopCount(lowerMask);
+            Store(Shuffle(lanes.GetUpper(), GatherPatterns, upperMask).AsUInt16(), ref Unsafe.Add(ref destination, count));
+            count += (uint)BitOperations.PopCount(upperMask);
+            offset += BlockSize;
         }
 
         // If the last byte starts an unfinished varint, leave it to the caller.
-        used = (int)(at > 0 && Unsafe.Add(ref source, at - 1) >= 0x80 ? at - 1 : at);
+        byteCount = (int)(offset > 0 && Unsafe.Add(ref source, offset - 1) >= 0x80 ? offset - 1 : offset);
         return (int)count;
     }
 
@@ -165,7 +165,7 @@ internal static partial class VarintRuns
         if (Unsafe.SizeOf<T>() == sizeof(ushort))
         {
             lanes = Vector256.LoadUnsafe(ref Unsafe.As<T, ushort>(ref source));
-            return FitInTwoBytes(IsSigned<T>() ? lanes + Vector256.Create((ushort)(Limit / 2)) : lanes);
+            return FitInTwoBytes(IsSigned<T>() ? lanes + Vector256.Create((ushort)(TwoByteLimit / 2)) : lanes);
         }
 
         if (Unsafe.SizeOf<T>() == sizeof(uint))
@@ -173,7 +173,7 @@ internal static partial class VarintRuns
             ref var words = ref Unsafe.As<T, uint>(ref source);
             var (a, b) = (Vector256.LoadUnsafe(ref words), Vector256.LoadUnsafe(ref words, 8));
             lanes = Vector256.Narrow(a, b);
-            var bias = Vector256.Create(IsSigned<T>() ? Limit / 2u : 0);
+            var bias = Vector256.Create(IsSigned<T>() ? TwoByteLimit / 2u : 0);
             return FitInTwoBytes((a + bias) | (b + bias));
         }
         else
@@ -182,7 +182,7 @@ internal static partial class VarintRuns
             var (a, b) = (Vector256.LoadUnsafe(ref words), Vector256.LoadUnsafe(ref words, 4));
             var (c, d) = (Vector256.LoadUnsafe(ref words, 8), Vector256.LoadUnsafe(ref words, 12));
             lanes = Vector256.Narrow(Vector256.Narrow(a, b), Vector256.Narrow(c, d));
-            var bias = Vector256.Create(IsSigned<T>() ? Limit / 2u : 0UL);
+            var bias = Vector256.Create(IsSigned<T>() ? TwoByteLimit / 2u : 0UL);
             return FitInTwoBytes((a + bias) | (b + bias) | (c + bias) | (d + bias));
         }
     }
@@ -190,7 +190,7 @@ internal static partial class VarintRuns
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static bool FitInTwoBytes<T>(Vector256<T> numbers)
         where T : unmanaged, INumber<T> =>
-        (numbers & Vector256.Create(T.CreateTruncating(-Limit))) == Vector256<T>.Zero;
+        (numbers & Vector256.Create(T.CreateTruncating(-TwoByteLimit))) == Vector256<T>.Zero;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static Vector256<ushort> Widen(Vector128<byte> bytes)
@@ -214,8 +214,8 @@ internal static partial class VarintRuns
     {
         if (Unsafe.SizeOf<T>() == sizeof(uint) && Avx2.IsSupported)
         {
-            var all = IsSigned<T>() ? Avx2.ConvertToVector256Int32(v.AsInt16()) : Avx2.ConvertToVector256Int32(v);
-            all.StoreUnsafe(ref Unsafe.As<T, int>(ref destination));
+            var widenedLanes = IsSigned<T>() ? Avx2.ConvertToVector256Int32(v.AsInt16()) : Avx2.ConvertToVector256Int32(v);
+            widenedLanes.StoreUnsafe(ref Unsafe.As<T, int>(ref destination));
             return;
         }
 
@@ -248,12 +248,12 @@ internal static partial class VarintRuns
         }
 
         ref var wide = ref Unsafe.As<T, ulong>(ref destination);
-        StoreWide<T>(v.Lower, ref wide);
-        StoreWide<T>(v.Upper, ref Unsafe.Add(ref wide, 4));
+        StoreAsUInt64<T>(v.Lower, ref wide);
+        StoreAsUInt64<T>(v.Upper, ref Unsafe.Add(ref wide, 4));
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static void StoreWide<T>(Vector128<uint> v, ref ulong destination)
+    private static void StoreAsUInt64<T>(Vector128<uint> v, ref ulong destination)
     {
         if (IsSigned<T>())
         {
@@ -279,19 +279,19 @@ internal static partial class VarintRuns
     /// Builds a shuffle pattern for each 8-bit lane mask. A lane whose bit is set keeps both bytes. Any other lane keeps its low byte if
     /// <paramref name="packsBytes"/> is true, and is dropped otherwise. The rest of each pattern is unused.
     /// </summary>
-    private static byte[] MakePatterns(bool packsBytes)
+    private static byte[] CreatePatterns(bool packsBytes)
     {
         var patterns = new byte[256 * PatternSize];
         for (var mask = 0; mask < 256; mask++)
         {
-            var at = mask * PatternSize;
-            for (var lane = 0; lane < HalfBlock; lane++)
+            var offset = mask * PatternSize;
+            for (var lane = 0; lane < HalfBlockSize; lane++)
             {
                 var isSet = (mask & (1 << lane)) != 0;
                 if (isSet || packsBytes)
-                    patterns[at++] = (byte)(2 * lane);
+                    patterns[offset++] = (byte)(2 * lane);
                 if (isSet)
-                    patterns[at++] = (byte)((2 * lane) + 1);
+                    patterns[offset++] = (byte)((2 * lane) + 1);
             }
         }
 

@@ -21,10 +21,10 @@ internal static class WireOrder<T>
             var prefixLength = left.CommonPrefixLength(right);
             return prefixLength == left.Length || prefixLength == right.Length
                 ? left.Length.CompareTo(right.Length)
-                : Weight(left[prefixLength]).CompareTo(Weight(right[prefixLength]));
+                : GetSortKey(left[prefixLength]).CompareTo(GetSortKey(right[prefixLength]));
         }
 
         // In UTF-8, supplementary characters (surrogate pairs) sort after all others.
-        private static int Weight(char codeUnit) => char.IsSurrogate(codeUnit) ? codeUnit + char.MaxValue : codeUnit;
+        private static int GetSortKey(char codeUnit) => char.IsSurrogate(codeUnit) ? codeUnit + char.MaxValue : codeUnit;
     }
 }

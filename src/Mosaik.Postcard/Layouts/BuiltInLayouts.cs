@@ -18,31 +18,31 @@ internal static class BuiltInLayouts
     /// </summary>
     public const int NullableString = 1, Utf16Char = 2, NonNullJson = 3, ObjectJson = 4, ArrayJson = 5;
 
-    public static LayoutNode Of(Type type, LayoutBuilder builder) =>
-        type == typeof(short) ? Integer(NodeKind.Signed, "short", 16)
-        : type == typeof(int) ? Integer(NodeKind.Signed, "int", 32)
-        : type == typeof(long) || type == typeof(nint) ? Integer(NodeKind.Signed, "long", 64)
-        : type == typeof(Int128) ? Integer(NodeKind.Signed, "Int128", 128)
-        : type == typeof(ushort) ? Integer(NodeKind.Unsigned, "ushort", 16)
-        : type == typeof(uint) ? Integer(NodeKind.Unsigned, "uint", 32)
-        : type == typeof(ulong) || type == typeof(nuint) ? Integer(NodeKind.Unsigned, "ulong", 64)
-        : type == typeof(UInt128) ? Integer(NodeKind.Unsigned, "UInt128", 128)
-        : IsBuffer(type) ? builder.Container(NodeKind.Sequence, BuiltInConverters.Find(typeof(byte))!) // byte is built in
-        : new LayoutNode(NodeKind.Scalar, NameOf(type), [], VariantOf(type));
+    public static LayoutNode CreateNode(Type type, LayoutBuilder builder) =>
+        type == typeof(short) ? CreateIntegerNode(NodeKind.Signed, "short", 16)
+        : type == typeof(int) ? CreateIntegerNode(NodeKind.Signed, "int", 32)
+        : type == typeof(long) || type == typeof(nint) ? CreateIntegerNode(NodeKind.Signed, "long", 64)
+        : type == typeof(Int128) ? CreateIntegerNode(NodeKind.Signed, "Int128", 128)
+        : type == typeof(ushort) ? CreateIntegerNode(NodeKind.Unsigned, "ushort", 16)
+        : type == typeof(uint) ? CreateIntegerNode(NodeKind.Unsigned, "uint", 32)
+        : type == typeof(ulong) || type == typeof(nuint) ? CreateIntegerNode(NodeKind.Unsigned, "ulong", 64)
+        : type == typeof(UInt128) ? CreateIntegerNode(NodeKind.Unsigned, "UInt128", 128)
+        : IsBuffer(type) ? builder.CreateContainer(NodeKind.Sequence, BuiltInConverters.Find(typeof(byte))!) // byte is built in
+        : new LayoutNode(NodeKind.Scalar, GetScalarName(type), [], GetScalarVariant(type));
 
-    private static int VariantOf(Type type) =>
+    private static int GetScalarVariant(Type type) =>
         type == typeof(char) ? Utf16Char
         : type == typeof(JsonNode) ? NonNullJson
         : type == typeof(JsonObject) ? ObjectJson
         : type == typeof(JsonArray) ? ArrayJson
         : 0;
 
-    private static LayoutNode Integer(NodeKind kind, string name, int bits) => new(kind, name, [], bits);
+    private static LayoutNode CreateIntegerNode(NodeKind kind, string name, int bits) => new(kind, name, [], bits);
 
     private static bool IsBuffer(Type type) =>
         type == typeof(byte[]) || type == typeof(Memory<byte>) || type == typeof(ReadOnlyMemory<byte>) || type == typeof(ImmutableArray<byte>);
 
-    private static string NameOf(Type type) =>
+    private static string GetScalarName(Type type) =>
         type == typeof(bool) ? "bool"
         : type == typeof(byte) ? "byte"
         : type == typeof(sbyte) ? "sbyte"

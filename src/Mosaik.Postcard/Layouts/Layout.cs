@@ -25,7 +25,7 @@ internal sealed class Layout : IEquatable<Layout>
     /// <summary>The serialized layout. It cannot be decoded if it is larger than <see cref="LayoutCodec.MaxBytes"/>.</summary>
     public ReadOnlyMemory<byte> Encoded => _encoded ??= LayoutCodec.Encode(this);
 
-    public static Layout Of(params ReadOnlySpan<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
+    public static Layout Create(params ReadOnlySpan<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
         new LayoutBuilder().Build(roles);
 
     /// <summary>
@@ -33,9 +33,9 @@ internal sealed class Layout : IEquatable<Layout>
     /// this method if the group, collection or stream id is derived from the type names. The omitted types cannot change without changing
     /// their names, and therefore the id.
     /// </summary>
-    public static Layout? OfTypesWithMembers(IEnumerable<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
-        roles.Where(static role => Of(role).Nodes.Any(static node => node.IsTagged || node.Kind == NodeKind.Record)).ToArray() is [_, ..] described
-            ? Of(described)
+    public static Layout? CreateForCompositeTypes(IEnumerable<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
+        roles.Where(static role => Create(role).Nodes.Any(static node => node.IsTagged || node.Kind == NodeKind.Record)).ToArray() is [_, ..] compositeRoles
+            ? Create(compositeRoles)
             : null;
 
     /// <summary>Decodes untrusted bytes. Returns null if they are malformed or too large.</summary>
@@ -46,13 +46,13 @@ internal sealed class Layout : IEquatable<Layout>
     /// conflicting member and suggests a fix. For <see cref="LayoutUse.Message"/> roles, <paramref name="other"/> describes the sender.
     /// Roles that exist in only one layout are ignored.
     /// </summary>
-    public string? FindConflict(Layout other) => Equals(other) ? null : new LayoutCheck(this, other).Run();
+    public string? FindConflict(Layout other) => Equals(other) ? null : new LayoutCompatibilityChecker(this, other).FindConflict();
 
     /// <summary>
     /// Returns a copy of this layout that also includes all members that exist only in <paramref name="other"/>. The layouts must be
     /// compatible.
     /// </summary>
-    public Layout Merge(Layout other) => Equals(other) ? this : new LayoutMerge(this, other).Run();
+    public Layout Merge(Layout other) => Equals(other) ? this : new LayoutMerger(this, other).Run();
 
     public LayoutMember? FindRole(string role) => Roles.FirstOrDefault(member => member.Name == role);
 
@@ -63,5 +63,5 @@ internal sealed class Layout : IEquatable<Layout>
     public override int GetHashCode() => Encoded.Length;
 
     /// <summary>Formats the types for display, one member per line.</summary>
-    public override string ToString() => LayoutText.Of(this);
+    public override string ToString() => LayoutText.Format(this);
 }

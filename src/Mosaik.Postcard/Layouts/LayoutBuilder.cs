@@ -9,20 +9,20 @@ namespace Mosaik.Postcard.Layouts;
 internal sealed class LayoutBuilder
 {
     private readonly Dictionary<PostcardConverter, int> _indexes = new(ReferenceEqualityComparer.Instance);
-    private readonly Dictionary<int, int> _options = [];
+    private readonly Dictionary<int, int> _optionNodeIndexes = [];
     private readonly List<LayoutNode?> _nodes = [null];
 
     /// <summary>The converters, by node index. The root node and the Option nodes that wrap nullable references have no converter.</summary>
     public List<PostcardConverter?> Converters { get; } = [null];
 
-    public static string NameOf(Type type) => LayoutCodec.Truncate(type.Name.Split('`')[0]);
+    public static string GetTypeName(Type type) => LayoutCodec.TruncateName(type.Name.Split('`')[0]);
 
     public Layout Build(ReadOnlySpan<(string Role, LayoutUse Use, PostcardConverter Converter)> roles)
     {
         var members = ImmutableArray.CreateBuilder<LayoutMember>();
         foreach (var (role, use, converter) in roles)
         {
-            members.Add(Member(role, converter, (ulong)use));
+            members.Add(CreateMember(role, converter, (ulong)use));
             if (use != LayoutUse.Key)
                 AddDefaults(members[^1].Type, []);
         }
@@ -31,27 +31,27 @@ internal sealed class LayoutBuilder
         return new Layout([.. _nodes.OfType<LayoutNode>()]);
     }
 
-    public LayoutMember Member(string name, PostcardConverter converter, ulong tag = 0) => new(LayoutCodec.Truncate(name), Add(converter), tag);
+    public LayoutMember CreateMember(string name, PostcardConverter converter, ulong tag = 0) => new(LayoutCodec.TruncateName(name), GetOrAddNode(converter), tag);
 
     /// <summary>Creates the node for a collection or option type. The node's members describe the element types.</summary>
-    public LayoutNode Container(NodeKind kind, params PostcardConverter[] elements) => new(kind, "", [.. elements.Select(e => Member("", e))]);
+    public LayoutNode CreateContainer(NodeKind kind, params PostcardConverter[] elements) => new(kind, "", [.. elements.Select(e => CreateMember("", e))]);
 
     /// <summary>Describes a record's member. With <paramref name="isOption"/>, wraps its type in an Option node.</summary>
-    public LayoutMember Member(string name, PostcardConverter converter, bool isOption)
+    public LayoutMember CreateMember(string name, PostcardConverter converter, bool isOption)
     {
-        var member = Member(name, converter);
+        var member = CreateMember(name, converter);
         if (!isOption)
             return member;
-        if (_options.TryAdd(member.Type, _nodes.Count))
+        if (_optionNodeIndexes.TryAdd(member.Type, _nodes.Count))
         {
             _nodes.Add(new LayoutNode(NodeKind.Option, "", [new LayoutMember("", member.Type)]));
             Converters.Add(null);
         }
 
-        return member with { Type = _options[member.Type] };
+        return member with { Type = _optionNodeIndexes[member.Type] };
     }
 
-    private int Add(PostcardConverter converter)
+    private int GetOrAddNode(PostcardConverter converter)
     {
         while (converter.Inner is { } inner)
             converter = inner;
@@ -69,15 +69,15 @@ internal sealed class LayoutBuilder
 
     // Records the default values for top-level records only. Nested records never use defaults, and evaluating defaults runs application
     // constructors.
-    private void AddDefaults(int index, HashSet<int> seen)
+    private void AddDefaults(int index, HashSet<int> visitedNodes)
     {
-        if (!seen.Add(index))
+        if (!visitedNodes.Add(index))
             return;
         var node = _nodes[index]!; // all nodes are complete
         if (node.Kind == NodeKind.Union)
         {
             foreach (var member in node.Members)
-                AddDefaults(member.Type, seen);
+                AddDefaults(member.Type, visitedNodes);
         }
         else if (Converters[index]?.Defaults is { } defaults)
         {

@@ -13,10 +13,10 @@ internal static class LayoutCodec
 
     private const int MaxNameLength = 200;
     private const byte Version = 1;
-    private const byte HasDefault = 1, MayBeAbsent = 2, IsRemoved = 4;
+    private const byte HasDefaultFlag = 1, MayBeAbsentFlag = 2, IsRemovedFlag = 4;
 
     /// <summary>Truncates a name to the length that readers accept.</summary>
-    public static string Truncate(string name) =>
+    public static string TruncateName(string name) =>
         name.Length <= MaxNameLength ? name : name[..(char.IsHighSurrogate(name[MaxNameLength - 1]) ? MaxNameLength - 1 : MaxNameLength)];
 
     public static byte[] Encode(Layout layout)
@@ -36,13 +36,13 @@ internal static class LayoutCodec
                 writer.WriteCount(member.Type + 1);
                 writer.WriteUInt64(member.Tag);
                 writer.WriteByte(
-                    (byte)((member.Default is null ? 0 : HasDefault) | (member.MayBeAbsent ? MayBeAbsent : 0) | (member.IsRemoved ? IsRemoved : 0)));
+                    (byte)((member.Default is null ? 0 : HasDefaultFlag) | (member.MayBeAbsent ? MayBeAbsentFlag : 0) | (member.IsRemoved ? IsRemovedFlag : 0)));
                 if (member.Default is { } bytes)
                     writer.WriteBytes(bytes);
             }
         }
 
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
     public static Layout? Decode(ReadOnlySpan<byte> bytes)
@@ -72,14 +72,14 @@ internal static class LayoutCodec
         {
             var value = ReadOnlySpan<byte>.Empty;
             if (ReadName(ref reader) is not { } member || !reader.TryReadUInt32(out var type) || type > nodeCount
-                || !reader.TryReadUInt64(out var tag) || !reader.TryReadByte(out var flags) || flags > (HasDefault | MayBeAbsent | IsRemoved)
-                || ((flags & HasDefault) != 0 && !reader.TryReadBytes(out value)))
+                || !reader.TryReadUInt64(out var tag) || !reader.TryReadByte(out var flags) || flags > (HasDefaultFlag | MayBeAbsentFlag | IsRemovedFlag)
+                || ((flags & HasDefaultFlag) != 0 && !reader.TryReadBytes(out value)))
                 return null;
             members.Add(new LayoutMember(member, (int)type - 1, tag)
             {
-                Default = (flags & HasDefault) != 0 ? value.ToArray() : null,
-                MayBeAbsent = (flags & MayBeAbsent) != 0,
-                IsRemoved = (flags & IsRemoved) != 0,
+                Default = (flags & HasDefaultFlag) != 0 ? value.ToArray() : null,
+                MayBeAbsent = (flags & MayBeAbsentFlag) != 0,
+                IsRemoved = (flags & IsRemovedFlag) != 0,
             });
         }
 

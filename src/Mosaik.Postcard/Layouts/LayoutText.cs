@@ -8,17 +8,17 @@ internal static class LayoutText
 {
     private const int MaxShownDepth = 4;
 
-    public static string Of(Layout layout)
+    public static string Format(Layout layout)
     {
         var text = new StringBuilder();
         foreach (var role in layout.Roles)
-            text.Append(CultureInfo.InvariantCulture, $"{role.Name}: {NameOf(layout, role.Type)}\n");
+            text.Append(CultureInfo.InvariantCulture, $"{role.Name}: {FormatTypeName(layout, role.Type)}\n");
         foreach (var node in layout.Nodes.Where(static node => node.Kind == NodeKind.Record || node.IsTagged))
         {
             text.Append(CultureInfo.InvariantCulture, $"{node.Kind.ToString().ToLowerInvariant()} {node.Name}\n");
             foreach (var member in node.Members)
             {
-                text.Append("  ").Append(node.IsTagged ? $"{member.Name} = {Number(member.Tag)}" : $"{NameOf(layout, member.Type)} {member.Name}");
+                text.Append("  ").Append(node.IsTagged ? $"{member.Name} = {FormatTag(member.Tag)}" : $"{FormatTypeName(layout, member.Type)} {member.Name}");
                 if (member.Default is { } bytes)
                     text.Append(" (default 0x").Append(Convert.ToHexStringLower(bytes)).Append(')');
                 text.Append(member.IsRemoved ? " (removed)\n" : "\n");
@@ -28,25 +28,25 @@ internal static class LayoutText
         return text.ToString();
     }
 
-    public static string Number(ulong tag) => ((long)tag).ToString(CultureInfo.InvariantCulture);
+    public static string FormatTag(ulong tag) => ((long)tag).ToString(CultureInfo.InvariantCulture);
 
     /// <summary>Formats a type's name in C# syntax.</summary>
-    public static string NameOf(Layout layout, int type) => NameOf(layout, type, 0);
+    public static string FormatTypeName(Layout layout, int type) => FormatTypeName(layout, type, 0);
 
-    private static string NameOf(Layout layout, int type, int depth)
+    private static string FormatTypeName(Layout layout, int type, int depth)
     {
         var node = layout.Nodes[type];
         return depth == MaxShownDepth ? "…" : node.Kind switch
         {
-            NodeKind.Option => $"{Element(0)}?",
-            NodeKind.Sequence => $"{Element(0)}[]",
-            NodeKind.Set => $"Set<{Element(0)}>",
-            NodeKind.Array => string.Create(CultureInfo.InvariantCulture, $"{Element(0)}[{node.Size}]"),
-            NodeKind.Map => $"Dictionary<{Element(0)}, {Element(1)}>",
+            NodeKind.Option => $"{FormatElement(0)}?",
+            NodeKind.Sequence => $"{FormatElement(0)}[]",
+            NodeKind.Set => $"Set<{FormatElement(0)}>",
+            NodeKind.Array => string.Create(CultureInfo.InvariantCulture, $"{FormatElement(0)}[{node.Size}]"),
+            NodeKind.Map => $"Dictionary<{FormatElement(0)}, {FormatElement(1)}>",
             NodeKind.Opaque => $"{node.Name} (custom converter)",
             _ => node.Name,
         };
 
-        string Element(int index) => NameOf(layout, node.Members[index].Type, depth + 1);
+        string FormatElement(int index) => FormatTypeName(layout, node.Members[index].Type, depth + 1);
     }
 }

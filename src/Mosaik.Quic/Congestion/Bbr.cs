@@ -13,7 +13,7 @@ internal enum BbrPhase
     ProbeBandwidth,
 
     /// <summary>Briefly reduces the bytes in flight to measure the RTT without queuing delay.</summary>
-    ProbeRoundTrip,
+    ProbeRtt,
 }
 
 /// <summary>BBR (draft-cardwell-iccrg-bbr-congestion-control-00): sends at the path's measured delivery rate.</summary>
@@ -32,31 +32,31 @@ internal sealed class Bbr : CongestionController
     private const double WindowGain = 2;
     private const double ProbeGain = 1.25;
     private const double PacingMargin = 0.99;           // slightly below the estimate, so that a standing queue drains
-    private const int CyclePhases = 8;
+    private const int CyclePhaseCount = 8;
     private const int FilterRounds = 10;
-    private const int RoundsWithoutGrowth = 3;
-    private const int SmallestWindowDatagrams = 4;
+    private const int MaxRoundsWithoutGrowth = 3;
+    private const int MinWindowDatagrams = 4;
     private const int HeavyLossDatagrams = 8;
-    private const double HeavyLossShare = 0.1;
+    private const double HeavyLossRatio = 0.1;
     private const double HeavyLossFactor = 0.7;
     private static readonly TimeSpan MinRttLifetime = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan RoundTripProbeTime = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan LongestBurst = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ProbeRttDuration = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MaxAckBurstDuration = TimeSpan.FromMilliseconds(100);
 
-    private readonly DeliveryRate _rate;
-    private readonly RecentMaximum _bandwidth = new(FilterRounds);      // bytes per tick
-    private readonly RecentMaximum _burstBytes = new(FilterRounds);
+    private readonly DeliveryRateEstimator _rateEstimator;
+    private readonly WindowedMaxFilter _bandwidth = new(FilterRounds);      // bytes per tick
+    private readonly WindowedMaxFilter _extraAckedBytes = new(FilterRounds);
     private (TimeSpan Shortest, TimeSpan SeenAt)? _minRtt;
     private (long Number, long Delivered, long Lost) _round;
-    private (TimeSpan Start, long Bytes) _burst;
+    private (TimeSpan Start, long Bytes) _ackBurst;
     private (double Bandwidth, int Rounds) _plateau;
     private (int Phase, TimeSpan Start) _cycle;
-    private (TimeSpan? End, long Round, long WindowBefore) _probe;
+    private (TimeSpan? End, long Round, long WindowBefore) _rttProbe;
     private bool _isPathFull;
     private long _windowLimit = long.MaxValue;
 
     public Bbr(int maxDatagramSize = 1200)
-        : base(maxDatagramSize) => Rate = _rate = new DeliveryRate();
+        : base(maxDatagramSize) => RateEstimator = _rateEstimator = new DeliveryRateEstimator();
 
     public BbrPhase Phase { get; private set; }
 
@@ -64,11 +64,11 @@ internal sealed class Bbr : CongestionController
     public double BytesPerSecond => _bandwidth.Value * TimeSpan.TicksPerSecond;
 
     /// <summary>The minimum RTT, but at least one timer tick, because the window must last until the next tick.</summary>
-    private TimeSpan MinRtt => _minRtt is { Shortest: var shortest } && shortest > Pacer.MinPacedRtt ? shortest : Pacer.MinPacedRtt;
+    private TimeSpan MinRtt => _minRtt is { Shortest: var minRtt } && minRtt > Pacer.MinPacedRtt ? minRtt : Pacer.MinPacedRtt;
 
     private long BandwidthDelayProduct => (long)(_bandwidth.Value * MinRtt.Ticks);
 
-    private long SmallestWindow => (long)SmallestWindowDatagrams * MaxDatagramSize;
+    private long MinWindow => (long)MinWindowDatagrams * MaxDatagramSize;
 
     private double PacingGain => Phase switch
     {
@@ -82,19 +82,19 @@ internal sealed class Bbr : CongestionController
     /// <inheritdoc/>
     public override void OnAcknowledged(TimeSpan now, TimeSpan newestTimeSent, long bytes, TimeSpan smoothedRtt, TimeSpan? sample = null)
     {
-        var isStale = now - _minRtt?.SeenAt > MinRttLifetime;
-        if (sample is { } rtt && (isStale || !(rtt > _minRtt?.Shortest)))
+        var isMinRttExpired = now - _minRtt?.SeenAt > MinRttLifetime;
+        if (sample is { } rtt && (isMinRttExpired || !(rtt > _minRtt?.Shortest)))
             _minRtt = (rtt, now);
-        if (_rate.TrySample(now, newestTimeSent, bytes, out var delivery))
+        if (_rateEstimator.TrySample(now, newestTimeSent, bytes, out var delivery))
             OnDelivery(delivery);
         if (_minRtt is null)
             return;
-        MeasureBurst(now, bytes);
-        if (isStale && sample is not null && Phase != BbrPhase.ProbeRoundTrip)
-            (Phase, _probe) = (BbrPhase.ProbeRoundTrip, (null, 0, Window));
-        Advance(now);
-        SetWindow(bytes);
-        var rate = Math.Max(PacingGain * PacingMargin * _bandwidth.Value, (double)SmallestWindow / MinRtt.Ticks);
+        MeasureAckBurst(now, bytes);
+        if (isMinRttExpired && sample is not null && Phase != BbrPhase.ProbeRtt)
+            (Phase, _rttProbe) = (BbrPhase.ProbeRtt, (null, 0, Window));
+        UpdatePhase(now);
+        UpdateWindow(bytes);
+        var rate = Math.Max(PacingGain * PacingMargin * _bandwidth.Value, (double)MinWindow / MinRtt.Ticks);
         // Until the path has been saturated once, a low rate only means that the sender was application-limited.
         PacingRate = _isPathFull ? rate : Math.Max(rate, PacingRate > 0 ? PacingRate : StartupGain * Window / MinRtt.Ticks);
     }
@@ -107,7 +107,7 @@ internal sealed class Bbr : CongestionController
     }
 
     /// <inheritdoc/>
-    public override void OnPersistentCongestion() => Window = SmallestWindow;
+    public override void OnPersistentCongestion() => Window = MinWindow;
 
     private void OnDelivery(in RateSample delivery)
     {
@@ -124,39 +124,39 @@ internal sealed class Bbr : CongestionController
         if (!endsRound || _isPathFull || delivery.IsAppLimited)
             return;
         _plateau = _bandwidth.Value >= _plateau.Bandwidth * ProbeGain ? (_bandwidth.Value, 0) : (_plateau.Bandwidth, _plateau.Rounds + 1);
-        _isPathFull = _plateau.Rounds >= RoundsWithoutGrowth;
+        _isPathFull = _plateau.Rounds >= MaxRoundsWithoutGrowth;
     }
 
     private void EndRound()
     {
-        var delivered = _rate.Delivered - _round.Delivered;
-        if (_round.Lost >= (long)HeavyLossDatagrams * MaxDatagramSize && _round.Lost > HeavyLossShare * (delivered + _round.Lost))
+        var deliveredBytes = _rateEstimator.Delivered - _round.Delivered;
+        if (_round.Lost >= (long)HeavyLossDatagrams * MaxDatagramSize && _round.Lost > HeavyLossRatio * (deliveredBytes + _round.Lost))
         {
             // The bytes delivered in one round trip equal the capacity of the path plus its queue.
-            _windowLimit = Math.Max(delivered, (long)(Math.Min(Window, _windowLimit) * HeavyLossFactor));
+            _windowLimit = Math.Max(deliveredBytes, (long)(Math.Min(Window, _windowLimit) * HeavyLossFactor));
             _isPathFull = true;
             CongestionEvents++;
         }
-        _round = (_round.Number + 1, _rate.Delivered, 0);
+        _round = (_round.Number + 1, _rateEstimator.Delivered, 0);
     }
 
     /// <summary>
     /// Measures how many more bytes were acknowledged than the bandwidth estimate predicts. Radio links and busy receivers send ACKs in
     /// bursts, so the window needs these extra bytes to keep sending between bursts.
     /// </summary>
-    private void MeasureBurst(TimeSpan now, long bytes)
+    private void MeasureAckBurst(TimeSpan now, long bytes)
     {
-        var expected = _bandwidth.Value * (now - _burst.Start).Ticks;
-        if (_burst.Bytes <= expected)
-            (_burst, expected) = ((now, 0), 0);
-        _burst.Bytes += bytes;
-        _burstBytes.Add(_round.Number, Math.Min(_burst.Bytes - expected, Window));
+        var expectedBytes = _bandwidth.Value * (now - _ackBurst.Start).Ticks;
+        if (_ackBurst.Bytes <= expectedBytes)
+            (_ackBurst, expectedBytes) = ((now, 0), 0);
+        _ackBurst.Bytes += bytes;
+        _extraAckedBytes.Add(_round.Number, Math.Min(_ackBurst.Bytes - expectedBytes, Window));
     }
 
-    private void Advance(TimeSpan now)
+    private void UpdatePhase(TimeSpan now)
     {
         var isPhaseOver = now - _cycle.Start > MinRtt;
-        var isQueueEmpty = BytesInFlight <= Math.Max(BandwidthDelayProduct, SmallestWindow);
+        var isQueueEmpty = BytesInFlight <= Math.Max(BandwidthDelayProduct, MinWindow);
         switch (Phase)
         {
             case BbrPhase.Startup when _isPathFull:
@@ -166,44 +166,44 @@ internal sealed class Bbr : CongestionController
                 BeginCycle(now);
                 break;
             case BbrPhase.ProbeBandwidth when isPhaseOver || (_cycle.Phase == 1 && isQueueEmpty):
-                _cycle = ((_cycle.Phase + 1) % CyclePhases, now);
+                _cycle = ((_cycle.Phase + 1) % CyclePhaseCount, now);
                 if (_cycle.Phase == 0 && Window >= _windowLimit)
                     _windowLimit = (long)(_windowLimit * ProbeGain);
                 break;
-            case BbrPhase.ProbeRoundTrip:
-                ProbeRoundTrip(now);
+            case BbrPhase.ProbeRtt:
+                ProbeRtt(now);
                 break;
         }
     }
 
     /// <summary>Starts at a pseudo-random phase (the low bits of the time), so that flows that start together do not probe together.</summary>
     private void BeginCycle(TimeSpan now) =>
-        (Phase, _cycle) = (BbrPhase.ProbeBandwidth, (2 + (int)((ulong)now.Ticks % (CyclePhases - 2)), now));
+        (Phase, _cycle) = (BbrPhase.ProbeBandwidth, (2 + (int)((ulong)now.Ticks % (CyclePhaseCount - 2)), now));
 
-    private void ProbeRoundTrip(TimeSpan now)
+    private void ProbeRtt(TimeSpan now)
     {
-        _rate.OnAppLimited(BytesInFlight);
-        if (_probe.End is null && BytesInFlight <= Math.Max(BandwidthDelayProduct / 2, SmallestWindow))
-            (_probe.End, _probe.Round) = (now + RoundTripProbeTime, _round.Number);
-        if (!(now >= _probe.End) || _round.Number == _probe.Round)
+        _rateEstimator.OnAppLimited(BytesInFlight);
+        if (_rttProbe.End is null && BytesInFlight <= Math.Max(BandwidthDelayProduct / 2, MinWindow))
+            (_rttProbe.End, _rttProbe.Round) = (now + ProbeRttDuration, _round.Number);
+        if (!(now >= _rttProbe.End) || _round.Number == _rttProbe.Round)
             return;
         _minRtt = (_minRtt.GetValueOrDefault().Shortest, now);
-        Window = Math.Max(Window, _probe.WindowBefore);
+        Window = Math.Max(Window, _rttProbe.WindowBefore);
         if (_isPathFull)
             BeginCycle(now);
         else
             Phase = BbrPhase.Startup;
     }
 
-    private void SetWindow(long acknowledged)
+    private void UpdateWindow(long ackedBytes)
     {
         var gain = Phase is BbrPhase.Startup or BbrPhase.Drain ? StartupGain : WindowGain;
-        var bursts = Math.Min(_burstBytes.Value, _bandwidth.Value * LongestBurst.Ticks);
-        var target = (long)((gain * BandwidthDelayProduct) + bursts) + ((long)Pacer.MinBurstDatagrams * MaxDatagramSize);
+        var burstAllowance = Math.Min(_extraAckedBytes.Value, _bandwidth.Value * MaxAckBurstDuration.Ticks);
+        var target = (long)((gain * BandwidthDelayProduct) + burstAllowance) + ((long)Pacer.MinBurstDatagrams * MaxDatagramSize);
         if (_isPathFull)
-            Window = Math.Min(Window + acknowledged, target);
+            Window = Math.Min(Window + ackedBytes, target);
         else if (Window < target)
-            Window += acknowledged;
-        Window = Math.Max(SmallestWindow, Math.Min(Window, Phase == BbrPhase.ProbeRoundTrip ? BandwidthDelayProduct / 2 : _windowLimit));
+            Window += ackedBytes;
+        Window = Math.Max(MinWindow, Math.Min(Window, Phase == BbrPhase.ProbeRtt ? BandwidthDelayProduct / 2 : _windowLimit));
     }
 }

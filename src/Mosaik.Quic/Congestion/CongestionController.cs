@@ -8,19 +8,19 @@ namespace Mosaik.Quic.Congestion;
 internal abstract class CongestionController
 {
     /// <summary>The datagram size that every path must support (RFC 9000 §14).</summary>
-    public const int SmallestDatagramSize = 1200;
+    public const int MinDatagramSize = 1200;
 
     /// <summary>Caps the initial window of ten datagrams (RFC 9002 §7.2).</summary>
-    private const long InitialWindowBytes = 14_720;
+    private const long MaxInitialWindowBytes = 14_720;
 
     /// <summary>The window counts as fully used with up to this many datagrams free, because the pacer sends in small bursts.</summary>
-    private const int UnusedDatagramsAllowed = 3;
+    private const int MaxUnusedDatagrams = 3;
 
     /// <summary>Starts in slow start with the initial window: 12,000 bytes for 1200-byte datagrams.</summary>
     protected CongestionController(int maxDatagramSize = 1200)
     {
         MaxDatagramSize = maxDatagramSize;
-        Window = Math.Min(10L * maxDatagramSize, Math.Max(InitialWindowBytes, 2L * maxDatagramSize));
+        Window = Math.Min(10L * maxDatagramSize, Math.Max(MaxInitialWindowBytes, 2L * maxDatagramSize));
     }
 
     public EcnMarking Ecn { get; } = new();
@@ -41,7 +41,7 @@ internal abstract class CongestionController
     /// <summary>Total bytes of sent packets that counted as in flight.</summary>
     public long BytesSent { get; private set; }
 
-    public long Available => Math.Max(0, Window - BytesInFlight);
+    public long AvailableBytes => Math.Max(0, Window - BytesInFlight);
 
     public bool IsSlowStart => Window < SlowStartThreshold;
 
@@ -55,28 +55,28 @@ internal abstract class CongestionController
     public double PacingRate { get; protected set; }
 
     /// <summary>The delivery rate estimator of a rate-based controller; null for a loss-based controller.</summary>
-    public DeliveryRate? Rate { get; protected init; }
+    public DeliveryRateEstimator? RateEstimator { get; protected init; }
 
     /// <summary>When the window was last reduced.</summary>
     protected TimeSpan? RecoveryStart { get; set; }
 
-    protected TimeSpan LastSent { get; private set; }
+    protected TimeSpan LastSentAt { get; private set; }
 
     /// <summary>Whether the window has been fully used since this flag was last cleared.</summary>
-    protected bool WasFullyUsed { get; set; }
+    protected bool WasWindowFullyUsed { get; set; }
 
     /// <summary>Records a sent packet that counts toward the bytes in flight.</summary>
     public void OnPacketSent(TimeSpan now, int size)
     {
         if (BytesInFlight == 0)
             OnUnusedWindow(now);
-        Rate?.OnSent(now, BytesInFlight);
+        RateEstimator?.OnSent(now, BytesInFlight);
         BytesInFlight += size;
         BytesSent += size;
-        LastSent = now;
-        WasFullyUsed |= IsSlowStart
+        LastSentAt = now;
+        WasWindowFullyUsed |= IsSlowStart
             ? BytesInFlight >= Window / 2
-            : BytesInFlight + (long)UnusedDatagramsAllowed * MaxDatagramSize >= Window;
+            : BytesInFlight + (long)MaxUnusedDatagrams * MaxDatagramSize >= Window;
     }
 
     /// <summary>Subtracts an acknowledged, lost or discarded packet from the bytes in flight.</summary>
@@ -88,12 +88,12 @@ internal abstract class CongestionController
     }
 
     /// <summary>Whether a packet was sent after the last window reduction. Only ACKs for such packets may grow the window.</summary>
-    public bool MayGrow(TimeSpan timeSent) => RecoveryStart is null || timeSent > RecoveryStart;
+    public bool IsSentAfterReduction(TimeSpan timeSent) => RecoveryStart is null || timeSent > RecoveryStart;
 
     /// <summary>Handles newly acknowledged packets.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="newestTimeSent">When the newest acknowledged packet was sent.</param>
-    /// <param name="bytes">The total size of the acknowledged packets for which <see cref="MayGrow"/> is true.</param>
+    /// <param name="bytes">The total size of the acknowledged packets for which <see cref="IsSentAfterReduction"/> is true.</param>
     /// <param name="smoothedRtt">The path's smoothed RTT, including <paramref name="sample"/>.</param>
     /// <param name="sample">The RTT sample from this ACK, if any.</param>
     public abstract void OnAcknowledged(
@@ -108,7 +108,7 @@ internal abstract class CongestionController
     }
 
     /// <summary>Makes the last reduction final, so that it can no longer be undone.</summary>
-    public virtual void KeepReduction()
+    public virtual void ConfirmReduction()
     {
     }
 

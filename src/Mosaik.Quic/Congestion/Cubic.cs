@@ -26,51 +26,51 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
     private double _maxWindow;          // W_max, bytes; 0 = unknown
     private double _priorWindow;        // the window before the last reduction, bytes
     private double _renoWindow;         // W_est, bytes
-    private double _fraction;           // growth of less than one byte, carried over to the next ACK
-    private double _originSeconds;      // K
+    private double _fractionalGrowth;           // growth of less than one byte, carried over to the next ACK
+    private double _secondsToMaxWindow;      // K
     private TimeSpan? _epochStart;      // t = 0, or null outside congestion avoidance
-    private TimeSpan _lastAcknowledged;
+    private TimeSpan _lastAckAt;
     private (double MaxWindow, double PriorWindow, double RenoWindow, double OriginSeconds, TimeSpan? EpochStart) _beforeReduction;
 
     /// <summary>W_max in bytes, 0 while unknown.</summary>
     public long MaxWindow => (long)_maxWindow;
 
     /// <summary>K: seconds from the start of the epoch to W_max.</summary>
-    public double OriginSeconds => _originSeconds;
+    public double OriginSeconds => _secondsToMaxWindow;
 
     /// <inheritdoc/>
     protected override void Grow(TimeSpan now, long bytes, TimeSpan smoothedRtt)
     {
         if (_epochStart is null)
             StartEpoch(now);
-        _lastAcknowledged = now;
+        _lastAckAt = now;
 
         var seconds = (now - _epochStart!.Value).TotalSeconds;   // set by StartEpoch
         double step;
 
         var alpha = _renoWindow >= _priorWindow ? 1 : RenoAlpha;
         _renoWindow += alpha * MaxDatagramSize * bytes / Window;
-        if (CurveAt(seconds) < _renoWindow)
+        if (ComputeCubicWindow(seconds) < _renoWindow)
         {
             step = _renoWindow - Window;
         }
         else
         {
-            var target = Math.Clamp(CurveAt(seconds + smoothedRtt.TotalSeconds), Window, 1.5 * Window);
+            var target = Math.Clamp(ComputeCubicWindow(seconds + smoothedRtt.TotalSeconds), Window, 1.5 * Window);
             step = (target - Window) * bytes / Window;
         }
         if (step <= 0)
             return;
-        step += _fraction;
-        var whole = (long)step;
-        _fraction = step - whole;
-        Window += whole;
+        step += _fractionalGrowth;
+        var wholeBytes = (long)step;
+        _fractionalGrowth = step - wholeBytes;
+        Window += wholeBytes;
     }
 
     /// <inheritdoc/>
     protected override void Reduce(TimeSpan now)
     {
-        _beforeReduction = (_maxWindow, _priorWindow, _renoWindow, _originSeconds, _epochStart);
+        _beforeReduction = (_maxWindow, _priorWindow, _renoWindow, _secondsToMaxWindow, _epochStart);
         double window = Window;
         _priorWindow = window;
         _maxWindow = window < _maxWindow ? window * (1 + Beta) / 2 : window;
@@ -81,7 +81,7 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
 
     /// <inheritdoc/>
     protected override void Restore() =>
-        (_maxWindow, _priorWindow, _renoWindow, _originSeconds, _epochStart) = _beforeReduction;
+        (_maxWindow, _priorWindow, _renoWindow, _secondsToMaxWindow, _epochStart) = _beforeReduction;
 
     /// <inheritdoc/>
     protected override void Restart()
@@ -95,31 +95,31 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
     {
         if (_epochStart is null)
             return;
-        _epochStart += now - _lastAcknowledged;
-        _lastAcknowledged = now;
+        _epochStart += now - _lastAckAt;
+        _lastAckAt = now;
     }
 
     private void StartEpoch(TimeSpan now)
     {
         _epochStart = now;
-        _lastAcknowledged = now;
-        _fraction = 0;
+        _lastAckAt = now;
+        _fractionalGrowth = 0;
         _renoWindow = Window;
         if (_maxWindow <= Window)
         {
             // W_max is unknown, or slow start has already exceeded it. Start at the flat part of the curve (K = 0).
             _maxWindow = Window;
-            _originSeconds = 0;
+            _secondsToMaxWindow = 0;
         }
         else
         {
-            _originSeconds = Math.Cbrt((_maxWindow - Window) / MaxDatagramSize / C);
+            _secondsToMaxWindow = Math.Cbrt((_maxWindow - Window) / MaxDatagramSize / C);
         }
     }
 
-    private double CurveAt(double seconds)
+    private double ComputeCubicWindow(double seconds)
     {
-        var t = seconds - _originSeconds;
+        var t = seconds - _secondsToMaxWindow;
         return C * t * t * t * MaxDatagramSize + _maxWindow;
     }
 }

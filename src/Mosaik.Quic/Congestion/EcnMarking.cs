@@ -2,51 +2,51 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>ECN validation for one path: decides from the peer's ECN counts whether to mark packets (RFC 9000 §13.4.2).</summary>
 /// <remarks>
-/// The first <see cref="TestPackets"/> packets are marked ECT(0). Once a marked packet is acknowledged with consistent ECN counts, all
+/// The first <see cref="TestPacketCount"/> packets are marked ECT(0). Once a marked packet is acknowledged with consistent ECN counts, all
 /// further packets are marked. Validation fails if the counts are missing or too small (a middlebox clears the mark), if the counts include
 /// marks that were never sent, or if marked packets keep getting lost (a middlebox drops them). Ordinary congestion can also drop dozens of
-/// consecutive packets, so after validation a burst of losses counts only once; see <see cref="LostRounds"/>.
+/// consecutive packets, so after validation a burst of losses counts only once; see <see cref="MaxLossRounds"/>.
 /// </remarks>
 internal sealed class EcnMarking
 {
     /// <summary>The number of packets that are marked to test the path.</summary>
-    public const int TestPackets = 10;
+    public const int TestPacketCount = 10;
 
     /// <summary>The number of consecutive losses that fail the test.</summary>
-    public const int LostTestPackets = 3;
+    public const int MaxLostTestPackets = 3;
 
     /// <summary>
     /// The number of consecutive loss rounds after which marking is disabled on a validated path. Such losses suggest that the route has
     /// changed. A loss starts a new round if the packet was sent after the previous loss was detected.
     /// </summary>
-    public const int LostRounds = 3;
+    public const int MaxLossRounds = 3;
 
-    private int _tested;
+    private int _testPacketsSent;
     private int _consecutiveLosses;
-    private TimeSpan _lossNoticedAt = TimeSpan.MinValue;
-    private bool _hasPassed;
+    private TimeSpan _lossDetectedAt = TimeSpan.MinValue;
+    private bool _isValidated;
     private bool _markedPacketsLost;
     private bool _hasInvalidCounts;
 
     public bool HasFailed => _markedPacketsLost || _hasInvalidCounts;
 
-    public bool IsTesting => !HasFailed && !_hasPassed;
+    public bool IsTesting => !HasFailed && !_isValidated;
 
     /// <summary>Whether outgoing packets should be marked ECT(0).</summary>
-    public bool ShouldMark => !HasFailed && (_hasPassed || _tested < TestPackets);
+    public bool ShouldMark => !HasFailed && (_isValidated || _testPacketsSent < TestPacketCount);
 
     public void OnSent()
     {
-        if (!_hasPassed)
-            _tested++;
+        if (!_isValidated)
+            _testPacketsSent++;
     }
 
     public void OnLost(TimeSpan now, TimeSpan sentAt)
     {
-        if (_hasPassed && sentAt <= _lossNoticedAt)
+        if (_isValidated && sentAt <= _lossDetectedAt)
             return;
-        _lossNoticedAt = now;
-        _markedPacketsLost |= ++_consecutiveLosses >= (_hasPassed ? LostRounds : LostTestPackets);
+        _lossDetectedAt = now;
+        _markedPacketsLost |= ++_consecutiveLosses >= (_isValidated ? MaxLossRounds : MaxLostTestPackets);
     }
 
     /// <summary>Restarts validation after losses turned out to be spurious. Does not clear a failure caused by invalid ECN counts.</summary>
@@ -54,32 +54,32 @@ internal sealed class EcnMarking
     {
         _markedPacketsLost = false;
         _consecutiveLosses = 0;
-        _tested = 0;
+        _testPacketsSent = 0;
     }
 
     /// <summary>
     /// Validates the counts of an ACK frame that raises the largest acknowledged packet number. Returns true if they report congestion.
     /// </summary>
-    /// <param name="acknowledged">The number of newly acknowledged marked packets, on any path.</param>
+    /// <param name="ackedCount">The number of newly acknowledged marked packets, on any path.</param>
     /// <param name="includesThisPath">Whether any of those packets was sent on this path.</param>
-    /// <param name="sent">Marked packets sent in this packet number space.</param>
-    /// <param name="before">The previous ECN counts.</param>
+    /// <param name="sentCount">Marked packets sent in this packet number space.</param>
+    /// <param name="previousCounts">The previous ECN counts.</param>
     /// <param name="counts">The frame's ECN counts; all 0 if it has none.</param>
     public bool OnAcknowledged(
-        ulong acknowledged, bool includesThisPath, ulong sent,
-        (ulong Ect0, ulong Ect1, ulong Experienced) before, (ulong Ect0, ulong Ect1, ulong Experienced) counts)
+        ulong ackedCount, bool includesThisPath, ulong sentCount,
+        (ulong Ect0, ulong Ect1, ulong Experienced) previousCounts, (ulong Ect0, ulong Ect1, ulong Experienced) counts)
     {
         if (includesThisPath)
             _consecutiveLosses = 0;
-        var countsDecreased = counts.Ect0 < before.Ect0 || counts.Experienced < before.Experienced;
-        var arrived = counts.Ect0 + counts.Experienced;
-        if (countsDecreased || counts.Ect1 > 0 || arrived > sent
-            || arrived - before.Ect0 - before.Experienced < acknowledged)
+        var countsDecreased = counts.Ect0 < previousCounts.Ect0 || counts.Experienced < previousCounts.Experienced;
+        var receivedCount = counts.Ect0 + counts.Experienced;
+        if (countsDecreased || counts.Ect1 > 0 || receivedCount > sentCount
+            || receivedCount - previousCounts.Ect0 - previousCounts.Experienced < ackedCount)
         {
             _hasInvalidCounts = true;
             return false;
         }
-        _hasPassed |= includesThisPath;
-        return counts.Experienced > before.Experienced;
+        _isValidated |= includesThisPath;
+        return counts.Experienced > previousCounts.Experienced;
     }
 }

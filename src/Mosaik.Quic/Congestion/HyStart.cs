@@ -9,52 +9,52 @@ namespace Mosaik.Quic.Congestion;
 /// </remarks>
 internal sealed class HyStart
 {
-    public const int MinSamples = 8;
+    public const int MinSamplesPerRound = 8;
 
     public const int ConservativeRounds = 5;
 
     private const int ConservativeDivisor = 4;
     private const int RttDivisor = 8;
-    private static readonly TimeSpan MinRise = TimeSpan.FromMilliseconds(4);
-    private static readonly TimeSpan MaxRise = TimeSpan.FromMilliseconds(16);
+    private static readonly TimeSpan MinRttThreshold = TimeSpan.FromMilliseconds(4);
+    private static readonly TimeSpan MaxRttThreshold = TimeSpan.FromMilliseconds(16);
 
     private TimeSpan _lastRoundMinRtt = TimeSpan.MaxValue;
     private TimeSpan _currentRoundMinRtt = TimeSpan.MaxValue;
-    private TimeSpan? _baseline;                        // minimum RTT when conservative slow start began
-    private int _samples;
-    private int _rounds;
+    private TimeSpan? _baselineRtt;                        // minimum RTT when conservative slow start began
+    private int _sampleCount;
+    private int _conservativeRoundCount;
 
     /// <summary>Whether the window grows more slowly, because a queue seems to build up.</summary>
-    public bool IsConservative => _baseline is not null;
+    public bool IsConservative => _baselineRtt is not null;
 
     /// <summary>Whether slow start should end.</summary>
-    public bool IsComplete => _rounds >= ConservativeRounds;
+    public bool IsComplete => _conservativeRoundCount >= ConservativeRounds;
 
-    public long GrowthFor(long bytes) => IsConservative ? Math.Max(1, bytes / ConservativeDivisor) : bytes;
+    public long GetWindowIncrease(long bytes) => IsConservative ? Math.Max(1, bytes / ConservativeDivisor) : bytes;
 
     /// <summary>Starts a new round. Called once per round trip.</summary>
     public void OnRound()
     {
         if (IsConservative)
-            _rounds++;
-        (_lastRoundMinRtt, _currentRoundMinRtt, _samples) = (_currentRoundMinRtt, TimeSpan.MaxValue, 0);
+            _conservativeRoundCount++;
+        (_lastRoundMinRtt, _currentRoundMinRtt, _sampleCount) = (_currentRoundMinRtt, TimeSpan.MaxValue, 0);
     }
 
     public void OnSample(TimeSpan rtt)
     {
         if (rtt < _currentRoundMinRtt)
             _currentRoundMinRtt = rtt;
-        if (++_samples < MinSamples)
+        if (++_sampleCount < MinSamplesPerRound)
             return;
-        if (_baseline is { } baseline)
+        if (_baselineRtt is { } baseline)
         {
             if (_currentRoundMinRtt < baseline)
-                (_baseline, _rounds) = (null, 0);
+                (_baselineRtt, _conservativeRoundCount) = (null, 0);
         }
         else if (_lastRoundMinRtt != TimeSpan.MaxValue
-            && _currentRoundMinRtt - _lastRoundMinRtt >= TimeSpan.FromTicks(Math.Clamp(_lastRoundMinRtt.Ticks / RttDivisor, MinRise.Ticks, MaxRise.Ticks)))
+            && _currentRoundMinRtt - _lastRoundMinRtt >= TimeSpan.FromTicks(Math.Clamp(_lastRoundMinRtt.Ticks / RttDivisor, MinRttThreshold.Ticks, MaxRttThreshold.Ticks)))
         {
-            _baseline = _currentRoundMinRtt;
+            _baselineRtt = _currentRoundMinRtt;
         }
     }
 }

@@ -11,10 +11,10 @@ namespace Mosaik.Quic.Congestion;
 /// </remarks>
 internal abstract class LossBasedController(int maxDatagramSize) : CongestionController(maxDatagramSize)
 {
-    private readonly HyStart _firstSlowStart = new();
+    private readonly HyStart _hyStart = new();
     private (long Window, long Threshold, TimeSpan? RecoveryStart)? _beforeReduction;
     private TimeSpan _roundStart;
-    private bool _usedLastRound;
+    private bool _wasFullyUsedLastRound;
 
     /// <inheritdoc/>
     public sealed override void OnAcknowledged(
@@ -23,23 +23,23 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
         if (newestTimeSent > _roundStart)
         {
             // A packet sent after the round began is acknowledged: a round trip has passed.
-            _roundStart = LastSent;
-            _usedLastRound = WasFullyUsed;
-            WasFullyUsed = false;
-            _firstSlowStart.OnRound();
+            _roundStart = LastSentAt;
+            _wasFullyUsedLastRound = WasWindowFullyUsed;
+            WasWindowFullyUsed = false;
+            _hyStart.OnRound();
         }
         var isFirstSlowStart = SlowStartThreshold == long.MaxValue;
         if (isFirstSlowStart && sample is { } rtt)
-            _firstSlowStart.OnSample(rtt);
-        if (!WasFullyUsed && !_usedLastRound)
+            _hyStart.OnSample(rtt);
+        if (!WasWindowFullyUsed && !_wasFullyUsedLastRound)
         {
             OnUnusedWindow(now);
             return;
         }
         if (isFirstSlowStart)
         {
-            Window += _firstSlowStart.GrowthFor(bytes);
-            if (_firstSlowStart.IsComplete)
+            Window += _hyStart.GetWindowIncrease(bytes);
+            if (_hyStart.IsComplete)
                 SlowStartThreshold = Window;
             return;
         }
@@ -56,7 +56,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
     /// <inheritdoc/>
     public sealed override bool OnLost(TimeSpan now, TimeSpan newestTimeSent, long bytes)
     {
-        if (!MayGrow(newestTimeSent))
+        if (!IsSentAfterReduction(newestTimeSent))
             return false;
         _beforeReduction = (Window, SlowStartThreshold, RecoveryStart);
         RecoveryStart = now;
@@ -69,18 +69,18 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
     /// <inheritdoc/>
     public sealed override void UndoReduction()
     {
-        if (_beforeReduction is not { } before)
+        if (_beforeReduction is not { } savedState)
             return;
         _beforeReduction = null;
-        Window = Math.Max(Window, before.Window);
-        SlowStartThreshold = before.Threshold;
-        RecoveryStart = before.RecoveryStart;
+        Window = Math.Max(Window, savedState.Window);
+        SlowStartThreshold = savedState.Threshold;
+        RecoveryStart = savedState.RecoveryStart;
         UndoneReductions++;
         Restore();
     }
 
     /// <inheritdoc/>
-    public sealed override void KeepReduction() => _beforeReduction = null;
+    public sealed override void ConfirmReduction() => _beforeReduction = null;
 
     /// <inheritdoc/>
     public sealed override void OnPersistentCongestion()

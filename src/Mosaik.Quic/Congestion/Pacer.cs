@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Congestion;
 /// starts full. The budget is checked once per batch of datagrams, so a batch is never interrupted. When the tokens no longer cover one
 /// datagram, sending pauses until the bucket has refilled to a threshold called the quantum (2 ms of tokens, 1 to 10 datagrams). A fast
 /// path therefore sends a few large batches instead of many small batches. Pacing is disabled below a smoothed RTT of 1 ms, where the timer
-/// overhead would outweigh the benefit.</para> <para>Call <see cref="Budget"/> before a batch and <see cref="OnSent"/> after it. If the
+/// overhead would outweigh the benefit.</para> <para>Call <see cref="GetBudget"/> before a batch and <see cref="OnSent"/> after it. If the
 /// budget is zero, wait until <see cref="NextSendTime"/>. ACK-only packets are not paced, because the ACKs for a fast download would exceed
 /// the receiver's pacing rate. Probe packets are sent regardless of the budget, but they consume tokens, so the token count can become
 /// negative.</para>
@@ -27,7 +27,7 @@ internal sealed class Pacer
     /// Replaces <see cref="BurstTime"/> when the congestion controller sets the pacing rate. <see cref="Gain"/> is not applied to such a
     /// rate, so a larger bucket is needed to catch up after a late timer.
     /// </summary>
-    public static readonly TimeSpan ExactBurstTime = TimeSpan.FromMilliseconds(8);
+    public static readonly TimeSpan ExplicitRateBurstTime = TimeSpan.FromMilliseconds(8);
 
     /// <summary>The smoothed RTT below which nothing is paced.</summary>
     public static readonly TimeSpan MinPacedRtt = TimeSpan.FromMilliseconds(1);
@@ -37,9 +37,9 @@ internal sealed class Pacer
     private double _capacity;
     private int _maxDatagramSize;
     private TimeSpan _filledAt;
-    private bool _started;
-    private bool _refilling;
-    private bool _paced;
+    private bool _isStarted;
+    private bool _isRefilling;
+    private bool _isPaced;
 
     public long Capacity => (long)_capacity;
 
@@ -51,61 +51,61 @@ internal sealed class Pacer
     /// <param name="smoothedRtt">The path's smoothed RTT.</param>
     /// <param name="window">The path's congestion window.</param>
     /// <param name="maxDatagramSize">The datagram size in bytes.</param>
-    /// <param name="exactRate">The controller's rate in bytes per tick, or 0 to derive it from the window and the RTT.</param>
-    public long Budget(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize, double exactRate = 0)
+    /// <param name="explicitRate">The controller's rate in bytes per tick, or 0 to derive it from the window and the RTT.</param>
+    public long GetBudget(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize, double explicitRate = 0)
     {
-        Refill(now, smoothedRtt, window, maxDatagramSize, exactRate);
-        if (!_paced)
+        Refill(now, smoothedRtt, window, maxDatagramSize, explicitRate);
+        if (!_isPaced)
             return long.MaxValue;
-        if (_refilling && _tokens < Quantum)
+        if (_isRefilling && _tokens < Quantum)
             return 0;
-        _refilling = _tokens < maxDatagramSize;
-        return _refilling ? 0 : (long)_tokens / maxDatagramSize * maxDatagramSize;
+        _isRefilling = _tokens < maxDatagramSize;
+        return _isRefilling ? 0 : (long)_tokens / maxDatagramSize * maxDatagramSize;
     }
 
     /// <summary>Deducts the in-flight bytes of a sent batch.</summary>
     public void OnSent(long bytes)
     {
-        if (!_paced)
+        if (!_isPaced)
             return;
         _tokens -= bytes;
         if (_tokens < _maxDatagramSize)
-            _refilling = true;
+            _isRefilling = true;
     }
 
-    /// <summary>When the budget becomes nonzero. Valid after a call to <see cref="Budget"/>.</summary>
+    /// <summary>When the budget becomes nonzero. Valid after a call to <see cref="GetBudget"/>.</summary>
     public TimeSpan NextSendTime
     {
         get
         {
-            if (!_paced || !_refilling)
+            if (!_isPaced || !_isRefilling)
                 return _filledAt;
-            var missing = Quantum - _tokens;
-            return missing <= 0 ? _filledAt : _filledAt + TimeSpan.FromTicks((long)Math.Ceiling(missing / _bytesPerTick));
+            var missingTokens = Quantum - _tokens;
+            return missingTokens <= 0 ? _filledAt : _filledAt + TimeSpan.FromTicks((long)Math.Ceiling(missingTokens / _bytesPerTick));
         }
     }
 
     private double Quantum =>
         Math.Clamp(_bytesPerTick * BurstTime.Ticks, _maxDatagramSize, (double)MinBurstDatagrams * _maxDatagramSize);
 
-    private void Refill(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize, double exactRate)
+    private void Refill(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize, double explicitRate)
     {
         _maxDatagramSize = maxDatagramSize;
-        var wasPaced = _paced;
-        _paced = smoothedRtt >= MinPacedRtt;
-        if (!_paced)
+        var wasPaced = _isPaced;
+        _isPaced = smoothedRtt >= MinPacedRtt;
+        if (!_isPaced)
         {
             _filledAt = now;
             return;
         }
-        _bytesPerTick = exactRate > 0 ? exactRate : Gain * window / smoothedRtt.Ticks;
+        _bytesPerTick = explicitRate > 0 ? explicitRate : Gain * window / smoothedRtt.Ticks;
         _capacity = Math.Clamp(
-            _bytesPerTick * (exactRate > 0 ? ExactBurstTime : BurstTime).Ticks,
+            _bytesPerTick * (explicitRate > 0 ? ExplicitRateBurstTime : BurstTime).Ticks,
             (double)MinBurstDatagrams * maxDatagramSize, (double)MaxBurstDatagrams * maxDatagramSize);
-        if (!_started || !wasPaced)
+        if (!_isStarted || !wasPaced)
         {
-            _started = true;
-            _refilling = false;
+            _isStarted = true;
+            _isRefilling = false;
             _tokens = _capacity;
         }
         else if (now > _filledAt)

@@ -10,32 +10,32 @@ namespace Mosaik.Quic.Connection;
 /// </summary>
 internal sealed class AddressReports(bool isClient)
 {
-    private ulong? _number;     // sequence number of the newest report
+    private ulong? _sequenceNumber;     // sequence number of the newest report
     private bool _isLost;
 
     /// <summary>The most recently reported address; null before the first report.</summary>
-    public IPEndPoint? Newest { get; private set; }
+    public IPEndPoint? LatestAddress { get; private set; }
 
-    public bool IsDue(IPEndPoint client) => !isClient && (_isLost || !client.Equals(Newest));
+    public bool IsReportDue(IPEndPoint client) => !isClient && (_isLost || !client.Equals(LatestAddress));
 
     public void WriteFrame(IPEndPoint client, ref FrameWriter writer, ref SentFrameList frames)
     {
-        var number = _number + 1 ?? 0;
-        if (!IsDue(client) || !writer.TryWriteAddress(ExtensionFrames.ObservedAddress, number, client))
+        var sequenceNumber = _sequenceNumber + 1 ?? 0;
+        if (!IsReportDue(client) || !writer.TryWriteAddress(ExtensionFrames.ObservedAddress, sequenceNumber, client))
             return;
-        (_number, Newest, _isLost) = (number, client, false);
-        frames.Add(new SentFrame(SentFrameKind.ObservedAddress, number));
+        (_sequenceNumber, LatestAddress, _isLost) = (sequenceNumber, client, false);
+        frames.Add(new SentFrame(SentFrameKind.ObservedAddress, sequenceNumber));
     }
 
     /// <summary>Schedules a new report if the lost report was the newest.</summary>
-    public void OnLost(ulong number) => _isLost |= number == _number;
+    public void OnLost(ulong sequenceNumber) => _isLost |= sequenceNumber == _sequenceNumber;
 
     /// <summary>Handles OBSERVED_ADDRESS on a client. Returns false if the frame is outdated.</summary>
     public bool TryAccept(in Frame frame)
     {
-        if (frame.SequenceNumber <= _number)
+        if (frame.SequenceNumber <= _sequenceNumber)
             return false;
-        (_number, Newest) = (frame.SequenceNumber, frame.Address);
+        (_sequenceNumber, LatestAddress) = (frame.SequenceNumber, frame.Address);
         return true;
     }
 }

@@ -27,8 +27,8 @@ internal enum ConnectionEventKind
     /// <summary>A datagram has arrived; see <see cref="QuicConnectionCore.TryReadDatagram"/>.</summary>
     Datagram,
 
-    /// <summary>A probe timeout expired; <see cref="QuicConnectionCore.UnansweredProbes"/> has increased.</summary>
-    Unanswered,
+    /// <summary>A probe timeout expired; <see cref="QuicConnectionCore.ProbeTimeoutCount"/> has increased.</summary>
+    ProbeTimedOut,
 
     /// <summary>
     /// The connection closed; see <see cref="QuicConnectionCore.CloseInfo"/>. Data already received remains readable. Raised exactly once,
@@ -45,7 +45,7 @@ internal enum ConnectionEventKind
 internal readonly record struct ConnectionEvent(ConnectionEventKind Kind, StreamEvent Stream = default);
 
 /// <summary>The ordered queue of connection and stream events.</summary>
-internal sealed class ConnectionEvents(StreamSet streams)
+internal sealed class ConnectionEventQueue(StreamSet streams)
 {
     private readonly Queue<ConnectionEvent> _queue = new();
     private bool _isClosed;

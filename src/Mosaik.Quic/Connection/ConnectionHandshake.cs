@@ -50,7 +50,7 @@ internal sealed class ConnectionHandshake : IDisposable
     public bool OffersMultipath { get; init; }
 
     /// <summary>Whether the connection is used only for address discovery, with an anonymous client.</summary>
-    public bool DiscoversAddress { get; init; }
+    public bool IsAddressDiscovery { get; init; }
 
     /// <summary>The server's certificates, on an address discovery client.</summary>
     public IReadOnlyList<byte[]> PeerCertificates => _tls?.PeerCertificates ?? [];
@@ -86,7 +86,7 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <summary>Starts TLS as a client that expects the server to have <paramref name="peerKey"/>.</summary>
     public void StartClient(ConnectionIds ids, ReadOnlyMemory<byte> peerKey, string? serverName)
     {
-        _tls = TlsHandshakeCore.Client(new TlsClientSettings
+        _tls = TlsHandshakeCore.CreateClient(new TlsClientSettings
         {
             Identity = _settings.Identity,
             Alpn = _alpn,
@@ -95,16 +95,16 @@ internal sealed class ConnectionHandshake : IDisposable
             CipherSuites = _settings.CipherSuites,
             Groups = _settings.Groups,
             KeyLog = _settings.KeyLog,
-            FixedX25519PrivateKey = _settings.Knobs.FixedX25519PrivateKey,
+            FixedX25519PrivateKey = _settings.TestOptions.FixedX25519PrivateKey,
             ExpectedPeerKey = peerKey,
-            IsAnonymous = DiscoversAddress,
-            ServerName = _settings.Knobs.OmitServerName ? null : serverName,
+            IsAnonymous = IsAddressDiscovery,
+            ServerName = _settings.TestOptions.OmitServerName ? null : serverName,
         });
         _tls.Start();
     }
 
     /// <summary>Whether a long header has a different source id than the peer's first packet. RFC 9000 §7.2 forbids such a change.</summary>
-    public bool IsSourceIdMismatch(in PacketHeader header) => _peerInitialId is { } known && header.SourceConnectionId != known;
+    public bool IsSourceIdMismatch(in PacketHeader header) => _peerInitialId is { } initialId && header.SourceConnectionId != initialId;
 
     /// <summary>Records the source id of the first authenticated packet. Returns false for later packets.</summary>
     public bool TryAdoptPeerId(in ConnectionId id)
@@ -119,12 +119,12 @@ internal sealed class ConnectionHandshake : IDisposable
     /// Adopts the source id and token of a Retry packet. Returns false if the packet is invalid, if a Retry or an authenticated packet was
     /// already received, or if the source id equals the original destination id (RFC 9000 §17.2.5.2).
     /// </summary>
-    public bool TryFollowRetry(in IncomingPacket packet)
+    public bool TryAcceptRetry(in IncomingPacket packet)
     {
-        Span<byte> original = stackalloc byte[ConnectionId.MaxLength];
-        original = original[..OriginalDestination.CopyTo(original)];
+        Span<byte> originalId = stackalloc byte[ConnectionId.MaxLength];
+        originalId = originalId[..OriginalDestination.CopyTo(originalId)];
         if (!IsAwaitingServer || packet.Header.SourceConnectionId == OriginalDestination
-            || !RetryIntegrityTag.Verify(original, packet.Bytes))
+            || !RetryIntegrityTag.Verify(originalId, packet.Bytes))
         {
             return false;
         }
@@ -137,14 +137,14 @@ internal sealed class ConnectionHandshake : IDisposable
     /// Whether a Version Negotiation packet is valid and therefore ends this connection attempt. A packet that lists our version is ignored
     /// (RFC 9000 §6.2).
     /// </summary>
-    public bool IsRefusedBy(in IncomingPacket packet)
+    public bool IsValidVersionNegotiation(in IncomingPacket packet)
     {
         if (!IsAwaitingServer || packet.Header.SourceConnectionId != OriginalDestination)
             return false;
         (var offset, var length) = packet.Header.VersionsRange;
-        for (var list = packet.Datagram.Slice(offset, length); !list.IsEmpty; list = list[4..])
+        for (var versions = packet.Datagram.Slice(offset, length); !versions.IsEmpty; versions = versions[4..])
         {
-            if (BinaryPrimitives.ReadUInt32BigEndian(list) == _settings.InitialVersion)
+            if (BinaryPrimitives.ReadUInt32BigEndian(versions) == _settings.InitialVersion)
                 return false;
         }
         return true;
@@ -154,9 +154,9 @@ internal sealed class ConnectionHandshake : IDisposable
     public QuicError? Receive(ConnectionIds ids, EncryptionLevel level, CryptoStream crypto, out string reason)
     {
         var tls = _tls ?? StartServer(ids);
-        while (!crypto.Readable.IsEmpty)
+        while (!crypto.ReadableSpan.IsEmpty)
         {
-            var chunk = crypto.Readable;
+            var chunk = crypto.ReadableSpan;
             var accepted = tls.Receive(level, chunk);
             crypto.Advance(chunk.Length);
             if (!accepted)
@@ -171,7 +171,7 @@ internal sealed class ConnectionHandshake : IDisposable
     }
 
     /// <summary>Returns whether TLS has received data since the last call.</summary>
-    public bool TakeTlsProgress()
+    public bool TryClearTlsProgress()
     {
         if (!_hasTlsProgress)
             return false;
@@ -196,7 +196,7 @@ internal sealed class ConnectionHandshake : IDisposable
             error ??= _peerInitialId is { IsEmpty: false } ? null : "multipath without connection ids";
             Extensions = FrameExtensions.Multipath | (parameters.MaxPeerAddresses > 0 ? FrameExtensions.NatTraversal : FrameExtensions.None);
         }
-        if (DiscoversAddress && parameters?.AddressDiscovery is { } role && role != LocalRole)
+        if (IsAddressDiscovery && parameters?.AddressDiscovery is { } role && role != LocalRole)
             Extensions |= FrameExtensions.ObservedAddress;
         reason = error ?? "transport parameters";
         return error is null ? PeerParameters = parameters : null;
@@ -254,7 +254,7 @@ internal sealed class ConnectionHandshake : IDisposable
     /// </summary>
     private TlsHandshakeCore StartServer(ConnectionIds ids)
     {
-        _tls = TlsHandshakeCore.Server(new TlsServerSettings
+        _tls = TlsHandshakeCore.CreateServer(new TlsServerSettings
         {
             Identity = _settings.Identity,
             Alpn = _alpn,
@@ -263,8 +263,8 @@ internal sealed class ConnectionHandshake : IDisposable
             CipherSuites = _settings.CipherSuites,
             Groups = _settings.Groups,
             KeyLog = _settings.KeyLog,
-            FixedX25519PrivateKey = _settings.Knobs.FixedX25519PrivateKey,
-            Certificate = _settings.Certificate?.Invoke(),
+            FixedX25519PrivateKey = _settings.TestOptions.FixedX25519PrivateKey,
+            Certificate = _settings.CertificateProvider?.Invoke(),
         });
         _tls.Start();
         return _tls;
@@ -276,7 +276,7 @@ internal sealed class ConnectionHandshake : IDisposable
         {
             OriginalDestinationConnectionId = _isClient ? null : OriginalDestination,
             MaxIdleTimeoutMilliseconds = (ulong)_settings.IdleTimeout.TotalMilliseconds,
-            StatelessResetToken = _isClient ? default : ids.InitialResetToken(),
+            StatelessResetToken = _isClient ? default : ids.GetInitialResetToken(),
             MaxUdpPayloadSize = _settings.MaxUdpPayloadSize,
             InitialMaxData = _settings.ConnectionReceiveWindow,
             InitialMaxStreamDataBidiLocal = _settings.StreamReceiveWindow,
@@ -285,13 +285,13 @@ internal sealed class ConnectionHandshake : IDisposable
             InitialMaxStreamsBidi = _settings.MaxBidirectionalStreams,
             InitialMaxStreamsUni = _settings.MaxUnidirectionalStreams,
             ActiveConnectionIdLimit = (ulong)_settings.ActiveConnectionIdLimit,
-            InitialSourceConnectionId = ids.LocalInitial,
+            InitialSourceConnectionId = ids.InitialLocalId,
             RetrySourceConnectionId = _isClient ? null : _retrySource,
             MaxDatagramFrameSize = _settings.DatagramQueueLength > 0 ? ushort.MaxValue : 0ul,
             InitialMaxPathId = OffersMultipath ? PathTable.MaxPaths - 1 : null,
-            AddressDiscovery = DiscoversAddress ? LocalRole : null,
+            AddressDiscovery = IsAddressDiscovery ? LocalRole : null,
             MaxPeerAddresses = OffersMultipath ? AddressExchange.MaxPeerAddresses : default,
         }.Encode();
-        return _settings.Knobs.TransportParameters?.Invoke(encoded) ?? encoded;
+        return _settings.TestOptions.RewriteTransportParameters?.Invoke(encoded) ?? encoded;
     }
 }

@@ -14,28 +14,28 @@ internal sealed class ConnectionIds
     private readonly IConnectionOwner _owner;
     private readonly QuicConnectionCore _connection;
     private StatelessResetToken? _registeredToken;
-    private bool _isInUse;
+    private bool _isActive;
 
     /// <summary>Issues the first local id.</summary>
-    public ConnectionIds(IConnectionOwner owner, QuicConnectionCore connection, in ConnectionId firstRemote)
+    public ConnectionIds(IConnectionOwner owner, QuicConnectionCore connection, in ConnectionId firstRemoteId)
     {
         _owner = owner;
         _connection = connection;
-        LocalInitial = ConnectionId.FromUInt64(owner.IssueConnectionId(connection));
-        Local = new LocalConnectionIds(LocalInitial);
-        Remote = new RemoteConnectionIds(firstRemote);
-        _isInUse = true;
+        InitialLocalId = ConnectionId.FromUInt64(owner.IssueConnectionId(connection));
+        Local = new LocalConnectionIds(InitialLocalId);
+        Remote = new RemoteConnectionIds(firstRemoteId);
+        _isActive = true;
     }
 
-    private ConnectionIds(ConnectionIds first, uint path)
+    private ConnectionIds(ConnectionIds firstPathIds, uint pathId)
     {
-        _owner = first._owner;
-        _connection = first._connection;
-        Local = new LocalConnectionIds(path);
-        Remote = new RemoteConnectionIds(path);
+        _owner = firstPathIds._owner;
+        _connection = firstPathIds._connection;
+        Local = new LocalConnectionIds(pathId);
+        Remote = new RemoteConnectionIds(pathId);
     }
 
-    public ConnectionId LocalInitial { get; }
+    public ConnectionId InitialLocalId { get; }
 
     /// <summary>The ids issued to the peer.</summary>
     public LocalConnectionIds Local { get; }
@@ -45,15 +45,15 @@ internal sealed class ConnectionIds
 
     public bool HasPendingFrames => Local.HasPendingFrames || Remote.HasPendingFrames;
 
-    /// <summary>Creates an empty set for another path of this connection. It is inactive until <see cref="BeginUse"/>.</summary>
-    public ConnectionIds ForPath(uint path) => new(this, path);
+    /// <summary>Creates an empty set for another path of this connection. It is inactive until <see cref="Activate"/>.</summary>
+    public ConnectionIds CreateForPath(uint pathId) => new(this, pathId);
 
     /// <summary>
     /// Registers the peer's reset token. Call before sending on the path, because the peer may respond with a stateless reset.
     /// </summary>
-    public void BeginUse()
+    public void Activate()
     {
-        _isInUse = true;
+        _isActive = true;
         RegisterPeerToken();
     }
 
@@ -65,10 +65,10 @@ internal sealed class ConnectionIds
     }
 
     /// <summary>Returns the reset token for the first local id, which is sent in the transport parameters.</summary>
-    public ReadOnlyMemory<byte> InitialResetToken()
+    public ReadOnlyMemory<byte> GetInitialResetToken()
     {
         var token = new byte[StatelessResetToken.Length];
-        _owner.GetResetToken(LocalInitial.AsUInt64).CopyTo(token);
+        _owner.GetResetToken(InitialLocalId.AsUInt64).CopyTo(token);
         return token;
     }
 
@@ -85,7 +85,7 @@ internal sealed class ConnectionIds
     public void BeginIssuing(ulong peerLimit)
     {
         Local.SetPeerLimit(peerLimit);
-        IssueMissing();
+        IssueMissingIds();
     }
 
     public QuicError? OnNewConnectionId(in Frame frame)
@@ -101,17 +101,17 @@ internal sealed class ConnectionIds
 
     public QuicError? OnRetireConnectionId(in IncomingPacket packet, in Frame frame)
     {
-        var error = Local.OnRetired(frame.SequenceNumber, packet.Header.DestinationConnectionId, out var retired);
-        if (retired is { } id)
+        var error = Local.OnRetired(frame.SequenceNumber, packet.Header.DestinationConnectionId, out var retiredId);
+        if (retiredId is { } id)
         {
             _owner.RetireConnectionId(id.AsUInt64);
-            IssueMissing();
+            IssueMissingIds();
         }
         return error;
     }
 
     /// <summary>Switches to another remote id, if one is available.</summary>
-    public void Switch()
+    public void SwitchRemoteId()
     {
         if (Remote.TrySwitch())
             RegisterPeerToken();
@@ -139,12 +139,12 @@ internal sealed class ConnectionIds
 
     public void UnregisterPeerToken()
     {
-        if (_registeredToken is { } old)
-            _owner.RemovePeerResetToken(_connection, old);
+        if (_registeredToken is { } oldToken)
+            _owner.RemovePeerResetToken(_connection, oldToken);
         _registeredToken = null;
     }
 
-    private void IssueMissing()
+    private void IssueMissingIds()
     {
         while (Local.MissingCount > 0)
         {
@@ -156,13 +156,13 @@ internal sealed class ConnectionIds
     /// <summary>Registers only the token of the current remote id (RFC 9000 §10.3.1).</summary>
     private void RegisterPeerToken()
     {
-        var token = _isInUse ? Remote.CurrentResetToken : null;
-        if (token is { } current && _registeredToken is { } registered && current.Equals(registered))
+        var token = _isActive ? Remote.CurrentResetToken : null;
+        if (token is { } currentToken && _registeredToken is { } registeredToken && currentToken.Equals(registeredToken))
             return;
         UnregisterPeerToken();
-        if (token is not { } added)
+        if (token is not { } newToken)
             return;
-        _registeredToken = added;
-        _owner.AddPeerResetToken(_connection, added);
+        _registeredToken = newToken;
+        _owner.AddPeerResetToken(_connection, newToken);
     }
 }

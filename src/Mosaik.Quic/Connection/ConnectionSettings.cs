@@ -76,10 +76,10 @@ internal sealed record ConnectionSettings
     /// Provides the X.509 certificate of an address discovery server, which accepts anonymous clients and reports their observed addresses.
     /// Called for each handshake, to pick up renewed certificates. If the delegate is null or returns null, TLS uses raw public keys.
     /// </summary>
-    public Func<CertifiedKey?>? Certificate { get; init; }
+    public Func<CertifiedKey?>? CertificateProvider { get; init; }
 
     /// <summary>Selects the path to a remote address when this side sends first.</summary>
-    public Func<IPEndPoint, PathAddress> PathTo { get; init; } = static remote => new PathAddress(remote);
+    public Func<IPEndPoint, PathAddress> PathSelector { get; init; } = static remote => new PathAddress(remote);
 
     /// <summary>active_connection_id_limit.</summary>
     public int ActiveConnectionIdLimit { get; init; } = 5;
@@ -91,37 +91,37 @@ internal sealed record ConnectionSettings
     public Action<string>? KeyLog { get; init; }
 
     /// <summary>Creates the trace of a new connection (argument: true for clients); null = no traces.</summary>
-    public Func<bool, ConnectionTrace?>? Trace { get; init; }
+    public Func<bool, ConnectionTrace?>? TraceFactory { get; init; }
 
     /// <summary>Whether to skip packet numbers to detect optimistic ACK attacks.</summary>
     public bool SkipPacketNumbers { get; init; } = true;
 
     /// <summary>Creates a path's congestion controller from its maximum datagram size.</summary>
-    public Func<int, CongestionController> NewCongestionController { get; init; } = static size => new Cubic(size);
+    public Func<int, CongestionController> CongestionControllerFactory { get; init; } = static size => new Cubic(size);
 
     public uint InitialVersion { get; init; } = PacketHeader.Version1;
 
     /// <summary>Test options; never set in production.</summary>
-    public ConnectionKnobs Knobs { get; init; } = ConnectionKnobs.None;
+    public ConnectionTestOptions TestOptions { get; init; } = ConnectionTestOptions.None;
 
     /// <summary>The cap on timeouts: effectively infinite, but safe to add to a timestamp without overflow.</summary>
-    public static TimeSpan LongestTimeout { get; } = TimeSpan.FromMilliseconds(1L << 40);
+    public static TimeSpan MaxTimeout { get; } = TimeSpan.FromMilliseconds(1L << 40);
 
-    public static ConnectionSettings From(
+    public static ConnectionSettings FromOptions(
         QuicOptions options, Ed25519SigningKey identity, Action<string>? keyLog) => new()
         {
             Identity = identity,
             Random = options.Random,
             CipherSuites = [.. options.CipherSuites.Select(static suite => (CipherSuite)suite).Where(static suite => suite.IsAvailable)],
             Groups = [.. options.Groups.Select(static group => (NamedGroup)group)],
-            IdleTimeout = Limit(options.IdleTimeout),
-            KeepAliveInterval = Limit(options.KeepAliveInterval),
-            HandshakeTimeout = Limit(options.HandshakeTimeout),
+            IdleTimeout = ClampTimeout(options.IdleTimeout),
+            KeepAliveInterval = ClampTimeout(options.KeepAliveInterval),
+            HandshakeTimeout = ClampTimeout(options.HandshakeTimeout),
             ConnectionReceiveWindow = (ulong)options.ConnectionReceiveWindow,
             StreamReceiveWindow = (ulong)options.StreamReceiveWindow,
             MaxConnectionReceiveWindow = (ulong)options.MaxConnectionReceiveWindow,
             MaxStreamReceiveWindow = (ulong)options.MaxStreamReceiveWindow,
-            NewCongestionController = options.CongestionControl == CongestionControl.Bbr
+            CongestionControllerFactory = options.CongestionControl == CongestionControl.Bbr
                 ? static size => new Bbr(size)
                 : static size => new Cubic(size),
             SendWindow = options.SendWindow,
@@ -136,5 +136,5 @@ internal sealed record ConnectionSettings
             KeyLog = keyLog,
         };
 
-    private static TimeSpan Limit(TimeSpan timeout) => timeout < LongestTimeout ? timeout : LongestTimeout;
+    private static TimeSpan ClampTimeout(TimeSpan timeout) => timeout < MaxTimeout ? timeout : MaxTimeout;
 }

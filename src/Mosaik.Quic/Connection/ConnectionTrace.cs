@@ -38,41 +38,41 @@ internal enum PacketDropReason
 internal abstract class ConnectionTrace
 {
     /// <summary>connectivity:connection_started.</summary>
-    public virtual void Started(TimeSpan now, bool isClient, in PathAddress path) { }
+    public virtual void OnStarted(TimeSpan now, bool isClient, in PathAddress path) { }
 
     /// <summary>connectivity:connection_state_updated.</summary>
-    public virtual void StateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close) { }
+    public virtual void OnStateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close) { }
 
     /// <summary>transport:packet_sent.</summary>
-    public virtual void PacketSent(
+    public virtual void OnPacketSent(
         TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting)
     { }
 
     /// <summary>transport:packet_received, with the decrypted payload.</summary>
-    public virtual void PacketReceived(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size,
+    public virtual void OnPacketReceived(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size,
         ReadOnlySpan<byte> payload)
     { }
 
     /// <summary>transport:packet_dropped.</summary>
-    public virtual void PacketDropped(TimeSpan now, PacketDropReason reason, int size) { }
+    public virtual void OnPacketDropped(TimeSpan now, PacketDropReason reason, int size) { }
 
     /// <summary>recovery:packet_lost.</summary>
-    public virtual void PacketsLost(TimeSpan now, EncryptionLevel level, int count) { }
+    public virtual void OnPacketsLost(TimeSpan now, EncryptionLevel level, int count) { }
 
     /// <summary>recovery:metrics_updated.</summary>
-    public virtual void MetricsUpdated(
+    public virtual void OnMetricsUpdated(
         TimeSpan now, TimeSpan smoothedRtt, long congestionWindow, long bytesInFlight)
     { }
 
     /// <summary>security:key_updated (generation above 0) and the installation of keys (generation 0).</summary>
-    public virtual void KeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation) { }
+    public virtual void OnKeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation) { }
 
     /// <summary>security:key_discarded.</summary>
-    public virtual void KeyDiscarded(TimeSpan now, EncryptionLevel level) { }
+    public virtual void OnKeyDiscarded(TimeSpan now, EncryptionLevel level) { }
 
     /// <summary>connectivity:mtu_updated.</summary>
-    public virtual void DatagramSizeChanged(TimeSpan now, int size) { }
+    public virtual void OnDatagramSizeChanged(TimeSpan now, int size) { }
 
     /// <summary>connectivity:path_assigned, or a change of the peer's address.</summary>
-    public virtual void PathChanged(TimeSpan now, in PathAddress path, bool validated) { }
+    public virtual void OnPathChanged(TimeSpan now, in PathAddress path, bool validated) { }
 }

@@ -8,50 +8,50 @@ namespace Mosaik.Quic.Connection;
 
 /// <summary>Coalesces packets into one datagram, then pads, encrypts and records them (RFC 9000 §12.2, §14.1).</summary>
 /// <remarks>
-/// For each level, call <see cref="TryBegin"/>, write the frames and record them in <see cref="Frames"/>, then call <see cref="Add"/> or
-/// <see cref="Abandon"/>. Packets stay unencrypted until <see cref="Seal"/>, so that the last one can still be padded.
+/// For each level, call <see cref="TryBeginPacket"/>, write the frames and record them in <see cref="Frames"/>, then call <see cref="CompletePacket"/> or
+/// <see cref="DiscardPacket"/>. Packets stay unencrypted until <see cref="Seal"/>, so that the last one can still be padded.
 /// </remarks>
 internal sealed class DatagramBuilder(
-    uint path, LevelState application, EncryptionLevels levels, LossDetector loss, ConnectionIds ids, ConnectionHandshake handshake,
-    IdleTimer idle, uint version, ConnectionStatistics statistics, ConnectionTrace? trace)
+    uint pathId, EncryptionLevelState applicationLevel, EncryptionLevels levels, LossDetector lossDetector, ConnectionIds ids, ConnectionHandshake handshake,
+    IdleTimer idleTimer, uint version, ConnectionStatistics statistics, ConnectionTrace? trace)
 {
     /// <summary>ACK Delay is sent in units of 2^3 µs, the default exponent.</summary>
     private const int AckDelayExponent = 3;
 
     private readonly PendingPacket[] _packets = new PendingPacket[3];
-    private int _count;
+    private int _packetCount;
 
     /// <summary>The size that the packets added so far will have after encryption.</summary>
     public int Length { get; private set; }
 
     /// <summary>The loss recovery records of the current packet's frames.</summary>
-    public ref SentFrameList Frames => ref _packets[_count].Frames;
+    public ref SentFrameList Frames => ref _packets[_packetCount].Frames;
 
     /// <summary>Writes the next packet's header and returns its payload buffer. Returns false if not even a small packet fits.</summary>
-    public bool TryBegin(Span<byte> datagram, LevelState state, scoped in ConnectionId destination, out Span<byte> payload)
+    public bool TryBeginPacket(Span<byte> datagram, EncryptionLevelState state, scoped in ConnectionId destination, out Span<byte> payload)
     {
         const int LengthSize = 2;       // a packet never needs more than 14 bits of length
-        const int SmallestUsefulPayload = 32;
+        const int MinPayloadLength = 32;
         var remaining = datagram[Length..];
         var number = state.Space.NextPacketNumber;
-        var numberLength = PacketNumber.EncodedLength(number, state.Space.LargestAcknowledged);
+        var numberLength = PacketNumber.GetEncodedLength(number, state.Space.LargestAcknowledged);
         var isApplication = state.Level == EncryptionLevel.OneRtt;
         var headerLength = isApplication
-            ? PacketHeaderWriter.ShortHeaderLength(destination.Length, numberLength)
-            : PacketHeaderWriter.LongHeaderLength(
+            ? PacketHeaderWriter.GetShortHeaderLength(destination.Length, numberLength)
+            : PacketHeaderWriter.GetLongHeaderLength(
                 state.PacketType, destination.Length, ConnectionId.LocalLength, handshake.Token.Length, LengthSize, numberLength);
         payload = default;
-        if (remaining.Length < headerLength + SmallestUsefulPayload + PacketProtection.TagLength)
+        if (remaining.Length < headerLength + MinPayloadLength + PacketProtection.TagLength)
             return false;
         // The slot's frame list is empty: the previous packet's frames were moved to loss recovery or released.
-        ref var packet = ref _packets[_count];
-        packet.State = state;
+        ref var packet = ref _packets[_packetCount];
+        packet.LevelState = state;
         packet.Start = Length;
         packet.Number = number;
         packet.Layout = isApplication
             ? PacketHeaderWriter.WriteShort(remaining, destination, levels.OneRtt.WritePhase, number, numberLength)
             : PacketHeaderWriter.WriteLong(
-                remaining, state.PacketType, destination, ids.LocalInitial,
+                remaining, state.PacketType, destination, ids.InitialLocalId,
                 state.Level == EncryptionLevel.Initial ? handshake.Token : default, LengthSize, number, numberLength);
         if (!isApplication && handshake.IsClient && version != PacketHeader.Version1)
             BinaryPrimitives.WriteUInt32BigEndian(remaining[1..], version);
@@ -60,52 +60,52 @@ internal sealed class DatagramBuilder(
     }
 
     /// <summary>Writes an ACK frame for the current packet's number space, if it fits.</summary>
-    public void WriteAck(TimeSpan now, ref FrameWriter writer, int reserved = 0)
+    public void WriteAck(TimeSpan now, ref FrameWriter writer, int reservedBytes = 0)
     {
-        ref var packet = ref _packets[_count];
-        var space = packet.State.Space;
+        ref var packet = ref _packets[_packetCount];
+        var space = packet.LevelState.Space;
         if (space.Received.Count == 0)
         {
             // Received ranges are dropped once the peer acknowledges the ACK frame that reported them. No range is left to report.
             space.Acks.OnAckSent();
             return;
         }
-        var isApplication = packet.State.Level == EncryptionLevel.OneRtt;
-        var delay = isApplication ? (ulong)(space.Acks.AckDelay(now).Ticks / TimeSpan.TicksPerMicrosecond) >> AckDelayExponent : 0;
-        if (!writer.TryWriteAck(space.Received.NewestFirst, delay, space.ReceivedMarks, path, reserved))
+        var isApplication = packet.LevelState.Level == EncryptionLevel.OneRtt;
+        var delay = isApplication ? (ulong)(space.Acks.GetAckDelay(now).Ticks / TimeSpan.TicksPerMicrosecond) >> AckDelayExponent : 0;
+        if (!writer.TryWriteAck(space.Received.NewestFirst, delay, space.ReceivedEcnCounts, pathId, reservedBytes))
             return;
         var largest = space.Received.NewestFirst[0].Largest;
-        packet.Frames.Add(new SentFrame(SentFrameKind.Ack, path, largest));
+        packet.Frames.Add(new SentFrame(SentFrameKind.Ack, pathId, largest));
         space.Acks.OnAckSent();
         if (isApplication)
             levels.OneRtt.OnAckSent(largest);
     }
 
     /// <summary>Completes the current packet after its frames are written.</summary>
-    public void Add(ref FrameWriter writer, bool ackEliciting)
+    public void CompletePacket(ref FrameWriter writer, bool ackEliciting)
     {
-        ref var packet = ref _packets[_count++];
+        ref var packet = ref _packets[_packetCount++];
         // RFC 9001 §5.4.2: the header-protection sample needs these bytes.
-        var missing = PacketProtection.MinPacketNumberAndPayload - packet.Layout.PacketNumberLength - writer.Written;
-        packet.Padded = missing > 0 && writer.TryWritePadding(missing);
-        packet.AckEliciting = ackEliciting;
-        packet.PayloadLength = writer.Written;
+        var paddingLength = PacketProtection.MinPacketNumberAndPayload - packet.Layout.PacketNumberLength - writer.BytesWritten;
+        packet.IsPadded = paddingLength > 0 && writer.TryWritePadding(paddingLength);
+        packet.IsAckEliciting = ackEliciting;
+        packet.PayloadLength = writer.BytesWritten;
         Length += packet.SealedLength;
     }
 
-    public void Abandon() => Frames.Release();
+    public void DiscardPacket() => Frames.Release();
 
-    /// <summary>Pads the last packet until the datagram has <paramref name="target"/> bytes or is full.</summary>
-    public void PadTo(Span<byte> datagram, int target)
+    /// <summary>Pads the last packet until the datagram has <paramref name="targetLength"/> bytes or is full.</summary>
+    public void PadTo(Span<byte> datagram, int targetLength)
     {
-        var missing = Math.Min(target, datagram.Length) - Length;
-        if (missing <= 0)
+        var paddingLength = Math.Min(targetLength, datagram.Length) - Length;
+        if (paddingLength <= 0)
             return;
-        ref var last = ref _packets[_count - 1];
-        datagram.Slice(last.Start + last.Layout.HeaderLength + last.PayloadLength, missing).Clear();
-        last.PayloadLength += missing;
-        last.Padded = true;
-        Length += missing;
+        ref var lastPacket = ref _packets[_packetCount - 1];
+        datagram.Slice(lastPacket.Start + lastPacket.Layout.HeaderLength + lastPacket.PayloadLength, paddingLength).Clear();
+        lastPacket.PayloadLength += paddingLength;
+        lastPacket.IsPadded = true;
+        Length += paddingLength;
     }
 
     /// <summary>Encrypts and records all packets, resets the builder, and returns the datagram's length.</summary>
@@ -118,37 +118,37 @@ internal sealed class DatagramBuilder(
     public int Seal(TimeSpan now, Span<byte> datagram, bool isOffPath = false)
     {
         var sentHandshake = false;
-        foreach (ref var pending in _packets.AsSpan(0, _count))
+        foreach (ref var pending in _packets.AsSpan(0, _packetCount))
         {
-            var state = pending.State;
+            var state = pending.LevelState;
             var size = pending.SealedLength;
             var packet = datagram.Slice(pending.Start, size);
             PacketKeys keys;
             if (state.Level == EncryptionLevel.OneRtt)
             {
-                keys = levels.OneRtt.Write;
+                keys = levels.OneRtt.WriteKeys;
                 levels.OneRtt.OnSealed();
             }
             else
             {
                 PacketHeaderWriter.PatchLength(packet, pending.Layout, size);
-                keys = state.Write!;    // packets are only built at levels that have write keys
+                keys = state.WriteKeys!;    // packets are only built at levels that have write keys
                 sentHandshake |= state.Level == EncryptionLevel.Handshake;
             }
-            PacketProtection.Seal(keys, packet, pending.Layout.PacketNumberOffset, pending.Layout.PacketNumberLength, pending.Number, path);
-            if (pending.AckEliciting)
-                idle.OnAckElicitingSent(now);
+            PacketProtection.Seal(keys, packet, pending.Layout.PacketNumberOffset, pending.Layout.PacketNumberLength, pending.Number, pathId);
+            if (pending.IsAckEliciting)
+                idleTimer.OnAckElicitingSent(now);
             if (isOffPath)
-                loss.OnOffPathPacketSent(now, size, ref pending.Frames);
+                lossDetector.OnOffPathPacketSent(now, size, ref pending.Frames);
             else
-                loss.OnPacketSent(now, state.Space.Id, size, pending.AckEliciting, pending.AckEliciting || pending.Padded, ref pending.Frames);
+                lossDetector.OnPacketSent(now, state.Space.Id, size, pending.IsAckEliciting, pending.IsAckEliciting || pending.IsPadded, ref pending.Frames);
             statistics.PacketsSent++;
-            trace?.PacketSent(now, state.Level, path, pending.Number, size, pending.AckEliciting);
+            trace?.OnPacketSent(now, state.Level, pathId, pending.Number, size, pending.IsAckEliciting);
         }
         if (sentHandshake && handshake.IsClient)
             levels.Discard(now, EncryptionLevel.Initial);    // RFC 9001 §4.9.1
         var length = Length;
-        (_count, Length) = (0, 0);
+        (_packetCount, Length) = (0, 0);
         statistics.BytesSent += (ulong)length;
         return length;
     }
@@ -159,7 +159,7 @@ internal sealed class DatagramBuilder(
     public bool TryBuildProbe(
         TimeSpan now, Span<byte> datagram, in ConnectionId destination, in SentFrame frame, bool isOffPath, ulong? challenge = null)
     {
-        if (!TryBegin(datagram, application, destination, out var payload))
+        if (!TryBeginPacket(datagram, applicationLevel, destination, out var payload))
             return false;
         var writer = new FrameWriter(payload);
         _ = frame.Kind switch
@@ -171,7 +171,7 @@ internal sealed class DatagramBuilder(
         if (challenge is { } data)
             writer.TryWritePathChallenge(data);
         Frames.Add(frame);
-        Add(ref writer, ackEliciting: true);
+        CompletePacket(ref writer, ackEliciting: true);
         PadTo(datagram, datagram.Length);
         Seal(now, datagram, isOffPath);
         return true;

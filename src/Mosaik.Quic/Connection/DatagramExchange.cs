@@ -6,7 +6,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>Sends and receives unreliable datagrams (RFC 9221). Created only if datagrams are enabled.</summary>
-internal sealed class DatagramExchange(int queueLength, ConnectionHandshake handshake, NumberedPath path)
+internal sealed class DatagramExchange(int queueLength, ConnectionHandshake handshake, ConnectionPath path)
 {
     /// <summary>The maximum 1-RTT header size without the connection id: flags and packet number.</summary>
     private const int ShortHeaderOverhead = 1 + 4;
@@ -15,7 +15,7 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
     private readonly DatagramQueue _incoming = new(queueLength);
 
     /// <summary>The active path.</summary>
-    public NumberedPath Path { get; set; } = path;
+    public ConnectionPath Path { get; set; } = path;
 
     /// <summary>The size of the largest datagram that can be sent now; 0 if the peer does not support datagrams.</summary>
     public int MaxLength
@@ -24,13 +24,13 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
         {
             var peerLimit = handshake.PeerParameters?.MaxDatagramFrameSize ?? 0;
             var capacity = Path.Addresses.Current.MaxDatagramSize - ShortHeaderOverhead - Path.Ids.Remote.Current.Length - PacketProtection.TagLength;
-            var frame = (int)Math.Min(peerLimit, (ulong)capacity);
-            return Math.Max(0, frame - FrameWriter.DatagramHeaderLength(frame));
+            var maxFrameLength = (int)Math.Min(peerLimit, (ulong)capacity);
+            return Math.Max(0, maxFrameLength - FrameWriter.GetDatagramHeaderLength(maxFrameLength));
         }
     }
 
     /// <summary>Datagrams dropped locally, in either direction, because a queue was full or the path MTU decreased.</summary>
-    public long Dropped => _outgoing.Dropped + _incoming.Dropped;
+    public long DroppedCount => _outgoing.DroppedCount + _incoming.DroppedCount;
 
     public bool HasPendingFrames => _outgoing.Count > 0;
 

@@ -9,7 +9,7 @@ internal sealed class DatagramQueue(int capacity)
 
     public int Count => _queue.Count;
 
-    public long Dropped { get; private set; }
+    public long DroppedCount { get; private set; }
 
     /// <summary>Adds a copy.</summary>
     public void Add(ReadOnlySpan<byte> datagram)
@@ -26,6 +26,6 @@ internal sealed class DatagramQueue(int capacity)
     public void DropOldest()
     {
         _queue.Dequeue();
-        Dropped++;
+        DroppedCount++;
     }
 }

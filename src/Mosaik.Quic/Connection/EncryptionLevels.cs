@@ -23,15 +23,15 @@ internal enum DecryptionResult
     /// <summary>Authentication failed and the AEAD integrity limit was reached (RFC 9001 §6.6).</summary>
     IntegrityLimitReached,
 
-    /// <summary>The packet is authentic but violates a key update rule; see <see cref="OneRttKeys.Violation"/>.</summary>
+    /// <summary>The packet is authentic but violates a key update rule; see <see cref="OneRttKeys.ViolationReason"/>.</summary>
     UpdateViolation,
 }
 
 /// <summary>Installs, uses and discards the keys of a connection's three encryption levels (RFC 9001 §4.9, §5, §6).</summary>
 internal sealed class EncryptionLevels
 {
-    private readonly LevelState[] _levels;
-    private readonly LossDetector _loss;
+    private readonly EncryptionLevelState[] _levels;
+    private readonly LossDetector _lossDetector;
     private readonly ConnectionTrace? _trace;
     private readonly bool _isClient;
     private ulong _decryptionFailures;
@@ -39,90 +39,90 @@ internal sealed class EncryptionLevels
     public EncryptionLevels(ConnectionSettings settings, bool isClient, LossDetector loss, ConnectionTrace? trace)
     {
         _isClient = isClient;
-        _loss = loss;
+        _lossDetector = loss;
         _trace = trace;
-        Application = new LevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], new CryptoStream(settings.Buffers));
+        Application = new EncryptionLevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], new CryptoStream(settings.Buffers));
         _levels =
         [
-            new LevelState(EncryptionLevel.Initial, loss[PacketSpaceId.Initial], new CryptoStream(settings.Buffers)),
-            new LevelState(EncryptionLevel.Handshake, loss[PacketSpaceId.Handshake], new CryptoStream(settings.Buffers)),
+            new EncryptionLevelState(EncryptionLevel.Initial, loss[PacketSpaceId.Initial], new CryptoStream(settings.Buffers)),
+            new EncryptionLevelState(EncryptionLevel.Handshake, loss[PacketSpaceId.Handshake], new CryptoStream(settings.Buffers)),
             Application,
         ];
-        OneRtt = new OneRttKeys(settings.Knobs.KeyUpdateAfterPackets);
+        OneRtt = new OneRttKeys(settings.TestOptions.KeyUpdateAfterPackets);
     }
 
     /// <summary>The 1-RTT level of the active path.</summary>
-    public LevelState Application { get; private set; }
+    public EncryptionLevelState Application { get; private set; }
 
     /// <summary>Whether 1-RTT packets arrive on several paths, each with its own packet number space.</summary>
-    public bool HasSeveralPaths { get; set; }
+    public bool HasMultiplePaths { get; set; }
 
     /// <summary>The 1-RTT keys, which all paths share.</summary>
     public OneRttKeys OneRtt { get; }
 
     /// <summary>The levels, in the order in which packets are coalesced.</summary>
-    public ReadOnlySpan<LevelState> All => _levels;
+    public ReadOnlySpan<EncryptionLevelState> All => _levels;
 
     public bool HasHandshakeData =>
         this[EncryptionLevel.Initial].Crypto.HasPendingFrames || this[EncryptionLevel.Handshake].Crypto.HasPendingFrames;
 
-    public LevelState this[EncryptionLevel level] => _levels[(int)level];
+    public EncryptionLevelState this[EncryptionLevel level] => _levels[(int)level];
 
     /// <summary>Switches to the 1-RTT level of a new active path.</summary>
-    public void Use(LevelState application) => _levels[(int)EncryptionLevel.OneRtt] = Application = application;
+    public void SetApplicationLevel(EncryptionLevelState application) => _levels[(int)EncryptionLevel.OneRtt] = Application = application;
 
-    public bool CanSeal(LevelState state) => state.Level == EncryptionLevel.OneRtt ? OneRtt.CanWrite : state.Write is not null;
+    public bool HasWriteKeys(EncryptionLevelState state) => state.Level == EncryptionLevel.OneRtt ? OneRtt.CanWrite : state.WriteKeys is not null;
 
     /// <summary>Whether the previous level has unread CRYPTO data, which is an error when new keys arrive (RFC 9001 §4.1.3).</summary>
-    public bool HasUnreadBelow(EncryptionLevel level) => level != EncryptionLevel.Initial && this[level - 1].Crypto.HasUnread;
+    public bool HasUnreadDataAtPreviousLevel(EncryptionLevel level) => level != EncryptionLevel.Initial && this[level - 1].Crypto.HasUnreadData;
 
     /// <summary>Derives the Initial keys from <paramref name="id"/> and installs them (RFC 9001 §5.2).</summary>
-    public void InstallInitial(in ConnectionId id)
+    public void InstallInitialKeys(in ConnectionId id)
     {
         Span<byte> bytes = stackalloc byte[ConnectionId.MaxLength];
-        InstallInitial(InitialKeys.Derive(bytes[..id.CopyTo(bytes)]));
+        InstallInitialKeys(InitialKeys.Derive(bytes[..id.CopyTo(bytes)]));
     }
 
     /// <summary>Takes ownership of the Initial keys.</summary>
-    public void InstallInitial((PacketKeys Client, PacketKeys Server) keys)
+    public void InstallInitialKeys((PacketKeys Client, PacketKeys Server) keys)
     {
         var initial = this[EncryptionLevel.Initial];
         initial.ReleaseKeys();
-        (initial.Write, initial.Read) = _isClient ? keys : (keys.Server, keys.Client);
+        (initial.WriteKeys, initial.ReadKeys) = _isClient ? keys : (keys.Server, keys.Client);
     }
 
     /// <summary>Takes ownership of a level's encryption keys.</summary>
-    public void InstallWrite(TimeSpan now, EncryptionLevel level, PacketKeys keys)
+    public void InstallWriteKeys(TimeSpan now, EncryptionLevel level, PacketKeys keys)
     {
         if (level == EncryptionLevel.OneRtt)
-            OneRtt.InstallWrite(keys);
+            OneRtt.InstallWriteKeys(keys);
         else
-            this[level].Write = keys;
+            this[level].WriteKeys = keys;
         if (level == EncryptionLevel.Handshake)
-            _loss.HasHandshakeKeys = true;
-        _trace?.KeyUpdated(now, level, write: true, 0);
+            _lossDetector.HasHandshakeKeys = true;
+        _trace?.OnKeyUpdated(now, level, write: true, 0);
     }
 
     /// <summary>Takes ownership of a level's decryption keys.</summary>
-    public void InstallRead(TimeSpan now, EncryptionLevel level, PacketKeys keys)
+    public void InstallReadKeys(TimeSpan now, EncryptionLevel level, PacketKeys keys)
     {
         if (level == EncryptionLevel.OneRtt)
-            OneRtt.InstallRead(keys);
+            OneRtt.InstallReadKeys(keys);
         else
-            this[level].Read = keys;
-        _trace?.KeyUpdated(now, level, write: false, 0);
+            this[level].ReadKeys = keys;
+        _trace?.OnKeyUpdated(now, level, write: false, 0);
     }
 
     /// <summary>Decrypts a packet in place and sets its number and payload.</summary>
     /// <param name="packet">The packet, with its header, level and path set.</param>
     /// <param name="isHandshakeComplete">1-RTT packets are decrypted only if this is true (RFC 9001 §5.7).</param>
-    public DecryptionResult TryOpen(ref IncomingPacket packet, bool isHandshakeComplete)
+    public DecryptionResult Decrypt(ref IncomingPacket packet, bool isHandshakeComplete)
     {
         var state = this[packet.Level];
         var isApplication = packet.Level == EncryptionLevel.OneRtt;
         var protection = isApplication
             ? isHandshakeComplete && OneRtt.CanRead ? OneRtt.ReadHeaderProtection : null
-            : state.Read?.HeaderProtection;
+            : state.ReadKeys?.HeaderProtection;
         if (protection is null)
             return DecryptionResult.NoKeys;
         var bytes = packet.Bytes;
@@ -133,13 +133,13 @@ internal sealed class EncryptionLevels
         packet.KeyGeneration = 0;
         var header = bytes[..(numberOffset + numberLength)];
         var payload = bytes[(numberOffset + numberLength)..];
-        var phase = PacketHeader.KeyPhase(bytes[0]);
+        var phase = PacketHeader.GetKeyPhase(bytes[0]);
         var result = !isApplication
-            ? state.Read!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed   // null-checked above
-            : HasSeveralPaths
-                ? OneRtt.TryOpenOnPath(packet.Now + _loss.ThreeProbeTimeouts, phase, packet.ArrivalPath.Id, packet.Number, header, payload)
+            ? state.ReadKeys!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed   // null-checked above
+            : HasMultiplePaths
+                ? OneRtt.TryOpenOnPath(packet.Now + _lossDetector.ThreeProbeTimeouts, phase, packet.ArrivalPath.Id, packet.Number, header, payload)
                 : OneRtt.TryOpen(
-                    packet.Now, _loss.ThreeProbeTimeouts, phase, packet.Number, state.Space.NextPacketNumber,
+                    packet.Now, _lossDetector.ThreeProbeTimeouts, phase, packet.Number, state.Space.NextPacketNumber,
                     header, payload, out packet.KeyGeneration);
         switch (result)
         {
@@ -148,7 +148,7 @@ internal sealed class EncryptionLevels
             case OpenResult.UpdateViolation:
                 return DecryptionResult.UpdateViolation;
             case OpenResult.OpenedWithUpdate:
-                _trace?.KeyUpdated(packet.Now, packet.Level, write: false, OneRtt.ReadGeneration);
+                _trace?.OnKeyUpdated(packet.Now, packet.Level, write: false, OneRtt.ReadGeneration);
                 break;
         }
         packet.Payload = payload[..^PacketProtection.TagLength];
@@ -160,8 +160,8 @@ internal sealed class EncryptionLevels
     {
         if (!OneRtt.NeedsUpdate)
             return true;
-        if (_loss.IsHandshakeConfirmed && OneRtt.TryUpdate(Application.Space.NextPacketNumber))
-            _trace?.KeyUpdated(now, EncryptionLevel.OneRtt, write: true, OneRtt.WriteGeneration);
+        if (_lossDetector.IsHandshakeConfirmed && OneRtt.TryUpdate(Application.Space.NextPacketNumber))
+            _trace?.OnKeyUpdated(now, EncryptionLevel.OneRtt, write: true, OneRtt.WriteGeneration);
         return !OneRtt.IsExhausted;
     }
 
@@ -172,8 +172,8 @@ internal sealed class EncryptionLevels
         if (state.IsDiscarded)
             return;
         state.Discard();
-        _loss.DiscardSpace(now, state.Space.Id);
-        _trace?.KeyDiscarded(now, level);
+        _lossDetector.DiscardSpace(now, state.Space.Id);
+        _trace?.OnKeyDiscarded(now, level);
     }
 
     /// <summary>Releases all keys and buffers after the connection has closed.</summary>

@@ -41,5 +41,5 @@ internal struct EndpointBookkeeping
     public ulong BufferedBytes;
 
     /// <summary>Whether the connection withholds flow control credit until the endpoint is below its buffer limit again.</summary>
-    public bool IsFrozen;
+    public bool IsWithholdingCredit;
 }

@@ -7,10 +7,10 @@ namespace Mosaik.Quic.Connection;
 internal interface IConnectionOwner
 {
     /// <summary>The addresses at which the endpoint can be reached without a relay, best candidate first.</summary>
-    IReadOnlyList<IPEndPoint> OwnAddresses => [];
+    IReadOnlyList<IPEndPoint> LocalAddresses => [];
 
     /// <summary>Signals that the connection may have data to send, a new deadline or an event.</summary>
-    void OnWork(QuicConnectionCore connection);
+    void OnWorkAvailable(QuicConnectionCore connection);
 
     /// <summary>Creates a connection id and routes it to the connection.</summary>
     ulong IssueConnectionId(QuicConnectionCore connection);

@@ -4,7 +4,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>The idle timeout, handshake timeout and keep-alive timer of a connection (RFC 9000 §10.1).</summary>
-internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, TimeSpan start)
+internal sealed class IdleTimer(ConnectionSettings settings, LossDetector lossDetector, TimeSpan start)
 {
     private TimeSpan _timeout = settings.IdleTimeout;
     private TimeSpan _idleSince = start;
@@ -14,7 +14,7 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
     private bool _sentSinceLastReceive;
 
     /// <summary>The loss detector of the active path.</summary>
-    public LossDetector Loss { get; set; } = loss;
+    public LossDetector Loss { get; set; } = lossDetector;
 
     /// <summary>The idle time after which the connection or one of its paths sends a PING; zero = never.</summary>
     public TimeSpan KeepAliveInterval => _keepAliveInterval;
@@ -43,8 +43,8 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
         {
             if (_timeout <= TimeSpan.Zero)
                 return TimeSpan.MaxValue;
-            var minimum = Loss.ThreeProbeTimeouts;
-            return _idleSince + (_timeout > minimum ? _timeout : minimum);
+            var minTimeout = Loss.ThreeProbeTimeouts;
+            return _idleSince + (_timeout > minTimeout ? _timeout : minTimeout);
         }
     }
 
@@ -52,7 +52,7 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
     public void ApplyPeerParameters(TransportParameters peer)
     {
         var peerTimeout = TimeSpan.FromMilliseconds(
-            Math.Min(peer.MaxIdleTimeoutMilliseconds, ConnectionSettings.LongestTimeout.TotalMilliseconds));
+            Math.Min(peer.MaxIdleTimeoutMilliseconds, ConnectionSettings.MaxTimeout.TotalMilliseconds));
         if (_timeout == TimeSpan.Zero || (peerTimeout != TimeSpan.Zero && peerTimeout < _timeout))
             _timeout = peerTimeout;
         // Keep-alives must be frequent enough to prevent the negotiated idle timeout.
@@ -80,11 +80,11 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
     }
 
     /// <summary>Returns the timeout that has expired, or null.</summary>
-    public QuicCloseKind? Expiry(TimeSpan now) =>
+    public QuicCloseKind? GetExpiredTimeout(TimeSpan now) =>
         now >= _handshakeDeadline ? QuicCloseKind.HandshakeTimeout : now >= IdleDeadline ? QuicCloseKind.IdleTimeout : null;
 
     /// <summary>Requests a PING if the keep-alive interval has elapsed.</summary>
-    public bool TryKeepAlive(TimeSpan now)
+    public bool TryScheduleKeepAlive(TimeSpan now)
     {
         if (!(now >= _keepAliveDeadline))
             return false;

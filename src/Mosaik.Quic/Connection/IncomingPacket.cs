@@ -6,12 +6,12 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>A received packet. Each processing step fills in more of its fields.</summary>
-internal ref struct IncomingPacket(TimeSpan now, NumberedPath arrivalPath, in PathAddress path, Ecn ecn, Span<byte> datagram, int datagramLength)
+internal ref struct IncomingPacket(TimeSpan now, ConnectionPath arrivalPath, in PathAddress path, Ecn ecn, Span<byte> datagram, int datagramLength)
 {
     public readonly TimeSpan Now = now;
 
     /// <summary>The path that the packet's destination connection id belongs to.</summary>
-    public readonly NumberedPath ArrivalPath = arrivalPath;
+    public readonly ConnectionPath ArrivalPath = arrivalPath;
 
     /// <summary>The source and destination addresses.</summary>
     public readonly PathAddress Path = path;

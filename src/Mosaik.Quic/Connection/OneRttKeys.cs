@@ -31,7 +31,7 @@ internal enum OpenResult
 /// uses old keys for a packet numbered after the update, or if it starts a second update before we have acknowledged a packet of the
 /// current phase. Old read keys are kept for three probe timeouts. Header protection keys never change.</para> <para>After installing the
 /// keys, call <see cref="TryOpen"/> for each packet, <see cref="OnAckSent"/> and <see cref="OnAcknowledged"/> for ACKs,
-/// <see cref="TryUpdate"/> when <see cref="NeedsUpdate"/> is true, and <see cref="DropPrevious"/> at <see cref="PreviousExpiry"/>. The
+/// <see cref="TryUpdate"/> when <see cref="NeedsUpdate"/> is true, and <see cref="DiscardPreviousKeys"/> at <see cref="PreviousKeysExpireAt"/>. The
 /// caller counts authentication failures, across all encryption levels.</para>
 /// </remarks>
 internal sealed class OneRttKeys : IDisposable
@@ -45,25 +45,25 @@ internal sealed class OneRttKeys : IDisposable
     /// </summary>
     private const int PacketsBeforeDerivation = 8;
 
-    private PacketKeys? _read;
-    private PacketKeys? _nextRead;
-    private PacketKeys? _previousRead;
-    private PacketKeys? _write;
-    private ulong _readStart = ulong.MaxValue;      // lowest number opened in the current read phase
-    private ulong? _readHighest;                    // highest number opened in the current read phase
-    private int _openedInPhase;
+    private PacketKeys? _readKeys;
+    private PacketKeys? _nextReadKeys;
+    private PacketKeys? _previousReadKeys;
+    private PacketKeys? _writeKeys;
+    private ulong _lowestReadNumber = ulong.MaxValue;      // lowest number opened in the current read phase
+    private ulong? _highestReadNumber;                    // highest number opened in the current read phase
+    private int _packetsOpenedInPhase;
     private bool _readPhaseAcknowledged;            // we have sent an ACK for a packet of the current read phase
-    private ulong _writeStart;                      // first number that may be sealed with the current write keys
+    private ulong _firstWriteNumber;                      // first number that may be sealed with the current write keys
     private bool _writePhaseAcknowledged;           // the peer has acknowledged a packet of the current write phase
-    private readonly ulong _updateAfter;
+    private readonly ulong _updateAfterPackets;
 
     /// <summary>Creates an instance without keys.</summary>
-    /// <param name="updateAfter">The packet count that triggers an update; 0 = shortly before the cipher suite's limit.</param>
-    public OneRttKeys(ulong updateAfter) => _updateAfter = updateAfter;
+    /// <param name="updateAfterPackets">The packet count that triggers an update; 0 = shortly before the cipher suite's limit.</param>
+    public OneRttKeys(ulong updateAfterPackets) => _updateAfterPackets = updateAfterPackets;
 
-    public bool CanRead => _read is not null;
+    public bool CanRead => _readKeys is not null;
 
-    public bool CanWrite => _write is not null;
+    public bool CanWrite => _writeKeys is not null;
 
     /// <summary>The number of updates of the peer's keys.</summary>
     public ulong ReadGeneration { get; private set; }
@@ -75,36 +75,36 @@ internal sealed class OneRttKeys : IDisposable
     public bool WritePhase => (WriteGeneration & 1) != 0;
 
     /// <summary>The encryption keys. Requires <see cref="CanWrite"/>.</summary>
-    public PacketKeys Write => _write ?? throw new InvalidOperationException("No 1-RTT write keys yet.");
+    public PacketKeys WriteKeys => _writeKeys ?? throw new InvalidOperationException("No 1-RTT write keys yet.");
 
     /// <summary>The header protection shared by all read generations. Requires <see cref="CanRead"/>.</summary>
     public HeaderProtection ReadHeaderProtection =>
-        (_read ?? throw new InvalidOperationException("No 1-RTT read keys yet.")).HeaderProtection;
+        (_readKeys ?? throw new InvalidOperationException("No 1-RTT read keys yet.")).HeaderProtection;
 
     /// <summary>The number of authentication failures that the cipher suite tolerates.</summary>
-    public ulong IntegrityLimit => _read?.IntegrityLimit ?? ulong.MaxValue;
+    public ulong IntegrityLimit => _readKeys?.IntegrityLimit ?? ulong.MaxValue;
 
     /// <summary>Packets sealed with the current write keys.</summary>
     public ulong PacketsSealed { get; private set; }
 
     /// <summary>When the old read keys are to be dropped; null when there are none.</summary>
-    public TimeSpan? PreviousExpiry { get; private set; }
+    public TimeSpan? PreviousKeysExpireAt { get; private set; }
 
     /// <summary>Whether the write keys have encrypted enough packets to require an update.</summary>
-    public bool NeedsUpdate => _write is not null
-        && PacketsSealed >= (_updateAfter != 0 ? _updateAfter : _write.ConfidentialityLimit - UpdateMargin);
+    public bool NeedsUpdate => _writeKeys is not null
+        && PacketsSealed >= (_updateAfterPackets != 0 ? _updateAfterPackets : _writeKeys.ConfidentialityLimit - UpdateMargin);
 
     /// <summary>Whether the write keys have reached the confidentiality limit and must not be used again.</summary>
-    public bool IsExhausted => _write is not null && PacketsSealed >= _write.ConfidentialityLimit;
+    public bool IsExhausted => _writeKeys is not null && PacketsSealed >= _writeKeys.ConfidentialityLimit;
 
     /// <summary>The reason for the last <see cref="OpenResult.UpdateViolation"/>.</summary>
-    public string Violation { get; private set; } = "";
+    public string ViolationReason { get; private set; } = "";
 
     /// <summary>Takes ownership of the first read keys.</summary>
-    public void InstallRead(PacketKeys keys) => _read = keys;
+    public void InstallReadKeys(PacketKeys keys) => _readKeys = keys;
 
     /// <summary>Takes ownership of the first write keys.</summary>
-    public void InstallWrite(PacketKeys keys) => _write = keys;
+    public void InstallWriteKeys(PacketKeys keys) => _writeKeys = keys;
 
     /// <summary>Counts a packet about to be sealed.</summary>
     public void OnSealed() => PacketsSealed++;
@@ -117,21 +117,21 @@ internal sealed class OneRttKeys : IDisposable
         ReadOnlySpan<byte> header, Span<byte> payload, out ulong generation)
     {
         // The caller has checked CanRead.
-        var read = _read!;
+        var readKeys = _readKeys!;
         generation = ReadGeneration;
         if (phase == ((ReadGeneration & 1) != 0))
         {
-            if (!read.TryOpen(packetNumber, header, payload))
+            if (!readKeys.TryOpen(packetNumber, header, payload))
                 return OpenResult.Failed;
             RecordOpened(packetNumber);
             return OpenResult.Opened;
         }
-        if (packetNumber < _readStart && _readHighest is not null)
+        if (packetNumber < _lowestReadNumber && _highestReadNumber is not null)
         {
-            if (_previousRead is null)
+            if (_previousReadKeys is null)
                 return OpenResult.Failed;
             generation = ReadGeneration - 1;
-            return _previousRead.TryOpen(packetNumber, header, payload) ? OpenResult.Opened : OpenResult.Failed;
+            return _previousReadKeys.TryOpen(packetNumber, header, payload) ? OpenResult.Opened : OpenResult.Failed;
         }
         return TryOpenNextPhase(now, threeProbeTimeouts, packetNumber, nextWriteNumber, header, payload, out generation);
     }
@@ -141,20 +141,20 @@ internal sealed class OneRttKeys : IDisposable
     /// tried.
     /// </summary>
     public OpenResult TryOpenOnPath(
-        TimeSpan previousExpiry, bool phase, uint path, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
+        TimeSpan previousExpiry, bool phase, uint pathId, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
     {
         if (phase == ((ReadGeneration & 1) != 0))
         {
-            if (!_read!.TryOpen(packetNumber, header, payload, path))   // CanRead was checked by the caller
+            if (!_readKeys!.TryOpen(packetNumber, header, payload, pathId))   // CanRead was checked by the caller
                 return OpenResult.Failed;
             RecordOpened(packetNumber);
             return OpenResult.Opened;
         }
-        if (_previousRead is not null && TryOpenOrRestore(_previousRead, path, packetNumber, header, payload))
+        if (_previousReadKeys is not null && TryOpenOrRestore(_previousReadKeys, pathId, packetNumber, header, payload))
             return OpenResult.Opened;
-        if (!NextRead.TryOpen(packetNumber, header, payload, path))
+        if (!NextReadKeys.TryOpen(packetNumber, header, payload, pathId))
             return OpenResult.Failed;
-        RotateRead(previousExpiry, packetNumber, nextWriteNumber: 0);
+        RotateReadKeys(previousExpiry, packetNumber, nextWriteNumber: 0);
         return OpenResult.OpenedWithUpdate;
     }
 
@@ -164,7 +164,7 @@ internal sealed class OneRttKeys : IDisposable
     /// <summary>Records that we sent an ACK frame whose largest packet number is <paramref name="largest"/>.</summary>
     public void OnAckSent(ulong largest)
     {
-        if (largest >= _readStart)
+        if (largest >= _lowestReadNumber)
             _readPhaseAcknowledged = true;
     }
 
@@ -175,7 +175,7 @@ internal sealed class OneRttKeys : IDisposable
     /// </summary>
     public bool OnAcknowledged(ulong largest, ulong generation)
     {
-        if (WriteGeneration == 0 || largest < _writeStart)
+        if (WriteGeneration == 0 || largest < _firstWriteNumber)
             return true;
         _writePhaseAcknowledged = true;
         return generation >= WriteGeneration;
@@ -187,40 +187,40 @@ internal sealed class OneRttKeys : IDisposable
     public bool TryUpdate(ulong nextWriteNumber)
     {
         var previousComplete = WriteGeneration == ReadGeneration && (WriteGeneration == 0 || _writePhaseAcknowledged)
-            && _previousRead is null;
-        if (_write is null || _read is null || !previousComplete)
+            && _previousReadKeys is null;
+        if (_writeKeys is null || _readKeys is null || !previousComplete)
             return false;
-        RotateWrite(nextWriteNumber);
+        RotateWriteKeys(nextWriteNumber);
         return true;
     }
 
-    public void DropPrevious()
+    public void DiscardPreviousKeys()
     {
-        _previousRead?.Dispose();
-        _previousRead = null;
-        PreviousExpiry = null;
+        _previousReadKeys?.Dispose();
+        _previousReadKeys = null;
+        PreviousKeysExpireAt = null;
     }
 
     /// <inheritdoc/>
     public void Dispose()
     {
-        _read?.Dispose();
-        _nextRead?.Dispose();
-        _write?.Dispose();
-        DropPrevious();
-        _read = _nextRead = _write = null;
+        _readKeys?.Dispose();
+        _nextReadKeys?.Dispose();
+        _writeKeys?.Dispose();
+        DiscardPreviousKeys();
+        _readKeys = _nextReadKeys = _writeKeys = null;
     }
 
     /// <summary>Decrypts in place, and restores the ciphertext on failure.</summary>
-    private static bool TryOpenOrRestore(PacketKeys keys, uint path, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
+    private static bool TryOpenOrRestore(PacketKeys keys, uint pathId, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
     {
         var copy = ArrayPool<byte>.Shared.Rent(payload.Length);
         payload.CopyTo(copy);
-        var isOpen = keys.TryOpen(packetNumber, header, payload, path);
-        if (!isOpen)
+        var isDecrypted = keys.TryOpen(packetNumber, header, payload, pathId);
+        if (!isDecrypted)
             copy.AsSpan(0, payload.Length).CopyTo(payload);
         ArrayPool<byte>.Shared.Return(copy);
-        return isOpen;
+        return isDecrypted;
     }
 
     private OpenResult TryOpenNextPhase(
@@ -229,7 +229,7 @@ internal sealed class OneRttKeys : IDisposable
     {
         generation = ReadGeneration + 1;
         byte[]? copy = null;
-        if (_previousRead is not null)
+        if (_previousReadKeys is not null)
         {
             // Failed decryption overwrites the payload, so keep a copy for the second attempt with the previous keys.
             copy = ArrayPool<byte>.Shared.Rent(payload.Length);
@@ -237,22 +237,22 @@ internal sealed class OneRttKeys : IDisposable
         }
         try
         {
-            var aboveCurrent = _readHighest is not { } highest || packetNumber > highest;
-            if (aboveCurrent && NextRead.TryOpen(packetNumber, header, payload))
+            var aboveCurrent = _highestReadNumber is not { } highest || packetNumber > highest;
+            if (aboveCurrent && NextReadKeys.TryOpen(packetNumber, header, payload))
             {
                 // The rule against consecutive updates applies only if the peer started this update.
                 var peerStarted = WriteGeneration == ReadGeneration;
                 if (peerStarted && ReadGeneration > 0 && !_readPhaseAcknowledged)
                 {
-                    Violation = "second key update before the first was acknowledged";
+                    ViolationReason = "second key update before the first was acknowledged";
                     return OpenResult.UpdateViolation;
                 }
-                RotateRead(now + threeProbeTimeouts, packetNumber, nextWriteNumber);
+                RotateReadKeys(now + threeProbeTimeouts, packetNumber, nextWriteNumber);
                 return OpenResult.OpenedWithUpdate;
             }
-            if (copy is null || !_previousRead!.TryOpen(packetNumber, header, copy.AsSpan(0, payload.Length)))
+            if (copy is null || !_previousReadKeys!.TryOpen(packetNumber, header, copy.AsSpan(0, payload.Length)))
                 return OpenResult.Failed;
-            Violation = "old keys used after a key update";
+            ViolationReason = "old keys used after a key update";
             return OpenResult.UpdateViolation;
         }
         finally
@@ -262,42 +262,42 @@ internal sealed class OneRttKeys : IDisposable
         }
     }
 
-    private void RotateRead(TimeSpan previousExpiry, ulong packetNumber, ulong nextWriteNumber)
+    private void RotateReadKeys(TimeSpan previousExpiry, ulong packetNumber, ulong nextWriteNumber)
     {
-        DropPrevious();
-        _previousRead = _read;
-        PreviousExpiry = previousExpiry;
-        _read = _nextRead;
-        _nextRead = null;
-        _openedInPhase = 0;
+        DiscardPreviousKeys();
+        _previousReadKeys = _readKeys;
+        PreviousKeysExpireAt = previousExpiry;
+        _readKeys = _nextReadKeys;
+        _nextReadKeys = null;
+        _packetsOpenedInPhase = 0;
         ReadGeneration++;
-        _readStart = packetNumber;
-        _readHighest = packetNumber;
+        _lowestReadNumber = packetNumber;
+        _highestReadNumber = packetNumber;
         _readPhaseAcknowledged = false;
         if (WriteGeneration < ReadGeneration)
-            RotateWrite(nextWriteNumber);
+            RotateWriteKeys(nextWriteNumber);
     }
 
-    private void RotateWrite(ulong nextWriteNumber)
+    private void RotateWriteKeys(ulong nextWriteNumber)
     {
-        var old = _write!;
-        _write = old.NextGeneration();
-        old.Dispose();
+        var oldKeys = _writeKeys!;
+        _writeKeys = oldKeys.DeriveNextGeneration();
+        oldKeys.Dispose();
         WriteGeneration++;
-        _writeStart = nextWriteNumber;
+        _firstWriteNumber = nextWriteNumber;
         _writePhaseAcknowledged = false;
         PacketsSealed = 0;
     }
 
-    private PacketKeys NextRead => _nextRead ??= _read!.NextGeneration();   // CanRead was checked by the caller
+    private PacketKeys NextReadKeys => _nextReadKeys ??= _readKeys!.DeriveNextGeneration();   // CanRead was checked by the caller
 
     private void RecordOpened(ulong packetNumber)
     {
-        if (_openedInPhase < PacketsBeforeDerivation && ++_openedInPhase == PacketsBeforeDerivation)
-            _ = NextRead;
-        if (packetNumber < _readStart)
-            _readStart = packetNumber;
-        if (_readHighest is not { } highest || packetNumber > highest)
-            _readHighest = packetNumber;
+        if (_packetsOpenedInPhase < PacketsBeforeDerivation && ++_packetsOpenedInPhase == PacketsBeforeDerivation)
+            _ = NextReadKeys;
+        if (packetNumber < _lowestReadNumber)
+            _lowestReadNumber = packetNumber;
+        if (_highestReadNumber is not { } highest || packetNumber > highest)
+            _highestReadNumber = packetNumber;
     }
 }

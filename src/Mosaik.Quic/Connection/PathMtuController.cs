@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Connection;
 
 /// <summary>Runs path MTU discovery for the current path and applies its result (RFC 9000 §14.3, §14.4).</summary>
 internal sealed class PathMtuController(
-    uint path, ConnectionSettings settings, ConnectionHandshake handshake, LossDetector loss, ConnectionTrace? trace)
+    uint pathId, ConnectionSettings settings, ConnectionHandshake handshake, LossDetector loss, ConnectionTrace? trace)
 {
     /// <summary>Probing starts after this many sent bytes. Most connections are too short to benefit from larger datagrams.</summary>
     public const ulong MinBytesBeforeProbing = 100_000;
@@ -17,27 +17,27 @@ internal sealed class PathMtuController(
     /// </summary>
     private const int BlackHoleRounds = 3;
 
-    private readonly IReadOnlyList<int> _forcedSizes = settings.Knobs.MtuProbes;
-    private int _forcedLeft;
-    private MtuDiscovery? _search;
-    private CongestionController? _searchController;     // a different controller means a new path; a port change keeps the controller
+    private readonly IReadOnlyList<int> _forcedProbeSizes = settings.TestOptions.MtuProbeSizes;
+    private int _remainingForcedProbes;
+    private MtuDiscovery? _discovery;
+    private CongestionController? _discoveryController;     // a different controller means a new path; a port change keeps the controller
 
-    private MtuDiscovery Search
+    private MtuDiscovery Discovery
     {
         get
         {
-            if (_search is null || !ReferenceEquals(_searchController, loss.Congestion))
+            if (_discovery is null || !ReferenceEquals(_discoveryController, loss.Congestion))
             {
-                _searchController = loss.Congestion;
+                _discoveryController = loss.Congestion;
                 var peerLimit = handshake.PeerParameters?.MaxUdpPayloadSize ?? PathState.MinDatagramSize;
-                _search = new MtuDiscovery(_searchController.MaxDatagramSize, (int)Math.Min(peerLimit, (ulong)settings.MaxDatagramSize));
+                _discovery = new MtuDiscovery(_discoveryController.MaxDatagramSize, (int)Math.Min(peerLimit, (ulong)settings.MaxDatagramSize));
             }
-            return _search;
+            return _discovery;
         }
     }
 
     /// <summary>Enables the probes that tests force through the settings.</summary>
-    public void OnHandshakeConfirmed() => _forcedLeft = _forcedSizes.Count;
+    public void OnHandshakeConfirmed() => _remainingForcedProbes = _forcedProbeSizes.Count;
 
     /// <summary>Returns whether an MTU probe should be sent now.</summary>
     /// <param name="now">The current time.</param>
@@ -46,32 +46,32 @@ internal sealed class PathMtuController(
     /// <param name="frame">The probe's loss recovery record.</param>
     public bool TryTakeProbe(TimeSpan now, bool shouldProbe, out int size, out SentFrame frame)
     {
-        if (_forcedLeft > 0)
+        if (_remainingForcedProbes > 0)
         {
-            (size, frame) = (_forcedSizes[^_forcedLeft--], new SentFrame(SentFrameKind.Ping));
+            (size, frame) = (_forcedProbeSizes[^_remainingForcedProbes--], new SentFrame(SentFrameKind.Ping));
             return true;
         }
         (size, frame) = (0, default);
         var congestion = loss.Congestion;
         if (!shouldProbe || settings.MaxDatagramSize <= congestion.MaxDatagramSize || !loss.IsHandshakeConfirmed
-            || congestion.Available < settings.MaxDatagramSize || !Search.TryTakeProbe(now, out size))
+            || congestion.AvailableBytes < settings.MaxDatagramSize || !Discovery.TryTakeProbe(now, out size))
         {
             return false;
         }
-        frame = new SentFrame(SentFrameKind.MtuProbe, path, 0, size, Fin: false);
+        frame = new SentFrame(SentFrameKind.MtuProbe, pathId, 0, size, Fin: false);
         return true;
     }
 
-    public void OnAcknowledged(int size) => Search.OnAcknowledged(size);
+    public void OnAcknowledged(int size) => Discovery.OnAcknowledged(size);
 
-    public void OnLost(int size) => Search.OnLost(size);
+    public void OnLost(int size) => Discovery.OnLost(size);
 
     /// <summary>Handles a datagram that the OS rejected as too large. Returns false if the datagram size cannot be reduced further.</summary>
-    public bool OnRefused(TimeSpan now, int size)
+    public bool OnDatagramTooLarge(TimeSpan now, int size)
     {
         if (size <= PathState.MinDatagramSize)
             return false;
-        Search.OnRefused(now, size);
+        Discovery.OnDatagramTooLarge(now, size);
         Update(now);
         return true;
     }
@@ -79,18 +79,18 @@ internal sealed class PathMtuController(
     /// <summary>Falls back to the minimum size, because the new route may have a smaller MTU.</summary>
     public void OnRouteChanged(TimeSpan now)
     {
-        Search.OnBlackHole(now);
+        Discovery.OnBlackHole(now);
         Update(now);
     }
 
     /// <summary>Checks for a black hole and applies the current size. Call after ACKs, losses and timeouts.</summary>
     public void Update(TimeSpan now)
     {
-        if (loss.LargeLossRounds >= BlackHoleRounds)
-            Search.OnBlackHole(now);
-        if (_search is null || Search.Current == loss.Congestion.MaxDatagramSize)
+        if (loss.LargePacketLossRounds >= BlackHoleRounds)
+            Discovery.OnBlackHole(now);
+        if (_discovery is null || Discovery.CurrentSize == loss.Congestion.MaxDatagramSize)
             return;
-        loss.Congestion.MaxDatagramSize = Search.Current;
-        trace?.DatagramSizeChanged(now, Search.Current);
+        loss.Congestion.MaxDatagramSize = Discovery.CurrentSize;
+        trace?.OnDatagramSizeChanged(now, Discovery.CurrentSize);
     }
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Connection;
 /// <summary>A packet whose frames are written but not yet encrypted, so that it can still be padded.</summary>
 internal struct PendingPacket
 {
-    public LevelState State;
+    public EncryptionLevelState LevelState;
 
     /// <summary>The packet's offset in its datagram.</summary>
     public int Start;
@@ -19,10 +19,10 @@ internal struct PendingPacket
     /// <summary>Bytes of frames, padding included.</summary>
     public int PayloadLength;
 
-    public bool AckEliciting;
+    public bool IsAckEliciting;
 
     /// <summary>Whether the packet has PADDING and therefore counts as in flight (RFC 9002 §2).</summary>
-    public bool Padded;
+    public bool IsPadded;
 
     /// <summary>The frame records for loss recovery.</summary>
     public SentFrameList Frames;

@@ -9,90 +9,90 @@ namespace Mosaik.Quic.Connection;
 /// optimized. Times are relative to the start of the connection.
 /// </summary>
 /// <param name="write">Receives each event; called on the connection's event loop.</param>
-/// <param name="end">Called after the last event.</param>
-internal sealed class QlogTrace(Action<string> write, Action? end = null) : ConnectionTrace
+/// <param name="onCompleted">Called after the last event.</param>
+internal sealed class QlogTrace(Action<string> write, Action? onCompleted = null) : ConnectionTrace
 {
     private TimeSpan _start;
 
     /// <inheritdoc/>
-    public override void Started(TimeSpan now, bool isClient, in PathAddress path)
+    public override void OnStarted(TimeSpan now, bool isClient, in PathAddress path)
     {
         _start = now;
-        Event(now, "connectivity:connection_started",
+        WriteEvent(now, "connectivity:connection_started",
             $"\"role\":\"{(isClient ? "client" : "server")}\",\"remote\":\"{path}\"");
     }
 
     /// <inheritdoc/>
-    public override void StateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close)
+    public override void OnStateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close)
     {
         var reason = close is null
             ? ""
-            : Invariant($",\"kind\":\"{close.Kind}\",\"remote\":{Json(close.IsRemote)},\"code\":{close.Code}");
-        Event(now, "connectivity:connection_state_updated", $"\"new\":\"{state}\"{reason}");
+            : FormatInvariant($",\"kind\":\"{close.Kind}\",\"remote\":{ToJson(close.IsRemote)},\"code\":{close.Code}");
+        WriteEvent(now, "connectivity:connection_state_updated", $"\"new\":\"{state}\"{reason}");
         if (state == ConnectionState.Drained)
-            end?.Invoke();
+            onCompleted?.Invoke();
     }
 
     /// <inheritdoc/>
-    public override void PacketSent(
+    public override void OnPacketSent(
         TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
-        Event(now, "transport:packet_sent", Packet(level, path, packetNumber, size)
-            + Invariant($",\"ack_eliciting\":{Json(ackEliciting)}"));
+        WriteEvent(now, "transport:packet_sent", FormatPacket(level, path, packetNumber, size)
+            + FormatInvariant($",\"ack_eliciting\":{ToJson(ackEliciting)}"));
 
     /// <inheritdoc/>
-    public override void PacketReceived(
+    public override void OnPacketReceived(
         TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
-        Event(now, "transport:packet_received", Packet(level, path, packetNumber, size));
+        WriteEvent(now, "transport:packet_received", FormatPacket(level, path, packetNumber, size));
 
     /// <inheritdoc/>
-    public override void PacketDropped(TimeSpan now, PacketDropReason reason, int size) =>
-        Event(now, "transport:packet_dropped", Invariant($"\"trigger\":\"{reason}\",\"raw\":{{\"length\":{size}}}"));
+    public override void OnPacketDropped(TimeSpan now, PacketDropReason reason, int size) =>
+        WriteEvent(now, "transport:packet_dropped", FormatInvariant($"\"trigger\":\"{reason}\",\"raw\":{{\"length\":{size}}}"));
 
     /// <inheritdoc/>
-    public override void PacketsLost(TimeSpan now, EncryptionLevel level, int count) =>
-        Event(now, "recovery:packet_lost", Invariant($"\"header\":{{\"packet_type\":\"{TypeOf(level)}\"}},\"count\":{count}"));
+    public override void OnPacketsLost(TimeSpan now, EncryptionLevel level, int count) =>
+        WriteEvent(now, "recovery:packet_lost", FormatInvariant($"\"header\":{{\"packet_type\":\"{GetPacketType(level)}\"}},\"count\":{count}"));
 
     /// <inheritdoc/>
-    public override void MetricsUpdated(
+    public override void OnMetricsUpdated(
         TimeSpan now, TimeSpan smoothedRtt, long congestionWindow, long bytesInFlight) =>
-        Event(now, "recovery:metrics_updated", Invariant($"\"smoothed_rtt\":{smoothedRtt.TotalMilliseconds}")
-            + Invariant($",\"congestion_window\":{congestionWindow},\"bytes_in_flight\":{bytesInFlight}"));
+        WriteEvent(now, "recovery:metrics_updated", FormatInvariant($"\"smoothed_rtt\":{smoothedRtt.TotalMilliseconds}")
+            + FormatInvariant($",\"congestion_window\":{congestionWindow},\"bytes_in_flight\":{bytesInFlight}"));
 
     /// <inheritdoc/>
-    public override void KeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation) =>
-        Event(now, "security:key_updated", Invariant(
-            $"\"key_type\":\"{level}\",\"write\":{Json(write)},\"generation\":{generation}"));
+    public override void OnKeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation) =>
+        WriteEvent(now, "security:key_updated", FormatInvariant(
+            $"\"key_type\":\"{level}\",\"write\":{ToJson(write)},\"generation\":{generation}"));
 
     /// <inheritdoc/>
-    public override void KeyDiscarded(TimeSpan now, EncryptionLevel level) =>
-        Event(now, "security:key_discarded", $"\"key_type\":\"{level}\"");
+    public override void OnKeyDiscarded(TimeSpan now, EncryptionLevel level) =>
+        WriteEvent(now, "security:key_discarded", $"\"key_type\":\"{level}\"");
 
     /// <inheritdoc/>
-    public override void PathChanged(TimeSpan now, in PathAddress path, bool validated) =>
-        Event(now, "connectivity:path_assigned", $"\"remote\":\"{path}\",\"validated\":{Json(validated)}");
+    public override void OnPathChanged(TimeSpan now, in PathAddress path, bool validated) =>
+        WriteEvent(now, "connectivity:path_assigned", $"\"remote\":\"{path}\",\"validated\":{ToJson(validated)}");
 
     /// <inheritdoc/>
-    public override void DatagramSizeChanged(TimeSpan now, int size) =>
-        Event(now, "connectivity:mtu_updated", Invariant($"\"new\":{size}"));
+    public override void OnDatagramSizeChanged(TimeSpan now, int size) =>
+        WriteEvent(now, "connectivity:mtu_updated", FormatInvariant($"\"new\":{size}"));
 
-    private void Event(TimeSpan now, string name, string data)
+    private void WriteEvent(TimeSpan now, string name, string data)
     {
-        var time = Invariant($"{(now - _start).TotalMilliseconds}");
+        var time = FormatInvariant($"{(now - _start).TotalMilliseconds}");
         write($"{{\"time\":{time},\"name\":\"{name}\",\"data\":{{{data}}}}}");
     }
 
-    private static string Packet(EncryptionLevel level, uint path, ulong number, int size) =>
-        Invariant($"\"header\":{{\"packet_type\":\"{TypeOf(level)}\",\"packet_number\":{number}")
-        + (path == 0 ? "" : Invariant($",\"path_id\":{path}")) + Invariant($"}},\"raw\":{{\"length\":{size}}}");
+    private static string FormatPacket(EncryptionLevel level, uint path, ulong number, int size) =>
+        FormatInvariant($"\"header\":{{\"packet_type\":\"{GetPacketType(level)}\",\"packet_number\":{number}")
+        + (path == 0 ? "" : FormatInvariant($",\"path_id\":{path}")) + FormatInvariant($"}},\"raw\":{{\"length\":{size}}}");
 
-    private static string TypeOf(EncryptionLevel level) => level switch
+    private static string GetPacketType(EncryptionLevel level) => level switch
     {
         EncryptionLevel.Initial => "initial",
         EncryptionLevel.Handshake => "handshake",
         _ => "1RTT",
     };
 
-    private static string Invariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+    private static string FormatInvariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
-    private static string Json(bool value) => value ? "true" : "false";
+    private static string ToJson(bool value) => value ? "true" : "false";
 }

@@ -7,13 +7,13 @@ namespace Mosaik.Quic.Connection;
 // Connection termination (RFC 9000 §10).
 internal sealed partial class QuicConnectionCore
 {
-    private CloseNotice? _closeNotice;      // while closing
+    private CloseFrameSender? _closeSender;      // while closing
     private TimeSpan? _closeDeadline;       // while closing or draining
 
     /// <summary>Why the connection closed; null until then.</summary>
     public QuicCloseInfo? CloseInfo { get; private set; }
 
-    public bool IsClosePending => _closeNotice is { IsPending: true };
+    public bool IsClosePending => _closeSender is { IsPending: true };
 
     /// <summary>
     /// Closes with an application error code. Unsent data is not flushed; received data stays readable. Does nothing if already closed.
@@ -59,7 +59,7 @@ internal sealed partial class QuicConnectionCore
     {
         if (!IsAlive)
             return;
-        _closeNotice = new CloseNotice(info, frameType);
+        _closeSender = new CloseFrameSender(info, frameType);
         BeginClosePeriod(now, info, ConnectionState.Closing);
     }
 
@@ -87,18 +87,18 @@ internal sealed partial class QuicConnectionCore
         if (CloseInfo is not null)
             return;
         CloseInfo = info;
-        _early = null;
+        _earlyPackets = null;
         _events.Raise(ConnectionEventKind.Closed);
     }
 
-    private void OnDatagramWhileClosing(CloseNotice notice, in IncomingPacket packet)
+    private void OnDatagramWhileClosing(CloseFrameSender closeSender, in IncomingPacket packet)
     {
         // Respond on the path that the peer is using.
         if (packet.ArrivalPath != _activePath && packet.ArrivalPath is { IsValidated: true, CanSend: true })
             SetActivePath(packet.ArrivalPath);
         if (packet.Path == Path)
-            _paths.Current.OnDatagramReceived(packet.DatagramLength);
-        notice.OnDatagram();
+            _addresses.Current.OnDatagramReceived(packet.DatagramLength);
+        closeSender.OnDatagramReceived();
     }
 
     private void OnConnectionClose(TimeSpan now, in Frame frame) => EnterDraining(
@@ -109,32 +109,32 @@ internal sealed partial class QuicConnectionCore
     private bool PollClose(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
-        if (_closeNotice is not { } notice || !notice.TryTake())
+        if (_closeSender is not { } closeSender || !closeSender.TryClearPending())
             return false;
-        var path = _paths.Current;
+        var path = _addresses.Current;
         var datagram = buffer[..(int)Math.Min(Math.Min(path.MaxDatagramSize, buffer.Length), path.SendAllowance)];
         var hasInitial = false;
         foreach (var state in _levels.All)
         {
-            if (!_levels.CanSeal(state) || (state.Level == EncryptionLevel.OneRtt && !IsHandshakeComplete))
+            if (!_levels.HasWriteKeys(state) || (state.Level == EncryptionLevel.OneRtt && !IsHandshakeComplete))
                 continue;
-            if (!_builder.TryBegin(datagram, state, RemoteIds.Current, out var payload))
+            if (!_builder.TryBeginPacket(datagram, state, RemoteIds.Current, out var payload))
                 break;
             var writer = new FrameWriter(payload);
-            if (state.Space.Acks.HasUnreported)
+            if (state.Space.Acks.HasUnreportedPackets)
                 _builder.WriteAck(now, ref writer);
-            if (!notice.TryWrite(state.Level, ref writer))
+            if (!closeSender.TryWrite(state.Level, ref writer))
             {
-                _builder.Abandon();
+                _builder.DiscardPacket();
                 break;
             }
-            _builder.Add(ref writer, ackEliciting: false);
+            _builder.CompletePacket(ref writer, ackEliciting: false);
             hasInitial |= state.Level == EncryptionLevel.Initial;
         }
         if (_builder.Length == 0)
             return false;
         if (hasInitial && IsClient)
-            _builder.PadTo(datagram, PacketHeader.MinInitialDatagram);
+            _builder.PadTo(datagram, PacketHeader.MinInitialDatagramSize);
         var length = _builder.Seal(now, datagram);
         path.OnDatagramSent(length);
         transmit = new Transmit(path.Address, length, length, Ecn.NotEct);
@@ -145,11 +145,11 @@ internal sealed partial class QuicConnectionCore
     {
         _levels.Release();
         // Received data stays readable; its buffers are released as it is read.
-        _streams.ReleaseSending();
+        _streams.ReleaseSendBuffers();
         _ids.UnregisterPeerToken();
         foreach (var slot in PathSlots)
             slot.Release();
-        _closeNotice = null;
+        _closeSender = null;
         _closeDeadline = null;
     }
 }

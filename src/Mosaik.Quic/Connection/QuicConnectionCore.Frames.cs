@@ -11,7 +11,7 @@ internal sealed partial class QuicConnectionCore
     /// <summary>The application error code for a peer that resets streams too fast.</summary>
     private const ulong RapidResetCloseCode = 400;
 
-    private RapidResetDetector _rapidResets;
+    private RapidResetDetector _rapidResetDetector;
 
     /// <summary>Returns false if the packet closed the connection.</summary>
     private bool ProcessFrames(ref IncomingPacket packet)
@@ -59,10 +59,10 @@ internal sealed partial class QuicConnectionCore
                 return null;
             case FrameType.NewConnectionId:
                 reason = "connection ids";
-                return IdsOf(frame.Path) is { } given ? given.OnNewConnectionId(frame) : OnFrameForClosedPath(frame.Path);
+                return FindConnectionIds(frame.PathId) is { } pathIds ? pathIds.OnNewConnectionId(frame) : OnFrameForClosedPath(frame.PathId);
             case FrameType.RetireConnectionId:
                 reason = "retired connection id";
-                return IdsOf(frame.Path) is { } retired ? retired.OnRetireConnectionId(packet, frame) : OnFrameForClosedPath(frame.Path);
+                return FindConnectionIds(frame.PathId) is { } retiringIds ? retiringIds.OnRetireConnectionId(packet, frame) : OnFrameForClosedPath(frame.PathId);
             case FrameType.Datagram when _datagrams is not null:
                 _datagrams.OnReceived(frame.Data);
                 _events.Raise(ConnectionEventKind.Datagram);
@@ -71,16 +71,16 @@ internal sealed partial class QuicConnectionCore
                 reason = "DATAGRAM frames are not enabled";
                 return QuicError.ProtocolViolation;
             case FrameType.PathChallenge:
-                packet.ArrivalPath.Addresses.OnChallenge(packet, frame.PathData);
+                packet.ArrivalPath.Addresses.OnPathChallenge(packet, frame.PathData);
                 return null;
             case FrameType.PathResponse when _multipath is not null:
-                _multipath.OnResponse(packet.Now, frame.PathData);
+                _multipath.OnPathResponse(packet.Now, frame.PathData);
                 return null;
             case FrameType.PathResponse:
-                _paths.OnResponse(packet.Now, frame.PathData);
+                _addresses.OnPathResponse(packet.Now, frame.PathData);
                 return null;
             case FrameType.ObservedAddress:
-                if (_reports!.TryAccept(frame))   // FrameReader accepts only negotiated frame types
+                if (_addressReports!.TryAccept(frame))   // FrameReader accepts only negotiated frame types
                     _events.Raise(ConnectionEventKind.AddressObserved);
                 return null;
             case >= FrameType.PathAbandon:
@@ -98,7 +98,7 @@ internal sealed partial class QuicConnectionCore
         {
             case FrameType.ResetStream:
                 var error = _streams.OnResetStream(frame.StreamId, frame.ErrorCode, frame.FinalSize);
-                if (_rapidResets.IsTooFast(now, _streams.EarlyResets))
+                if (_rapidResetDetector.CheckRateExceeded(now, _streams.EarlyResetCount))
                     Close(now, RapidResetCloseCode, "streams are reset too fast");
                 return error;
             case FrameType.StopSending:
@@ -124,8 +124,8 @@ internal sealed partial class QuicConnectionCore
     private QuicError? OnAck(in IncomingPacket packet, in Frame frame, out string reason)
     {
         reason = "acknowledgement of a packet that was never sent";
-        if (PathOf(frame.Path) is not { } path)
-            return _multipath!.Table.Find(frame.Path) is { IsUnused: true } ? QuicError.ProtocolViolation : OnFrameForClosedPath(frame.Path);
+        if (FindPathById(frame.PathId) is not { } path)
+            return _multipath!.Table.Find(frame.PathId) is { IsUnused: true } ? QuicError.ProtocolViolation : OnFrameForClosedPath(frame.PathId);
         var loss = path.Loss;
         if (loss.BeginAck(packet.Space.Id, frame.LargestAcknowledged, frame.AckDelay) is { } error)
             return error;
@@ -140,25 +140,25 @@ internal sealed partial class QuicConnectionCore
         }
         foreach (var range in frame.AckRanges)
         {
-            if (loss.AckRange(range.Smallest, range.Largest) is { } rangeError)
+            if (loss.ProcessAckRange(range.Smallest, range.Largest) is { } rangeError)
                 return rangeError;
         }
         EcnCounts? ecn = frame.Type == FrameType.AckEcn ? frame.EcnCounts : null;
-        var lostBefore = loss.LostPackets;
+        var previousLostCount = loss.LostPacketCount;
         loss.EndAck(packet.Now, ecn);
         path.Mtu.Update(packet.Now);
-        TraceRecovery(packet.Now, loss, packet.Level, lostBefore);
+        TraceRecovery(packet.Now, loss, packet.Level, previousLostCount);
         return null;
     }
 
-    private void TraceRecovery(TimeSpan now, LossDetector loss, EncryptionLevel level, ulong lostBefore)
+    private void TraceRecovery(TimeSpan now, LossDetector loss, EncryptionLevel level, ulong previousLostCount)
     {
         if (_trace is null)
             return;
-        if (loss.LostPackets != lostBefore)
-            _trace.PacketsLost(now, level, (int)(loss.LostPackets - lostBefore));
+        if (loss.LostPacketCount != previousLostCount)
+            _trace.OnPacketsLost(now, level, (int)(loss.LostPacketCount - previousLostCount));
         if (loss == _loss)
-            _trace.MetricsUpdated(now, loss.Rtt.Smoothed, loss.Congestion.Window, loss.Congestion.BytesInFlight);
+            _trace.OnMetricsUpdated(now, loss.Rtt.Smoothed, loss.Congestion.Window, loss.Congestion.BytesInFlight);
     }
 
     void ISentFrameHandler.OnFramesAcknowledged(PacketSpaceId space, ReadOnlySpan<SentFrame> frames)
@@ -169,16 +169,16 @@ internal sealed partial class QuicConnectionCore
             switch (frame.Kind)
             {
                 case SentFrameKind.Ack:
-                    PathOf(frame.Id)?.Loss[space].Received.RemoveThrough(frame.Offset);
+                    FindPathById(frame.Id)?.Loss[space].Received.RemoveThrough(frame.Offset);
                     break;
                 case SentFrameKind.Crypto:
                     state.Crypto.OnAcknowledged(frame);
                     break;
                 case SentFrameKind.RetireConnectionId:
-                    IdsOf(frame.Offset)?.Remote.OnAcknowledged(frame.Id);
+                    FindConnectionIds(frame.Offset)?.Remote.OnAcknowledged(frame.Id);
                     break;
                 case SentFrameKind.MtuProbe:
-                    PathOf(frame.Id)?.Mtu.OnAcknowledged(frame.Length);
+                    FindPathById(frame.Id)?.Mtu.OnAcknowledged(frame.Length);
                     break;
                 case SentFrameKind.NewToken:
                     _handshake.OnNewTokenAcknowledged();
@@ -210,20 +210,20 @@ internal sealed partial class QuicConnectionCore
                     _handshake.OnLost(frame.Kind);
                     break;
                 case SentFrameKind.NewConnectionId:
-                    IdsOf(frame.Offset)?.Local.OnLost(frame.Id);
+                    FindConnectionIds(frame.Offset)?.Local.OnLost(frame.Id);
                     break;
                 case SentFrameKind.RetireConnectionId:
-                    IdsOf(frame.Offset)?.Remote.OnLost(frame.Id);
+                    FindConnectionIds(frame.Offset)?.Remote.OnLost(frame.Id);
                     break;
                 case SentFrameKind.MtuProbe:
-                    PathOf(frame.Id)?.Mtu.OnLost(frame.Length);
+                    FindPathById(frame.Id)?.Mtu.OnLost(frame.Length);
                     break;
                 case SentFrameKind.Ack or SentFrameKind.Ping or SentFrameKind.PathResponse or SentFrameKind.PathChallenge
                     or SentFrameKind.Datagram:
                     // Not retransmitted: an ACK is rebuilt from newer state, and a challenge has its own timer.
                     break;
                 case SentFrameKind.ObservedAddress:
-                    _reports!.OnLost(frame.Id);     // only _addressReports sends this frame
+                    _addressReports!.OnLost(frame.Id);     // only _addressReports sends this frame
                     break;
                 case >= SentFrameKind.PathAbandon:
                     _multipath!.OnLost(frame);  // only _multipath sends these frames

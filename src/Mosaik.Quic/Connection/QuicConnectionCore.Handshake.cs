@@ -25,7 +25,7 @@ internal sealed partial class QuicConnectionCore
 
     private void DrainTlsEvents(TimeSpan now)
     {
-        var newReadKeys = false;
+        var hasNewReadKeys = false;
         while (_handshake.TryPollTlsEvent(out var e))
         {
             switch (e.Kind)
@@ -34,22 +34,22 @@ internal sealed partial class QuicConnectionCore
                     _levels[e.Level].Crypto.Write(e.Data.Span);
                     break;
                 case TlsEventKind.InstallWriteKeys:
-                    _levels.InstallWrite(now, e.Level, e.Keys!);   // key events always have keys
+                    _levels.InstallWriteKeys(now, e.Level, e.Keys!);   // key events always have keys
                     break;
-                case TlsEventKind.InstallReadKeys when _levels.HasUnreadBelow(e.Level):
+                case TlsEventKind.InstallReadKeys when _levels.HasUnreadDataAtPreviousLevel(e.Level):
                     e.Keys!.Dispose();  // key events always have keys
                     CloseWithError(now, QuicError.ProtocolViolation, (ulong)FrameType.Crypto, "unread CRYPTO data at the previous encryption level");
                     break;
                 case TlsEventKind.InstallReadKeys:
-                    _levels.InstallRead(now, e.Level, e.Keys!);    // key events always have keys
-                    newReadKeys = true;
+                    _levels.InstallReadKeys(now, e.Level, e.Keys!);    // key events always have keys
+                    hasNewReadKeys = true;
                     break;
                 case TlsEventKind.PeerTransportParameters:
                     ApplyPeerParameters(now, e.Data.Span);
                     break;
                 case TlsEventKind.HandshakeComplete:
                     OnHandshakeComplete(now);
-                    newReadKeys = true;
+                    hasNewReadKeys = true;
                     break;
                 default:
                     throw new InvalidOperationException($"unknown TLS event {e.Kind}");
@@ -57,7 +57,7 @@ internal sealed partial class QuicConnectionCore
             if (!IsAlive)
                 return;
         }
-        if (newReadKeys)
+        if (hasNewReadKeys)
             ReplayEarlyPackets(now);
     }
 
@@ -70,7 +70,7 @@ internal sealed partial class QuicConnectionCore
         }
         _loss.SetPeerAckDelay((int)parameters.AckDelayExponent, TimeSpan.FromMilliseconds(parameters.MaxAckDelayMilliseconds));
         _streams.ApplyPeerParameters(parameters);
-        _idle.ApplyPeerParameters(parameters);
+        _idleTimer.ApplyPeerParameters(parameters);
         _ids.ApplyPeerParameters(parameters);
     }
 
@@ -78,13 +78,13 @@ internal sealed partial class QuicConnectionCore
     {
         SetState(now, ConnectionState.Open);
         _handshake.OnComplete();
-        _idle.OnHandshakeComplete();
+        _idleTimer.OnHandshakeComplete();
         _events.Raise(ConnectionEventKind.Connected);
         _ids.BeginIssuing(_handshake.PeerParameters!.ActiveConnectionIdLimit);  // no handshake completes without parameters
         if (_handshake.Extensions.HasFlag(FrameExtensions.Multipath))
             BeginMultipath(now, _handshake.PeerParameters);
         if (_handshake.Extensions.HasFlag(FrameExtensions.ObservedAddress))
-            _reports = new AddressReports(IsClient);
+            _addressReports = new AddressReports(IsClient);
         if (IsClient)
             return;
         _handshake.Confirm(_owner.CreateAddressToken(now, Path));
@@ -99,7 +99,7 @@ internal sealed partial class QuicConnectionCore
         _levels.Discard(now, EncryptionLevel.Initial);
         _levels.Discard(now, EncryptionLevel.Handshake);
         _mtu.OnHandshakeConfirmed();
-        _paths.BeginTrial(now, _handshake.PeerParameters);
+        _addresses.EnableMigration(now, _handshake.PeerParameters);
         _events.Raise(ConnectionEventKind.Confirmed);
     }
 
@@ -108,19 +108,19 @@ internal sealed partial class QuicConnectionCore
     /// </summary>
     private void HandleRetry(in IncomingPacket packet)
     {
-        if (!_handshake.TryFollowRetry(packet))
+        if (!_handshake.TryAcceptRetry(packet))
         {
             Drop(packet, PacketDropReason.Unexpected);
             return;
         }
         RemoteIds.SetInitial(packet.Header.SourceConnectionId);
-        _levels.InstallInitial(packet.Header.SourceConnectionId);
+        _levels.InstallInitialKeys(packet.Header.SourceConnectionId);
         _loss.OnRetry(packet.Now);
     }
 
     private void HandleVersionNegotiation(in IncomingPacket packet)
     {
-        if (_handshake.IsRefusedBy(packet))
+        if (_handshake.IsValidVersionNegotiation(packet))
             EnterDraining(packet.Now, QuicCloseKind.VersionNegotiation);
         else
             Drop(packet, PacketDropReason.Unexpected);

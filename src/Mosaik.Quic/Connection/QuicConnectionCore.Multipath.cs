@@ -16,19 +16,19 @@ internal sealed partial class QuicConnectionCore
     public ReadOnlySpan<PathSlot> PathSlots => _multipath is null ? [] : _multipath.Table.Slots;
 
     /// <summary>The path that carries the data.</summary>
-    public NumberedPath ActivePath => _activePath;
+    public ConnectionPath ActivePath => _activePath;
 
-    /// <summary>Called when <see cref="IConnectionOwner.OwnAddresses"/> has changed.</summary>
-    public void OnOwnAddressesChanged(TimeSpan now)
+    /// <summary>Called when <see cref="IConnectionOwner.LocalAddresses"/> has changed.</summary>
+    public void OnLocalAddressesChanged(TimeSpan now)
     {
         if (_multipath is null || !IsOpen)
             return;
-        _multipath.SetOwnAddresses(now, _owner.OwnAddresses);
+        _multipath.SetLocalAddresses(now, _owner.LocalAddresses);
         SignalWork();
     }
 
     /// <summary>Returns the path with the given path id, or null if that path is not open.</summary>
-    public NumberedPath? PathOf(ulong id) => _activePath.Id == id ? _activePath : _multipath?.Table.Find(id)?.Path;
+    public ConnectionPath? FindPathById(ulong id) => _activePath.Id == id ? _activePath : _multipath?.Table.Find(id)?.Path;
 
     /// <summary>Removes all local connection ids from the endpoint's routing table.</summary>
     public void RetireIds()
@@ -40,49 +40,49 @@ internal sealed partial class QuicConnectionCore
 
     private void BeginMultipath(TimeSpan now, TransportParameters peer)
     {
-        var search = new PathSearch(new AddressExchange(IsClient, peer.MaxPeerAddresses), new PathProbes(_settings.Random), _settings.PathTo);
+        var scheduler = new PathProbeScheduler(new AddressExchange(IsClient, peer.MaxPeerAddresses), new PathProber(_settings.Random), _settings.PathSelector);
         var table = new PathTable(_activePath, peer.InitialMaxPathId.GetValueOrDefault());
-        _multipath = new PathManager(IsClient, table, search, _settings.IsRelayed!, NewPath, _events);  // multipath requires IsRelayed
-        _multipath.SetOwnAddresses(now, _owner.OwnAddresses);
-        _levels.HasSeveralPaths = true;
+        _multipath = new PathManager(IsClient, table, scheduler, _settings.IsRelayed!, CreatePath, _events);  // multipath requires IsRelayed
+        _multipath.SetLocalAddresses(now, _owner.LocalAddresses);
+        _levels.HasMultiplePaths = true;
         _activePath.IdleSince = now;
         // If a migration was requested during the handshake, let PathManager perform it on a new path, so that the relayed path stays open.
-        if (_paths.MigrationTarget is { } to)
+        if (_addresses.MigrationTarget is { } to)
             _multipath.BeginMigration(now, to);
-        _paths.CancelMigration();
+        _addresses.CancelMigration();
     }
 
-    private NumberedPath NewPath(PathSlot slot, PathAddress address)
+    private ConnectionPath CreatePath(PathSlot slot, PathAddress address)
     {
         var peer = _handshake.PeerParameters!;  // the handshake is complete
-        var state = NewPathState(address, isValidated: IsClient);
-        var loss = NewLossDetector(state);
+        var state = CreatePathState(address, isValidated: IsClient);
+        var loss = CreateLossDetector(state);
         loss.SetPeerAckDelay((int)peer.AckDelayExponent, TimeSpan.FromMilliseconds(peer.MaxAckDelayMilliseconds));
         loss.OnHandshakeConfirmed(TimeSpan.Zero);
-        var application = new LevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], _levels.Application.Crypto);
+        var application = new EncryptionLevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], _levels.Application.Crypto);
         var path = AssemblePath(slot.Id, state, loss, slot.Ids, application);
-        path.Addresses.BeginTrial(TimeSpan.Zero, peer);
+        path.Addresses.EnableMigration(TimeSpan.Zero, peer);
         return path;
     }
 
     /// <summary>Returns a datagram's path, or null if that path is not open. Long-header packets belong to path 0.</summary>
-    private NumberedPath? FindPath(PathManager multipath, in PathAddress from, ReadOnlySpan<byte> datagram)
+    private ConnectionPath? FindPath(PathManager multipath, in PathAddress from, ReadOnlySpan<byte> datagram)
     {
         if ((datagram[0] & PacketHeader.LongHeaderBit) != 0 || datagram.Length <= ConnectionId.LocalLength)
-            return PathOf(0);
+            return FindPathById(0);
         var destination = ConnectionId.FromUInt64(BinaryPrimitives.ReadUInt64BigEndian(datagram[1..]));
-        return _ids.Local.Contains(destination) ? _activePath : multipath.PathOf(destination, from);
+        return _ids.Local.Contains(destination) ? _activePath : multipath.FindPath(destination, from);
     }
 
     /// <summary>Returns a path's connection ids, or null if the path is abandoned or unknown.</summary>
-    private ConnectionIds? IdsOf(ulong path) =>
+    private ConnectionIds? FindConnectionIds(ulong path) =>
         _activePath.Id == path ? _ids : _multipath?.Table.Find(path) is { IsAbandoned: false } slot ? slot.Ids : null;
 
     /// <summary>Ignores a late frame for an abandoned path, and rejects a frame for a path id that was never allowed.</summary>
     private QuicError? OnFrameForClosedPath(uint path) => _multipath!.Table.IsAllowed(path) ? null : QuicError.ProtocolViolation;   // only reached with multipath
 
     /// <summary>Whether a packet contains only probing frames. A client accepts such a packet from any address.</summary>
-    private bool IsProbe(in IncomingPacket packet)
+    private bool IsProbingPacket(in IncomingPacket packet)
     {
         var reader = new FrameReader(packet.Payload, packet.Header.Type, receiverIsServer: !IsClient, _handshake.Extensions);
         while (reader.TryRead(out var frame))
@@ -100,11 +100,11 @@ internal sealed partial class QuicConnectionCore
         if (!IsHandshakeConfirmed || buffer.Length < PathState.MinDatagramSize || OneRttKeys.IsExhausted)
             return false;
         var wasMigrating = multipath.IsMigrating;
-        if (multipath.Update(now, _activePath) is var chosen && chosen != _activePath)
+        if (multipath.Update(now, _activePath) is var selectedPath && selectedPath != _activePath)
         {
-            SetActivePath(chosen);
+            SetActivePath(selectedPath);
             Statistics.Migrations++;
-            _trace?.PathChanged(now, Path, _paths.Current.IsValidated);
+            _trace?.OnPathChanged(now, Path, _addresses.Current.IsValidated);
             _events.Raise(ConnectionEventKind.PathChanged);
             SignalWork();
         }
@@ -121,39 +121,39 @@ internal sealed partial class QuicConnectionCore
         if (!multipath.TryTakeProbe(now, out var to, out var data))
             return false;
         // Reuse the current connection id, because there are more addresses to probe than spare ids. The Rust library iroh does the same.
-        const int Size = PathSet.SmallestUsefulDatagram;
+        const int Size = PathAddressManager.MinUsefulDatagramSize;
         transmit = new Transmit(to, Size, Size, Ecn.NotEct);
         return _builder.TryBuildProbe(now, buffer[..Size], RemoteIds.Current, new SentFrame(SentFrameKind.PathChallenge, 0, data), isOffPath: true);
     }
 
     /// <summary>Builds a packet for a standby path: ACKs, path challenges and responses, or a PING.</summary>
-    private static bool PollStandby(TimeSpan now, NumberedPath standby, Span<byte> buffer, out Transmit transmit)
+    private static bool PollStandby(TimeSpan now, ConnectionPath standby, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
         var (space, path, builder) = (standby.Application.Space, standby.Addresses.Current, standby.Builder);
-        var needsPing = space.ProbesPending > 0 || standby.IsPingDue;
+        var needsPing = space.PendingProbeCount > 0 || standby.IsPingDue;
         var datagram = buffer[..(int)Math.Min(PathState.MinDatagramSize, path.SendAllowance)];
         standby.Loss.SetAmplificationLimited(now, standby.Addresses.IsAmplificationLimited);
         if (standby.Addresses.IsAmplificationLimited || !(needsPing || standby.Addresses.HasPendingFrames || space.Acks.IsDue(now))
-            || !builder.TryBegin(datagram, standby.Application, standby.Ids.Remote.Current, out var payload))
+            || !builder.TryBeginPacket(datagram, standby.Application, standby.Ids.Remote.Current, out var payload))
         {
             return false;
         }
         var writer = new FrameWriter(payload);
         if (space.Acks.IsPending)
-            builder.WriteAck(now, ref writer, reserved: standby.Addresses.HasPendingFrames ? PathSet.MaxFrameBytes : 0);
-        var ackBytes = writer.Written;
+            builder.WriteAck(now, ref writer, reservedBytes: standby.Addresses.HasPendingFrames ? PathAddressManager.MaxFrameBytes : 0);
+        var ackBytes = writer.BytesWritten;
         standby.Addresses.WriteFrames(ref writer, ref builder.Frames, datagram.Length);
-        if ((needsPing || space.ShouldElicitAck) && writer.Written == ackBytes && writer.TryWritePing())
+        if ((needsPing || space.ShouldElicitAck) && writer.BytesWritten == ackBytes && writer.TryWritePing())
             builder.Frames.Add(new SentFrame(SentFrameKind.Ping));
-        if (writer.Written == 0)
+        if (writer.BytesWritten == 0)
         {
-            builder.Abandon();
+            builder.DiscardPacket();
             return false;
         }
-        standby.IsPingDue &= writer.Written == ackBytes;
-        builder.Add(ref writer, ackEliciting: writer.Written > ackBytes);
-        if (standby.Addresses.TakeNeedsPadding())
+        standby.IsPingDue &= writer.BytesWritten == ackBytes;
+        builder.CompletePacket(ref writer, ackEliciting: writer.BytesWritten > ackBytes);
+        if (standby.Addresses.TryClearPaddingFlag())
             builder.PadTo(datagram, datagram.Length);
         var length = builder.Seal(now, datagram);
         path.OnDatagramSent(length);
@@ -162,8 +162,8 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>Returns when a path's next keep-alive is due. Each path needs its own keep-alive, because paths fail independently.</summary>
-    private TimeSpan? PingTime(PathManager multipath, NumberedPath path) =>
-        _idle.KeepAliveInterval > TimeSpan.Zero && multipath.OpenCount > 1 ? path.IdleSince + _idle.KeepAliveInterval : null;
+    private TimeSpan? GetKeepAliveDeadline(PathManager multipath, ConnectionPath path) =>
+        _idleTimer.KeepAliveInterval > TimeSpan.Zero && multipath.OpenPathCount > 1 ? path.IdleSince + _idleTimer.KeepAliveInterval : null;
 
     private void AddMultipathTimeouts(PathManager multipath, ref TimeSpan next)
     {
@@ -174,7 +174,7 @@ internal sealed partial class QuicConnectionCore
         {
             if (slot.Path is not { CanSend: true } path)
                 continue;
-            KeepEarliest(ref next, PingTime(multipath, path));
+            KeepEarliest(ref next, GetKeepAliveDeadline(multipath, path));
             if (path == _activePath)
                 continue;
             KeepEarliest(ref next, path.Loss.NextTimeout);
@@ -192,11 +192,11 @@ internal sealed partial class QuicConnectionCore
                 continue;
             if (path != _activePath)
                 HandlePathTimers(now, path);
-            if (!(now >= PingTime(multipath, path)))
+            if (!(now >= GetKeepAliveDeadline(multipath, path)))
                 continue;
             path.IdleSince = now;
             if (path == _activePath)
-                _idle.RequestPing();
+                _idleTimer.RequestPing();
             else
                 path.IsPingDue = true;
             path.Application.Space.Sent.Trim();

@@ -6,40 +6,40 @@ namespace Mosaik.Quic.Connection;
 // Path information and migration for the driver layer.
 internal sealed partial class QuicConnectionCore
 {
-    private AddressReports? _reports;   // set when the handshake completes, if address discovery was negotiated
+    private AddressReports? _addressReports;   // set when the handshake completes, if address discovery was negotiated
 
     /// <summary>On an address discovery client, the address that the server observed; null until it is reported.</summary>
-    public IPEndPoint? ObservedAddress => _reports?.Newest;
+    public IPEndPoint? ObservedAddress => _addressReports?.LatestAddress;
 
     /// <summary>On an address discovery client, the server's certificate chain, leaf first.</summary>
     public IReadOnlyList<byte[]> PeerCertificates => _handshake.PeerCertificates;
 
-    public PathAddress Path => _paths.Current.Address;
+    public PathAddress Path => _addresses.Current.Address;
 
     public TimeSpan SmoothedRtt => _loss.Rtt.Smoothed;
 
     /// <summary>The current maximum datagram size, in bytes.</summary>
-    public int DatagramSize => _paths.Current.MaxDatagramSize;
+    public int DatagramSize => _addresses.Current.MaxDatagramSize;
 
     /// <summary>Whether a migration is in progress. <see cref="ConnectionEventKind.MigrationEnded"/> is raised when it ends.</summary>
-    public bool IsMigrating => _multipath?.IsMigrating ?? _paths.IsMigrating;
+    public bool IsMigrating => _multipath?.IsMigrating ?? _addresses.IsMigrating;
 
     /// <summary>The number of consecutive probe timeouts on the active path.</summary>
-    public int UnansweredProbes => _loss.ProbeTimeoutCount;
+    public int ProbeTimeoutCount => _loss.ProbeTimeoutCount;
 
     /// <summary>
     /// Probes another server address and migrates if it responds. Until then, data stays on the current path. Cancels any migration in
     /// progress.
     /// </summary>
-    public void TryMigrate(TimeSpan now, in PathAddress to)
+    public void BeginMigration(TimeSpan now, in PathAddress to)
     {
         CancelMigration();
         if (!IsAlive || to.IsSamePath(Path))
             return;
         if (_multipath is not null)
             _multipath.BeginMigration(now, to);
-        else if (_paths.TryMigrate(to) && IsHandshakeConfirmed)
-            _paths.BeginTrial(now, _handshake.PeerParameters);
+        else if (_addresses.TryMigrate(to) && IsHandshakeConfirmed)
+            _addresses.EnableMigration(now, _handshake.PeerParameters);
         SignalWork();
         CheckInvariants();
     }
@@ -47,7 +47,7 @@ internal sealed partial class QuicConnectionCore
     public void CancelMigration()
     {
         _multipath?.CancelMigration();
-        _paths.CancelMigration();
+        _addresses.CancelMigration();
     }
 
     /// <summary>
@@ -60,7 +60,7 @@ internal sealed partial class QuicConnectionCore
             return;
         // A client switches ids so that observers cannot link the two paths (RFC 9000 §9.5). Servers do not migrate.
         if (IsClient)
-            _ids.Switch();
+            _ids.SwitchRemoteId();
         _mtu.OnRouteChanged(now);
         _loss.ProbeNow(now);
         foreach (var slot in PathSlots)
@@ -73,5 +73,5 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>Handles a datagram that the OS rejected as too large. Returns false if the datagram size cannot be reduced further.</summary>
-    public bool OnDatagramRefused(TimeSpan now, int size) => _mtu.OnRefused(now, size);
+    public bool OnDatagramTooLarge(TimeSpan now, int size) => _mtu.OnDatagramTooLarge(now, size);
 }

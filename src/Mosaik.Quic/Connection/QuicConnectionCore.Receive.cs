@@ -13,10 +13,10 @@ internal sealed partial class QuicConnectionCore
     /// </summary>
     private const int MaxUnconfirmedAcks = 32_768;
 
-    private EarlyPackets? _early;       // created on demand during the handshake
+    private EarlyPacketBuffer? _earlyPackets;       // created on demand during the handshake
 
     /// <summary>The number of packets that are buffered until their keys are available. For tests.</summary>
-    public int EarlyPackets => _early?.Count ?? 0;
+    public int EarlyPacketCount => _earlyPackets?.Count ?? 0;
 
     /// <summary>
     /// Processes a datagram and overwrites its bytes. <see cref="PollTransmit"/> later produces the responses for all processed datagrams
@@ -30,12 +30,12 @@ internal sealed partial class QuicConnectionCore
         SignalWork();
         var arrivalPath = _multipath is null ? _activePath : FindPath(_multipath, path, datagram);
         var packet = new IncomingPacket(now, arrivalPath ?? _activePath, path, ecn, datagram, datagram.Length);
-        if (_closeNotice is { } notice)
-            OnDatagramWhileClosing(notice, packet);
-        else if (arrivalPath is not null && arrivalPath.Addresses.Accept(ref packet))
+        if (_closeSender is { } closeSender)
+            OnDatagramWhileClosing(closeSender, packet);
+        else if (arrivalPath is not null && arrivalPath.Addresses.TryAcceptDatagram(ref packet))
             HandlePackets(ref packet);
         else
-            _trace?.PacketDropped(now, PacketDropReason.UnexpectedPath, datagram.Length);
+            _trace?.OnPacketDropped(now, PacketDropReason.UnexpectedPath, datagram.Length);
         CheckInvariants();
     }
 
@@ -53,19 +53,19 @@ internal sealed partial class QuicConnectionCore
     private void HandlePackets(ref IncomingPacket packet)
     {
         var datagram = packet.Datagram;
-        ConnectionId first = default;
+        ConnectionId firstDestinationId = default;
         var anyDecrypted = false;
         for (var offset = 0; offset < datagram.Length && IsAlive; offset = packet.Header.End)
         {
             if (!PacketHeader.TryParse(datagram, offset, out packet.Header))
             {
-                _trace?.PacketDropped(packet.Now, PacketDropReason.HeaderInvalid, datagram.Length - offset);
+                _trace?.OnPacketDropped(packet.Now, PacketDropReason.HeaderInvalid, datagram.Length - offset);
                 break;
             }
             if (offset == 0)
-                first = packet.Header.DestinationConnectionId;
+                firstDestinationId = packet.Header.DestinationConnectionId;
             // RFC 9000 §12.2: ignore coalesced packets with a different destination id.
-            if (offset == 0 || packet.Header.DestinationConnectionId == first)
+            if (offset == 0 || packet.Header.DestinationConnectionId == firstDestinationId)
                 anyDecrypted |= HandlePacket(ref packet);
             else
                 Drop(packet, PacketDropReason.ConnectionIdMismatch);
@@ -80,16 +80,16 @@ internal sealed partial class QuicConnectionCore
         switch (packet.Header.Type)
         {
             case PacketType.OneRtt:
-                return HandleProtected(ref packet, EncryptionLevel.OneRtt);
+                return HandleProtectedPacket(ref packet, EncryptionLevel.OneRtt);
             // Only clients may send tokens (RFC 9000 §17.2.2), and clients must pad Initial datagrams (§14.1).
             case PacketType.Initial when IsClient
-                ? packet.Header.TokenRange.Length != 0 : packet.DatagramLength < PacketHeader.MinInitialDatagram:
+                ? packet.Header.TokenRange.Length != 0 : packet.DatagramLength < PacketHeader.MinInitialDatagramSize:
                 Drop(packet, PacketDropReason.HeaderInvalid);
                 return false;
             case PacketType.Initial:
-                return HandleProtected(ref packet, EncryptionLevel.Initial);
+                return HandleProtectedPacket(ref packet, EncryptionLevel.Initial);
             case PacketType.Handshake:
-                return HandleProtected(ref packet, EncryptionLevel.Handshake);
+                return HandleProtectedPacket(ref packet, EncryptionLevel.Handshake);
             case PacketType.Retry:
                 HandleRetry(packet);
                 return false;
@@ -102,7 +102,7 @@ internal sealed partial class QuicConnectionCore
         }
     }
 
-    private bool HandleProtected(ref IncomingPacket packet, EncryptionLevel level)
+    private bool HandleProtectedPacket(ref IncomingPacket packet, EncryptionLevel level)
     {
         packet.Level = level;
         packet.Space = (level == EncryptionLevel.OneRtt ? packet.ArrivalPath.Application : _levels[level]).Space;
@@ -111,7 +111,7 @@ internal sealed partial class QuicConnectionCore
             Drop(packet, PacketDropReason.ConnectionIdMismatch);
             return false;
         }
-        var result = packet.Header.HasSample ? _levels.TryOpen(ref packet, IsHandshakeComplete) : DecryptionResult.HeaderInvalid;
+        var result = packet.Header.HasSample ? _levels.Decrypt(ref packet, IsHandshakeComplete) : DecryptionResult.HeaderInvalid;
         switch (result)
         {
             case DecryptionResult.Decrypted when packet.Number > PacketNumber.MaxValue || PacketHeader.HasReservedBits(packet.Bytes[0]):
@@ -121,7 +121,7 @@ internal sealed partial class QuicConnectionCore
                 OnPacketDecrypted(ref packet);
                 return true;
             case DecryptionResult.UpdateViolation:
-                CloseWithError(packet.Now, QuicError.KeyUpdateError, 0, OneRttKeys.Violation);
+                CloseWithError(packet.Now, QuicError.KeyUpdateError, 0, OneRttKeys.ViolationReason);
                 return true;
             case DecryptionResult.NoKeys:
                 BufferEarlyPacket(packet);
@@ -142,7 +142,7 @@ internal sealed partial class QuicConnectionCore
     {
         var space = packet.Space;
         var isNewest = space.Received.Largest is not { } largest || packet.Number > largest;
-        if (!(packet.IsFromUnknownAddress && _multipath is not null && IsProbe(packet)) && !packet.ArrivalPath.Addresses.ShouldProcess(packet, isNewest))
+        if (!(packet.IsFromUnknownAddress && _multipath is not null && IsProbingPacket(packet)) && !packet.ArrivalPath.Addresses.ShouldProcess(packet, isNewest))
         {
             Drop(packet, PacketDropReason.UnexpectedPath);
             return;
@@ -155,7 +155,7 @@ internal sealed partial class QuicConnectionCore
         }
         space.Received.TryAdd(packet.Number);
         Statistics.PacketsReceived++;
-        _trace?.PacketReceived(packet.Now, packet.Level, packet.ArrivalPath.Id, packet.Number, packet.Size, packet.Payload);
+        _trace?.OnPacketReceived(packet.Now, packet.Level, packet.ArrivalPath.Id, packet.Number, packet.Size, packet.Payload);
         _multipath?.OnPacket(packet.Now, packet.ArrivalPath);
         OnAuthenticated(packet);
         if (!ProcessFrames(ref packet))
@@ -168,21 +168,21 @@ internal sealed partial class QuicConnectionCore
         }
         if (packet.Level == EncryptionLevel.OneRtt && isNewest && !packet.IsProbing)
             packet.ArrivalPath.Addresses.FollowClientAddress(packet);
-        if (_handshake.TakeTlsProgress())
+        if (_handshake.TryClearTlsProgress())
             DrainTlsEvents(packet.Now);
     }
 
     /// <summary>Updates the idle timer, the peer's id and address validation (RFC 9000 §7.2, §8.1, §10.1; RFC 9001 §4.9.1).</summary>
     private void OnAuthenticated(in IncomingPacket packet)
     {
-        _idle.OnReceived(packet.Now);
+        _idleTimer.OnReceived(packet.Now);
         if (packet.Level == EncryptionLevel.OneRtt)
             return;
         if (_handshake.TryAdoptPeerId(packet.Header.SourceConnectionId))
             RemoteIds.SetInitial(packet.Header.SourceConnectionId);
         if (packet.Level != EncryptionLevel.Handshake || IsClient)
             return;
-        _paths.OnHandshakePacket(packet);
+        _addresses.OnHandshakePacket(packet);
         _levels.Discard(packet.Now, EncryptionLevel.Initial);
     }
 
@@ -190,21 +190,21 @@ internal sealed partial class QuicConnectionCore
     {
         if (_levels[packet.Level].IsDiscarded)
             Drop(packet, PacketDropReason.KeysDiscarded);
-        else if (State != ConnectionState.Handshaking || !(_early ??= new EarlyPackets(_settings.MaxUdpPayloadSize)).TryAdd(packet))
+        else if (State != ConnectionState.Handshaking || !(_earlyPackets ??= new EarlyPacketBuffer(_settings.MaxUdpPayloadSize)).TryAdd(packet))
             Drop(packet, PacketDropReason.KeysUnavailable);
     }
 
     /// <summary>Retries the buffered packets after keys were installed.</summary>
     private void ReplayEarlyPackets(TimeSpan now)
     {
-        foreach (var early in _early?.TakeAll() ?? [])
+        foreach (var earlyPacket in _earlyPackets?.TakeAll() ?? [])
         {
             // The amplification allowance must come from the packet's own datagram, not from the datagram that delivered the keys.
-            var packet = new IncomingPacket(now, _activePath, early.Path, early.Ecn, early.Bytes, early.DatagramLength);
-            if (IsAlive && PacketHeader.TryParse(early.Bytes, 0, out packet.Header))
+            var packet = new IncomingPacket(now, _activePath, earlyPacket.Path, earlyPacket.Ecn, earlyPacket.Bytes, earlyPacket.DatagramLength);
+            if (IsAlive && PacketHeader.TryParse(earlyPacket.Bytes, 0, out packet.Header))
                 HandlePacket(ref packet);
         }
     }
 
-    private void Drop(in IncomingPacket packet, PacketDropReason reason) => _trace?.PacketDropped(packet.Now, reason, packet.Size);
+    private void Drop(in IncomingPacket packet, PacketDropReason reason) => _trace?.OnPacketDropped(packet.Now, reason, packet.Size);
 }

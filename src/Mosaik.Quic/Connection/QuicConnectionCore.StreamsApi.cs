@@ -36,7 +36,7 @@ internal sealed partial class QuicConnectionCore
     public StreamResult Write(ulong id, ReadOnlySpan<byte> data)
     {
         if (!IsOpen)
-            return new StreamResult(StreamStatus.ConnectionEnded);
+            return new StreamResult(StreamStatus.ConnectionClosed);
         var result = _streams.Write(id, data);
         if (!data.IsEmpty)
             SignalWork();
@@ -44,8 +44,8 @@ internal sealed partial class QuicConnectionCore
         return result;
     }
 
-    /// <inheritdoc cref="StreamSet.SendingHalf"/>
-    public SendStream? SendingHalf(ulong id) => _streams.SendingHalf(id);
+    /// <inheritdoc cref="StreamSet.FindSendStream"/>
+    public SendStream? FindSendStream(ulong id) => _streams.FindSendStream(id);
 
     /// <summary>Ends the sending half with FIN.</summary>
     public void Finish(ulong id)
@@ -68,11 +68,11 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>Raises the limit on the peer's concurrent streams.</summary>
-    public void AllowStreams(bool bidirectional, ulong count)
+    public void RaiseStreamLimit(bool bidirectional, ulong count)
     {
         if (!IsOpen)
             return;
-        _streams.Allow(bidirectional, count);
+        _streams.RaiseStreamLimit(bidirectional, count);
         SignalWork();
     }
 
@@ -113,12 +113,12 @@ internal sealed partial class QuicConnectionCore
         _handshake.ExportKeyingMaterial(label, context, output);
 
     /// <summary>Stops or resumes granting flow control credit to the peer.</summary>
-    public void SetWindowsFrozen(bool frozen) => _streams.WindowsFrozen = frozen;
+    public void SetWithholdingCredit(bool isWithholding) => _streams.IsWithholdingCredit = isWithholding;
 
     /// <summary>The size of the largest datagram that can be sent now; 0 unless both sides enable datagrams.</summary>
     public int MaxDatagramLength => _datagrams?.MaxLength ?? 0;
 
-    public long DroppedDatagrams => _datagrams?.Dropped ?? 0;
+    public long DroppedDatagrams => _datagrams?.DroppedCount ?? 0;
 
     /// <summary>Queues a datagram. Returns false if it exceeds <see cref="MaxDatagramLength"/> or the connection is not open.</summary>
     public bool TrySendDatagram(ReadOnlySpan<byte> datagram)

@@ -12,14 +12,14 @@ internal sealed partial class QuicConnectionCore
         {
             if (!IsAlive)
                 return _closeDeadline;
-            var next = _idle.NextTimeout;
+            var next = _idleTimer.NextTimeout;
             KeepEarliest(ref next, _loss.NextTimeout);
-            KeepEarliest(ref next, OneRttKeys.PreviousExpiry);
-            KeepEarliest(ref next, _paths.NextTimeout);
+            KeepEarliest(ref next, OneRttKeys.PreviousKeysExpireAt);
+            KeepEarliest(ref next, _addresses.NextTimeout);
             if (!_blockedByAmplification && OneRttKeys.CanWrite)
                 KeepEarliest(ref next, _levels.Application.Space.Acks.Deadline);
             if (_blockedByPacer)
-                KeepEarliest(ref next, _paths.Current.Pacer.NextSendTime);
+                KeepEarliest(ref next, _addresses.Current.Pacer.NextSendTime);
             if (_multipath is not null)
                 AddMultipathTimeouts(_multipath, ref next);
             return next == TimeSpan.MaxValue ? null : next;
@@ -37,7 +37,7 @@ internal sealed partial class QuicConnectionCore
             if (now >= _closeDeadline)
                 EnterDrained(now);
         }
-        else if (_idle.Expiry(now) is { } kind)
+        else if (_idleTimer.GetExpiredTimeout(now) is { } kind)
         {
             MarkClosed(new QuicCloseInfo(kind, IsRemote: false, 0, ""));
             EnterDrained(now);
@@ -51,27 +51,27 @@ internal sealed partial class QuicConnectionCore
 
     private void HandleTimersWhileAlive(TimeSpan now)
     {
-        if (now >= OneRttKeys.PreviousExpiry)
-            OneRttKeys.DropPrevious();
+        if (now >= OneRttKeys.PreviousKeysExpireAt)
+            OneRttKeys.DiscardPreviousKeys();
         HandlePathTimers(now, _activePath);
         if (_multipath is not null)
             HandleMultipathTimers(now, _multipath);
         // An idle connection releases the memory that it needed at peak load.
-        if (_idle.TryKeepAlive(now))
+        if (_idleTimer.TryScheduleKeepAlive(now))
             _levels.Application.Space.Sent.Trim();
     }
 
-    private void HandlePathTimers(TimeSpan now, NumberedPath path)
+    private void HandlePathTimers(TimeSpan now, ConnectionPath path)
     {
         if (now >= path.Loss.NextTimeout)
         {
-            var lostBefore = path.Loss.LostPackets;
-            var unanswered = UnansweredProbes;
+            var previousLostCount = path.Loss.LostPacketCount;
+            var previousTimeoutCount = ProbeTimeoutCount;
             path.Loss.OnTimeout(now);
-            if (UnansweredProbes > unanswered && IsHandshakeConfirmed)
-                _events.Raise(ConnectionEventKind.Unanswered);
+            if (ProbeTimeoutCount > previousTimeoutCount && IsHandshakeConfirmed)
+                _events.Raise(ConnectionEventKind.ProbeTimedOut);
             path.Mtu.Update(now);
-            TraceRecovery(now, path.Loss, EncryptionLevel.OneRtt, lostBefore);
+            TraceRecovery(now, path.Loss, EncryptionLevel.OneRtt, previousLostCount);
         }
         path.Addresses.HandleTimeout(now);
     }

@@ -42,10 +42,10 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>Builds a PATH_CHALLENGE or PATH_RESPONSE for an address other than the path's current address.</summary>
-    private bool PollOffPath(TimeSpan now, NumberedPath path, Span<byte> buffer, out Transmit transmit)
+    private bool PollOffPath(TimeSpan now, ConnectionPath path, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
-        if (!OneRttKeys.CanWrite || buffer.Length < PathState.MinDatagramSize || !path.Addresses.TryTakeOffPath(now, out var packet))
+        if (!OneRttKeys.CanWrite || buffer.Length < PathState.MinDatagramSize || !path.Addresses.TryTakeOffPathPacket(now, out var packet))
             return false;
         var challenge = packet.Frame.Kind == SentFrameKind.PathResponse ? _multipath?.GetReverseChallenge(now, packet.To) : null;
         if (!path.Builder.TryBuildProbe(now, buffer[..packet.Size], packet.Destination, packet.Frame, isOffPath: true, challenge))
@@ -59,7 +59,7 @@ internal sealed partial class QuicConnectionCore
     private bool PollMtuProbe(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
-        var path = _paths.Current;
+        var path = _addresses.Current;
         // DATAGRAM frames cannot be split, so always probe when they are enabled.
         var shouldProbe = path.IsValidated
             && ((Statistics.BytesSent >= PathMtuController.MinBytesBeforeProbing && _streams.HasPendingFrames) || _datagrams is { MaxLength: > 0 });
@@ -75,53 +75,53 @@ internal sealed partial class QuicConnectionCore
 
     private bool PollBatch(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
-        var path = _paths.Current;
+        var path = _addresses.Current;
         // After a probe timeout, use the minimum size, in case the path MTU has decreased.
-        var segment = _loss.ProbeTimeoutCount == 0 ? path.MaxDatagramSize : PathState.MinDatagramSize;
+        var segmentSize = _loss.ProbeTimeoutCount == 0 ? path.MaxDatagramSize : PathState.MinDatagramSize;
         var limit = Math.Min(buffer.Length, Transmit.MaxBytes);
-        var pacing = path.Pacer.Budget(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, segment, _loss.Congestion.PacingRate);
+        var pacingBudget = path.Pacer.GetBudget(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, segmentSize, _loss.Congestion.PacingRate);
         _blockedByPacer = false;
         _blockedByAmplification = false;
-        _loss.IsEcnMarking = pacing >= segment && ShouldMarkEcn(segment);
+        _loss.IsEcnMarking = pacingBudget >= segmentSize && ShouldMarkEcn(segmentSize);
         var ecn = _loss.IsEcnMarking ? Ecn.Ect0 : Ecn.NotEct;
         // ACK-only packets are not paced and do not consume the pacing budget (RFC 9002 §7.7).
-        var before = _loss.Congestion.BytesSent;
+        var bytesSentBefore = _loss.Congestion.BytesSent;
         var length = 0;
         var count = 0;
-        while (count < Transmit.MaxSegments && limit - length >= segment)
+        while (count < Transmit.MaxSegments && limit - length >= segmentSize)
         {
-            var maxSize = segment;
-            if (_paths.IsAmplificationLimited)
+            var maxSize = segmentSize;
+            if (_addresses.IsAmplificationLimited)
             {
                 _blockedByAmplification = true;
                 break;
             }
-            if (path.SendAllowance < segment)
+            if (path.SendAllowance < segmentSize)
                 maxSize = (int)path.SendAllowance;
-            var isPacingLimited = pacing - (_loss.Congestion.BytesSent - before) < segment;
-            var canSendData = !isPacingLimited && _loss.Congestion.Available >= segment;
+            var isPacingLimited = pacingBudget - (_loss.Congestion.BytesSent - bytesSentBefore) < segmentSize;
+            var canSendData = !isPacingLimited && _loss.Congestion.AvailableBytes >= segmentSize;
             var written = BuildDatagram(now, buffer.Slice(length, maxSize), canSendData);
             if (written == 0)
             {
                 _blockedByPacer = isPacingLimited && (HasApplicationFrames || _levels.HasHandshakeData);
                 if (canSendData)
-                    _loss.Congestion.Rate?.OnAppLimited(_loss.Congestion.BytesInFlight);
+                    _loss.Congestion.RateEstimator?.OnAppLimited(_loss.Congestion.BytesInFlight);
                 break;
             }
             length += written;
             count++;
             path.OnDatagramSent(written);
-            if (written < segment)
+            if (written < segmentSize)
                 break;
         }
         _loss.IsEcnMarking = false;
         // This also rearms the probe timer if the path has been validated in the meantime.
-        _loss.SetAmplificationLimited(now, _paths.IsAmplificationLimited);
+        _loss.SetAmplificationLimited(now, _addresses.IsAmplificationLimited);
         transmit = default;
         if (count == 0)
             return false;
-        path.Pacer.OnSent(_loss.Congestion.BytesSent - before);
-        transmit = new Transmit(path.Address, length, count == 1 ? length : segment, ecn);
+        path.Pacer.OnSent(_loss.Congestion.BytesSent - bytesSentBefore);
+        transmit = new Transmit(path.Address, length, count == 1 ? length : segmentSize, ecn);
         return true;
     }
 
@@ -129,9 +129,9 @@ internal sealed partial class QuicConnectionCore
     /// Whether to mark this batch as ECN-capable. Some paths drop marked packets. ACK-only packets are therefore never marked, because
     /// their loss would go unnoticed. Packets sent after a probe timeout are not marked either.
     /// </summary>
-    private bool ShouldMarkEcn(int segment) =>
-        IsHandshakeConfirmed && _loss is { ProbeTimeoutCount: 0, Congestion: { Ecn.ShouldMark: true, Rate: null } congestion }
-        && congestion.Available >= segment && HasApplicationFrames;
+    private bool ShouldMarkEcn(int segmentSize) =>
+        IsHandshakeConfirmed && _loss is { ProbeTimeoutCount: 0, Congestion: { Ecn.ShouldMark: true, RateEstimator: null } congestion }
+        && congestion.AvailableBytes >= segmentSize && HasApplicationFrames;
 
     /// <summary>Builds one datagram and returns its length, 0 when there is nothing to send.</summary>
     private int BuildDatagram(TimeSpan now, Span<byte> datagram, bool canSendData)
@@ -139,89 +139,89 @@ internal sealed partial class QuicConnectionCore
         var padToMinimum = false;
         foreach (var state in _levels.All)
         {
-            if (_levels.CanSeal(state) && TryBuildPacket(now, datagram, state, canSendData, out var ackEliciting))
+            if (_levels.HasWriteKeys(state) && TryBuildPacket(now, datagram, state, canSendData, out var ackEliciting))
                 padToMinimum |= state.Level == EncryptionLevel.Initial && (IsClient || ackEliciting);
         }
         if (_builder.Length == 0)
             return 0;
-        if (_paths.TakeNeedsPadding() || padToMinimum)
-            _builder.PadTo(datagram, PacketHeader.MinInitialDatagram);
+        if (_addresses.TryClearPaddingFlag() || padToMinimum)
+            _builder.PadTo(datagram, PacketHeader.MinInitialDatagramSize);
         else if (datagram.Length - _builder.Length is > 0 and <= MaxSegmentPadding && canSendData && _streams.HasPendingFrames)
             _builder.PadTo(datagram, datagram.Length);
         return _builder.Seal(now, datagram);
     }
 
-    private bool TryBuildPacket(TimeSpan now, Span<byte> datagram, LevelState state, bool canSendData, out bool ackEliciting)
+    private bool TryBuildPacket(TimeSpan now, Span<byte> datagram, EncryptionLevelState state, bool canSendData, out bool ackEliciting)
     {
         ackEliciting = false;
         var space = state.Space;
         var isApplication = state.Level == EncryptionLevel.OneRtt;
-        var probe = space.ProbesPending > 0;
-        var wantsData = probe || (canSendData && (isApplication ? HasApplicationFrames : state.Crypto.HasPendingFrames));
+        var isProbe = space.PendingProbeCount > 0;
+        var shouldSendData = isProbe || (canSendData && (isApplication ? HasApplicationFrames : state.Crypto.HasPendingFrames));
         // Path validation frames bypass the congestion window, which may be full of packets sent to the old address.
-        var wantsPathFrames = isApplication && _paths.HasPendingFrames;
-        if ((!wantsData && !wantsPathFrames && !space.Acks.IsDue(now))
-            || !_builder.TryBegin(datagram, state, RemoteIds.Current, out var payload))
+        var hasPathFrames = isApplication && _addresses.HasPendingFrames;
+        if ((!shouldSendData && !hasPathFrames && !space.Acks.IsDue(now))
+            || !_builder.TryBeginPacket(datagram, state, RemoteIds.Current, out var payload))
         {
             return false;
         }
-        if (state.Level == EncryptionLevel.Initial && _settings.Knobs.MaxInitialFrameBytes is > 0 and int maxBytes)
+        if (state.Level == EncryptionLevel.Initial && _settings.TestOptions.MaxInitialFrameBytes is > 0 and int maxBytes)
             payload = payload[..Math.Min(payload.Length, maxBytes)];
         var writer = new FrameWriter(payload);
         ref var frames = ref _builder.Frames;
         // Reserve space for the path frames. The anti-amplification limit can make the packet so small that a long ACK frame would leave no
         // space for the PATH_CHALLENGE.
         if (space.Acks.IsPending)
-            _builder.WriteAck(now, ref writer, reserved: wantsPathFrames ? PathSet.MaxFrameBytes : 0);
-        var ackBytes = writer.Written;
-        if (wantsData)
+            _builder.WriteAck(now, ref writer, reservedBytes: hasPathFrames ? PathAddressManager.MaxFrameBytes : 0);
+        var ackBytes = writer.BytesWritten;
+        if (shouldSendData)
         {
             if (isApplication)
                 WriteApplicationFrames(now, ref writer, ref frames, datagram.Length);
             else
                 state.Crypto.WriteFrames(ref writer, ref frames);
-            if (writer.Written == ackBytes && probe && writer.TryWritePing())
+            if (writer.BytesWritten == ackBytes && isProbe && writer.TryWritePing())
                 frames.Add(new SentFrame(SentFrameKind.Ping));
         }
-        else if (wantsPathFrames)
+        else if (hasPathFrames)
         {
-            _paths.WriteFrames(ref writer, ref frames, datagram.Length);
+            _addresses.WriteFrames(ref writer, ref frames, datagram.Length);
         }
         else if (space.ShouldElicitAck && canSendData && writer.TryWritePing())
         {
             frames.Add(new SentFrame(SentFrameKind.Ping));
         }
-        if (writer.Written == 0)
+        if (writer.BytesWritten == 0)
         {
-            _builder.Abandon();
+            _builder.DiscardPacket();
             return false;
         }
-        ackEliciting = writer.Written > ackBytes;
-        _builder.Add(ref writer, ackEliciting);
+        ackEliciting = writer.BytesWritten > ackBytes;
+        _builder.CompletePacket(ref writer, ackEliciting);
         return true;
     }
 
     private bool HasApplicationFrames =>
-        _streams.HasPendingFrames || _idle.IsPingPending || _handshake.HasPendingFrames || _datagrams is { HasPendingFrames: true }
-        || _ids.HasPendingFrames || _paths.HasPendingFrames || _levels.Application.Crypto.HasPendingFrames
-        || _multipath is { HasPendingFrames: true } || _reports?.IsDue(Path.Remote) == true;
+        _streams.HasPendingFrames || _idleTimer.IsPingPending || _handshake.HasPendingFrames || _datagrams is { HasPendingFrames: true }
+        || _ids.HasPendingFrames || _addresses.HasPendingFrames || _levels.Application.Crypto.HasPendingFrames
+        || _multipath is { HasPendingFrames: true } || _addressReports?.IsReportDue(Path.Remote) == true;
 
     private void WriteApplicationFrames(TimeSpan now, ref FrameWriter writer, ref SentFrameList frames, int maxDatagramSize)
     {
         if (_handshake.HasPendingFrames)
             _handshake.WriteFrames(ref writer, ref frames);
-        if (_paths.HasPendingFrames)
-            _paths.WriteFrames(ref writer, ref frames, maxDatagramSize);
+        if (_addresses.HasPendingFrames)
+            _addresses.WriteFrames(ref writer, ref frames, maxDatagramSize);
         _ids.WriteFrames(ref writer, ref frames);
         _multipath?.WriteFrames(ref writer, ref frames);
-        _reports?.WriteFrame(Path.Remote, ref writer, ref frames);
+        _addressReports?.WriteFrame(Path.Remote, ref writer, ref frames);
         if (_levels.Application.Crypto.HasPendingFrames)
             _levels.Application.Crypto.WriteFrames(ref writer, ref frames);
         _datagrams?.WriteFrames(ref writer, ref frames);
         // Send no stream data until the handshake has authenticated the peer.
         if (IsHandshakeComplete && _streams.HasPendingFrames)
-            _streams.WriteFrames(ref writer, ref frames, new PathClock(now, _loss.Rtt.Min));
-        if (_idle.IsPingPending)
-            _idle.WritePing(ref writer, ref frames);
+            _streams.WriteFrames(ref writer, ref frames, new PathTiming(now, _loss.Rtt.Min));
+        if (_idleTimer.IsPingPending)
+            _idleTimer.WritePing(ref writer, ref frames);
     }
 }

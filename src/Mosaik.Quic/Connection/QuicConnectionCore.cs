@@ -19,7 +19,7 @@ namespace Mosaik.Quic.Connection;
 /// <see cref="Close"/> in any order. It then calls PollTransmit and <see cref="TryPollEvent"/> until they return false, and finally reads
 /// NextTimeout.</para> <para>Not implemented: 0-RTT, session resumption, ACK frequency. Not thread-safe.</para> <para>This class
 /// coordinates components that hold the state, such as <see cref="ConnectionHandshake"/>, <see cref="EncryptionLevels"/>,
-/// <see cref="StreamSet"/> and one <see cref="NumberedPath"/> per path id. Components never call back into the connection or close
+/// <see cref="StreamSet"/> and one <see cref="ConnectionPath"/> per path id. Components never call back into the connection or close
 /// it.</para>
 /// </remarks>
 internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposable
@@ -30,15 +30,15 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     private readonly ConnectionHandshake _handshake;
     private readonly EncryptionLevels _levels;
     private readonly StreamSet _streams;
-    private readonly ConnectionEvents _events;
-    private readonly IdleTimer _idle;
+    private readonly ConnectionEventQueue _events;
+    private readonly IdleTimer _idleTimer;
     private readonly DatagramExchange? _datagrams;
 
     // The active path and its components, cached because every packet needs them. Only SetActivePath assigns them.
-    private NumberedPath _activePath;
+    private ConnectionPath _activePath;
     private LossDetector _loss;
     private ConnectionIds _ids;
-    private PathSet _paths;
+    private PathAddressManager _addresses;
     private PathMtuController _mtu;
     private DatagramBuilder _builder;
 
@@ -50,21 +50,21 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _owner = owner;
         _handshake = handshake;
         Id = id;
-        _trace = settings.Trace?.Invoke(IsClient);
-        var first = NewPathState(path, isAddressValidated);
-        var loss = NewLossDetector(first);
+        _trace = settings.TraceFactory?.Invoke(IsClient);
+        var initialPath = CreatePathState(path, isAddressValidated);
+        var loss = CreateLossDetector(initialPath);
         _levels = new EncryptionLevels(settings, IsClient, loss, _trace);
         _streams = new StreamSet(
-            !IsClient, LocalStreamLimits(), settings.Buffers, settings.StreamSendBuffer, (int)Math.Min(settings.SendWindow, int.MaxValue),
+            !IsClient, CreateLocalStreamLimits(), settings.Buffers, settings.StreamSendBuffer, (int)Math.Min(settings.SendWindow, int.MaxValue),
             settings.MaxStreamReceiveWindow, settings.MaxConnectionReceiveWindow);
-        _events = new ConnectionEvents(_streams);
-        _idle = new IdleTimer(settings, loss, now);
+        _events = new ConnectionEventQueue(_streams);
+        _idleTimer = new IdleTimer(settings, loss, now);
         var ids = new ConnectionIds(owner, this, IsClient ? handshake.OriginalDestination : ConnectionId.Empty);
-        LocalInitialId = ids.LocalInitial;
-        SetActivePath(AssemblePath(0, first, loss, ids, _levels.Application));
+        LocalInitialId = ids.InitialLocalId;
+        SetActivePath(AssemblePath(0, initialPath, loss, ids, _levels.Application));
         if (settings.DatagramQueueLength > 0)
             _datagrams = new DatagramExchange(settings.DatagramQueueLength, handshake, _activePath);
-        _trace?.Started(now, IsClient, path);
+        _trace?.OnStarted(now, IsClient, path);
     }
 
     /// <summary>Unique among the connections of the endpoint; ascending in the order of creation.</summary>
@@ -113,7 +113,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     public OneRttKeys OneRttKeys => _levels.OneRtt;
 
     /// <summary>Keys, CRYPTO data and packet numbers of a level, for tests.</summary>
-    public LevelState Level(EncryptionLevel level) => _levels[level];
+    public EncryptionLevelState GetLevelState(EncryptionLevel level) => _levels[level];
 
     /// <summary>The event handler. This class only stores it.</summary>
     public IConnectionListener? Listener { get; set; }
@@ -128,18 +128,18 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn, byte[]? addressToken = null)
     {
         Span<byte> destination = stackalloc byte[ConnectionId.MaxLength];
-        if (settings.Knobs.OriginalDestination.IsEmpty)
+        if (settings.TestOptions.OriginalDestination.IsEmpty)
             settings.Random.Fill(destination);
         else
-            destination = destination[..settings.Knobs.OriginalDestination.Length];
-        settings.Knobs.OriginalDestination.Span.CopyTo(destination);
+            destination = destination[..settings.TestOptions.OriginalDestination.Length];
+        settings.TestOptions.OriginalDestination.Span.CopyTo(destination);
         var handshake = new ConnectionHandshake(settings, isClient: true, alpn, new ConnectionId(destination), token: addressToken)
         {
-            DiscoversAddress = peerKey.IsEmpty,
+            IsAddressDiscovery = peerKey.IsEmpty,
             OffersMultipath = ShouldOfferMultipath(settings, path),
         };
         var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, isAddressValidated: true);
-        core._levels.InstallInitial(handshake.OriginalDestination);
+        core._levels.InstallInitialKeys(handshake.OriginalDestination);
         handshake.StartClient(core._ids, peerKey, serverName);
         core.DrainTlsEvents(now);
         core.SignalWork();
@@ -167,11 +167,11 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     {
         var handshake = new ConnectionHandshake(settings, isClient: false, alpn, originalDestination, retrySource)
         {
-            DiscoversAddress = settings.Certificate is not null,
+            IsAddressDiscovery = settings.CertificateProvider is not null,
             OffersMultipath = ShouldOfferMultipath(settings, path),
         };
         var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, retrySource is not null || isAddressValidated);
-        core._levels.InstallInitial(initialKeys);
+        core._levels.InstallInitialKeys(initialKeys);
         return core;
     }
 
@@ -186,40 +186,40 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     }
 
     /// <summary>Multipath only helps a connection that starts on a relay. A connection with a dedicated socket cannot use other paths.</summary>
-    private static bool ShouldOfferMultipath(ConnectionSettings settings, in PathAddress first) =>
-        first.DedicatedSocket == 0 && settings.IsRelayed?.Invoke(first.Remote) == true;
+    private static bool ShouldOfferMultipath(ConnectionSettings settings, in PathAddress initialPath) =>
+        initialPath.DedicatedSocketId == 0 && settings.IsRelayed?.Invoke(initialPath.Remote) == true;
 
-    private PathState NewPathState(in PathAddress address, bool isValidated) =>
-        new(address, isValidated, _settings.Random, new RttEstimator(), _settings.NewCongestionController(PathState.MinDatagramSize));
+    private PathState CreatePathState(in PathAddress address, bool isValidated) =>
+        new(address, isValidated, _settings.Random, new RttEstimator(), _settings.CongestionControllerFactory(PathState.MinDatagramSize));
 
-    private LossDetector NewLossDetector(PathState path) =>
+    private LossDetector CreateLossDetector(PathState path) =>
         new(!IsClient, path.Rtt, path.Congestion, this, _settings.SkipPacketNumbers ? _settings.Random : null);
 
-    private NumberedPath AssemblePath(uint id, PathState first, LossDetector loss, ConnectionIds ids, LevelState application)
+    private ConnectionPath AssemblePath(uint id, PathState initialPath, LossDetector loss, ConnectionIds ids, EncryptionLevelState application)
     {
-        var migration = new PathMigration(first, _settings.Random, _settings.NewCongestionController);
-        return new NumberedPath(
+        var migration = new PathMigration(initialPath, _settings.Random, _settings.CongestionControllerFactory);
+        return new ConnectionPath(
             id, application, loss, ids,
-            new PathSet(migration, IsClient, loss, ids, _events, _settings.Random, Statistics, _trace),
+            new PathAddressManager(migration, IsClient, loss, ids, _events, _settings.Random, Statistics, _trace),
             new PathMtuController(id, _settings, _handshake, loss, _trace),
-            new DatagramBuilder(id, application, _levels, loss, ids, _handshake, _idle, _settings.InitialVersion, Statistics, _trace));
+            new DatagramBuilder(id, application, _levels, loss, ids, _handshake, _idleTimer, _settings.InitialVersion, Statistics, _trace));
     }
 
-    [MemberNotNull(nameof(_activePath), nameof(_loss), nameof(_ids), nameof(_paths), nameof(_mtu), nameof(_builder))]
-    private void SetActivePath(NumberedPath path)
+    [MemberNotNull(nameof(_activePath), nameof(_loss), nameof(_ids), nameof(_addresses), nameof(_mtu), nameof(_builder))]
+    private void SetActivePath(ConnectionPath path)
     {
         _activePath = path;
         _loss = path.Loss;
         _ids = path.Ids;
-        _paths = path.Addresses;
+        _addresses = path.Addresses;
         _mtu = path.Mtu;
         _builder = path.Builder;
-        _levels.Use(path.Application);
-        _idle.Loss = path.Loss;
+        _levels.SetApplicationLevel(path.Application);
+        _idleTimer.Loss = path.Loss;
         _datagrams?.Path = path;
     }
 
-    private TransportParameters LocalStreamLimits() => new()
+    private TransportParameters CreateLocalStreamLimits() => new()
     {
         InitialMaxData = _settings.ConnectionReceiveWindow,
         InitialMaxStreamDataBidiLocal = _settings.StreamReceiveWindow,
@@ -230,13 +230,13 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     };
 
     /// <summary>Notifies the endpoint that there may be data to send, a new deadline or an event.</summary>
-    private void SignalWork() => _owner.OnWork(this);
+    private void SignalWork() => _owner.OnWorkAvailable(this);
 
     private void SetState(TimeSpan now, ConnectionState state)
     {
         Invariant.Holds(state > State, "the connection state only advances");
         State = state;
-        _trace?.StateChanged(now, state, CloseInfo);
+        _trace?.OnStateChanged(now, state, CloseInfo);
     }
 
     /// <summary>Checks the invariants that hold whenever a public method returns.</summary>
@@ -245,21 +245,21 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     {
         Invariant.Holds(IsAlive == (CloseInfo is null), "CloseInfo is set exactly when the connection has closed");
         Invariant.Holds(!IsAlive || IsOpen == IsHandshakeComplete, "a live connection is open once its handshake completes");
-        Invariant.Holds((State == ConnectionState.Closing) == (_closeNotice is not null), "a close frame exists exactly while closing");
+        Invariant.Holds((State == ConnectionState.Closing) == (_closeSender is not null), "a close frame exists exactly while closing");
         Invariant.Holds(
             (State is ConnectionState.Closing or ConnectionState.Draining) == (_closeDeadline is not null), "closing has a deadline");
         Invariant.Holds(
             !IsHandshakeConfirmed
                 || (IsHandshakeComplete && _levels[EncryptionLevel.Initial].IsDiscarded && _levels[EncryptionLevel.Handshake].IsDiscarded),
             "a confirmed handshake is complete, and its keys are discarded");
-        Invariant.Holds(State == ConnectionState.Handshaking || EarlyPackets == 0, "packets wait for keys during the handshake only");
+        Invariant.Holds(State == ConnectionState.Handshaking || EarlyPacketCount == 0, "packets wait for keys during the handshake only");
         Invariant.Holds(State != ConnectionState.Drained || !(OneRttKeys.CanRead || OneRttKeys.CanWrite), "no key outlives its connection");
         Invariant.Holds(
-            ReferenceEquals(_paths.Current.Congestion, _loss.Congestion) && ReferenceEquals(_paths.Current.Rtt, _loss.Rtt),
+            ReferenceEquals(_addresses.Current.Congestion, _loss.Congestion) && ReferenceEquals(_addresses.Current.Rtt, _loss.Rtt),
             "loss detection uses the current path's RTT and controller");
-        Invariant.Holds(!IsClient || _paths.Current.IsValidated, "a client's current path is validated");
+        Invariant.Holds(!IsClient || _addresses.Current.IsValidated, "a client's current path is validated");
         Invariant.Holds(
-            !IsAlive || (RemoteIds.Count <= RemoteConnectionIds.MaxActive && LocalIds.MissingCount == 0),
+            !IsAlive || (RemoteIds.Count <= RemoteConnectionIds.MaxActiveIds && LocalIds.MissingCount == 0),
             "remote ids are within the limit, and all local ids are issued");
         Invariant.Holds(
             _multipath is null || (_activePath.CanSend && _multipath.Table.Find(_activePath.Id)?.Path == _activePath), "the active path is open");

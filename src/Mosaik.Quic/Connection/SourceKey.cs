@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Connection;
 /// </summary>
 internal readonly record struct SourceKey(ulong Value, bool IsIpv6)
 {
-    public static SourceKey From(IPAddress address)
+    public static SourceKey FromAddress(IPAddress address)
     {
         Span<byte> bytes = stackalloc byte[16];
         if (!address.TryWriteBytes(bytes, out var length))

@@ -14,14 +14,14 @@ namespace Mosaik.Quic.Crypto;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Ed25519SigningKey : IDisposable
 {
-    private readonly byte[] _expanded = new byte[SHA512.HashSizeInBytes];
+    private readonly byte[] _expandedKey = new byte[SHA512.HashSizeInBytes];
     private readonly byte[] _publicKey = new byte[Ed25519Strict.PublicKeyLength];
     private bool _disposed;
 
     private Ed25519SigningKey(ReadOnlySpan<byte> seed)
     {
-        Ed25519.ExpandedKey.ExpandPrivateKey(seed, _expanded);
-        Ed25519.ExpandedKey.GeneratePublicKey(_expanded, _publicKey);
+        Ed25519.ExpandedKey.ExpandPrivateKey(seed, _expandedKey);
+        Ed25519.ExpandedKey.GeneratePublicKey(_expandedKey, _publicKey);
     }
 
     /// <summary>Creates a signing key from a 32-byte seed (RFC 8032).</summary>
@@ -39,13 +39,13 @@ public sealed class Ed25519SigningKey : IDisposable
     public void Sign(ReadOnlySpan<byte> message, Span<byte> signature)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        Ed25519.ExpandedKey.Sign(_expanded, _publicKey, message, signature[..Ed25519Strict.SignatureLength]);
+        Ed25519.ExpandedKey.Sign(_expandedKey, _publicKey, message, signature[..Ed25519Strict.SignatureLength]);
     }
 
     /// <summary>Zeroes the private key.</summary>
     public void Dispose()
     {
         _disposed = true;
-        CryptographicOperations.ZeroMemory(_expanded);
+        CryptographicOperations.ZeroMemory(_expandedKey);
     }
 }

@@ -36,7 +36,7 @@ public static class Ed25519Strict
     // d = −121665/121666, little-endian.
     private static readonly byte[] CurveD = Convert.FromHexString("a3785913ca4deb75abd841414d0a700098e879777940c78c73fe6f2bee6c0352");
 
-    private static readonly CheckedKey?[] Cache = new CheckedKey?[CacheSets * CacheWays];
+    private static readonly ValidatedKey?[] Cache = new ValidatedKey?[CacheSets * CacheWays];
 
     /// <summary>Derives the public key from a seed.</summary>
     public static void GetPublicKey(ReadOnlySpan<byte> seed, Span<byte> publicKey)
@@ -65,7 +65,7 @@ public static class Ed25519Strict
     {
         if (publicKey.Length != PublicKeyLength || signature.Length != SignatureLength)
             return false;
-        return GetCheckedKey(publicKey) is { } key
+        return GetValidatedKey(publicKey) is { } key
             && Ed25519.Verify(signature, key.Point, message)
             && Ed25519.ValidatePublicKeyFull(signature[..PublicKeyLength]);
     }
@@ -93,7 +93,7 @@ public static class Ed25519Strict
         return X25519Field.SqrtRatioVar(u, v, X25519Field.Create());
     }
 
-    private static CheckedKey? GetCheckedKey(ReadOnlySpan<byte> publicKey)
+    private static ValidatedKey? GetValidatedKey(ReadOnlySpan<byte> publicKey)
     {
         // The set index affects only eviction, never a result. A peer that chooses colliding keys can at worst cause cache misses.
         var set = (int)(MemoryMarshal.Read<ulong>(publicKey[8..]) % CacheSets) * CacheWays;
@@ -105,15 +105,15 @@ public static class Ed25519Strict
         }
         if (Ed25519.ValidatePublicKeyFullExport(publicKey) is not { } point)
             return null;
-        var checkedKey = new CheckedKey(publicKey, point);
+        var validatedKey = new ValidatedKey(publicKey, point);
         // Insert the new key first in its set and evict the older entry.
         Cache[set + 1] = Cache[set];
-        Cache[set] = checkedKey;
-        return checkedKey;
+        Cache[set] = validatedKey;
+        return validatedKey;
     }
 
     /// <summary>A key whose point was found to be canonical and of prime order.</summary>
-    private sealed class CheckedKey(ReadOnlySpan<byte> key, Ed25519.PublicPoint point)
+    private sealed class ValidatedKey(ReadOnlySpan<byte> key, Ed25519.PublicPoint point)
     {
         private readonly byte[] _key = key.ToArray();
 

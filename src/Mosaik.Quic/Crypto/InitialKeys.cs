@@ -29,10 +29,10 @@ internal static class InitialKeys
 
     private static PacketKeys Derive(ReadOnlySpan<byte> destinationConnectionId, ReadOnlySpan<byte> label)
     {
-        Span<byte> initial = stackalloc byte[SecretLength];
+        Span<byte> initialSecret = stackalloc byte[SecretLength];
         Span<byte> secret = stackalloc byte[SecretLength];
-        HKDF.Extract(HashAlgorithmName.SHA256, destinationConnectionId, Salt, initial);
-        HkdfLabel.Expand(HashAlgorithmName.SHA256, initial, label, default, secret);
+        HKDF.Extract(HashAlgorithmName.SHA256, destinationConnectionId, Salt, initialSecret);
+        HkdfLabel.Expand(HashAlgorithmName.SHA256, initialSecret, label, default, secret);
         return PacketKeys.FromSecret(CipherSuite.Aes128GcmSha256, secret);
     }
 }

@@ -17,7 +17,7 @@ internal abstract class KeyExchange : IDisposable
     /// Computes the shared secret. Returns false, leaving <paramref name="secret"/> unusable, if the peer's share is malformed, is not on
     /// the curve or forces a predictable secret.
     /// </summary>
-    internal abstract bool TryAgree(ReadOnlySpan<byte> peerShare, Span<byte> secret);
+    internal abstract bool TryDeriveSharedSecret(ReadOnlySpan<byte> peerShare, Span<byte> secret);
 
     /// <summary>Generates a random key.</summary>
     internal static KeyExchange Create(NamedGroup group, RandomSource random) =>

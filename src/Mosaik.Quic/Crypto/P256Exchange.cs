@@ -19,13 +19,13 @@ internal sealed class P256Exchange : KeyExchange
     private const int MaxAttempts = 16;
 
     private static readonly BigInteger Prime =
-        Parse("0ffffffff00000001000000000000000000000000ffffffffffffffffffffffff");
+        ParseHex("0ffffffff00000001000000000000000000000000ffffffffffffffffffffffff");
 
     private static readonly BigInteger Order =
-        Parse("0ffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551");
+        ParseHex("0ffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551");
 
     private static readonly BigInteger CoefficientB =
-        Parse("05ac635d8aa3a93e7b3ebbd55769886bc651d06b0cc53b0f63bce3c3e27d2604b");
+        ParseHex("05ac635d8aa3a93e7b3ebbd55769886bc651d06b0cc53b0f63bce3c3e27d2604b");
 
     private readonly ECDiffieHellman _key;
     private readonly byte[] _share = new byte[ShareLength];
@@ -49,8 +49,8 @@ internal sealed class P256Exchange : KeyExchange
             for (var attempt = 0; attempt < MaxAttempts; attempt++)
             {
                 random.Fill(privateKey);
-                var number = ToInteger(privateKey);
-                if (!number.IsZero && number < Order)
+                var scalar = ToInteger(privateKey);
+                if (!scalar.IsZero && scalar < Order)
                     return new P256Exchange(privateKey);
             }
         }
@@ -75,10 +75,10 @@ internal sealed class P256Exchange : KeyExchange
     internal override ReadOnlySpan<byte> PublicShare => _share;
 
     /// <inheritdoc/>
-    internal override bool TryAgree(ReadOnlySpan<byte> peerShare, Span<byte> secret)
+    internal override bool TryDeriveSharedSecret(ReadOnlySpan<byte> peerShare, Span<byte> secret)
     {
         // Validate the point here, because the base class library would throw for an invalid one.
-        if (!IsPoint(peerShare))
+        if (!IsOnCurve(peerShare))
             return false;
         using var peer = ECDiffieHellman.Create(new ECParameters
         {
@@ -90,9 +90,9 @@ internal sealed class P256Exchange : KeyExchange
             },
         });
         using var publicKey = peer.PublicKey;
-        var agreed = _key.DeriveRawSecretAgreement(publicKey);
-        agreed.CopyTo(secret);
-        CryptographicOperations.ZeroMemory(agreed);
+        var sharedSecret = _key.DeriveRawSecretAgreement(publicKey);
+        sharedSecret.CopyTo(secret);
+        CryptographicOperations.ZeroMemory(sharedSecret);
         return true;
     }
 
@@ -100,7 +100,7 @@ internal sealed class P256Exchange : KeyExchange
     public override void Dispose() => _key.Dispose();
 
     // Checks for an uncompressed point with coordinates below p and y² = x³ − 3x + b. A prime-order curve needs no subgroup check.
-    private static bool IsPoint(ReadOnlySpan<byte> share)
+    private static bool IsOnCurve(ReadOnlySpan<byte> share)
     {
         if (share.Length != ShareLength || share[0] != UncompressedPoint)
             return false;
@@ -108,13 +108,13 @@ internal sealed class P256Exchange : KeyExchange
         var y = ToInteger(share[(1 + CoordinateLength)..]);
         if (x >= Prime || y >= Prime)
             return false;
-        var right = (x * x - 3) * x + CoefficientB;
-        return ((y * y - right) % Prime).IsZero;
+        var rightHandSide = (x * x - 3) * x + CoefficientB;
+        return ((y * y - rightHandSide) % Prime).IsZero;
     }
 
     private static BigInteger ToInteger(ReadOnlySpan<byte> bytes) =>
         new(bytes, isUnsigned: true, isBigEndian: true);
 
-    private static BigInteger Parse(string hex) =>
+    private static BigInteger ParseHex(string hex) =>
         BigInteger.Parse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 }

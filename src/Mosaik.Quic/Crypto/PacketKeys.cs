@@ -16,11 +16,11 @@ internal sealed class PacketKeys : IDisposable
     private readonly CipherSuite _suite;
     private readonly byte[] _secret;
     private readonly Aead _aead;
-    private readonly SharedHeaderProtection _shared;
-    private NonceBase _iv;
+    private readonly SharedHeaderProtection _sharedProtection;
+    private IvBuffer _iv;
     private bool _disposed;
 
-    private PacketKeys(CipherSuite suite, ReadOnlySpan<byte> secret, SharedHeaderProtection? shared)
+    private PacketKeys(CipherSuite suite, ReadOnlySpan<byte> secret, SharedHeaderProtection? sharedProtection)
     {
         _suite = suite;
         _secret = secret.ToArray();
@@ -30,15 +30,15 @@ internal sealed class PacketKeys : IDisposable
         HkdfLabel.Expand(hash, secret, "quic iv"u8, default, _iv);
         HkdfLabel.Expand(hash, secret, "quic key"u8, default, key);
         _aead = Aead.Create(suite, key);
-        if (shared is null)
+        if (sharedProtection is null)
         {
             HkdfLabel.Expand(hash, secret, "quic hp"u8, default, key);
-            _shared = new SharedHeaderProtection(HeaderProtection.Create(suite, key));
+            _sharedProtection = new SharedHeaderProtection(HeaderProtection.Create(suite, key));
         }
         else
         {
-            _shared = shared;
-            _shared.ReferenceCount++;
+            _sharedProtection = sharedProtection;
+            _sharedProtection.ReferenceCount++;
         }
         CryptographicOperations.ZeroMemory(key);
     }
@@ -49,25 +49,25 @@ internal sealed class PacketKeys : IDisposable
     internal static PacketKeys FromSecret(CipherSuite suite, ReadOnlySpan<byte> secret)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(secret.Length, suite.HashLength, nameof(secret));
-        return new PacketKeys(suite, secret, shared: null);
+        return new PacketKeys(suite, secret, sharedProtection: null);
     }
 
     /// <summary>Derives the next key generation ("quic ku", RFC 9001 §6.1), which reuses the header protection key.</summary>
-    internal PacketKeys NextGeneration()
+    internal PacketKeys DeriveNextGeneration()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        Span<byte> next = stackalloc byte[48];
-        next = next[.._secret.Length];
-        HkdfLabel.Expand(_suite.Hash, _secret, "quic ku"u8, default, next);
-        var keys = new PacketKeys(_suite, next, _shared);
-        CryptographicOperations.ZeroMemory(next);
+        Span<byte> nextSecret = stackalloc byte[48];
+        nextSecret = nextSecret[.._secret.Length];
+        HkdfLabel.Expand(_suite.Hash, _secret, "quic ku"u8, default, nextSecret);
+        var keys = new PacketKeys(_suite, nextSecret, _sharedProtection);
+        CryptographicOperations.ZeroMemory(nextSecret);
         return keys;
     }
 
     internal CipherSuite Suite => _suite;
 
     /// <summary>The header protection of this level and direction, the same for every generation.</summary>
-    internal HeaderProtection HeaderProtection => _shared.Protection;
+    internal HeaderProtection HeaderProtection => _sharedProtection.Protection;
 
     /// <summary>How many packets may be sealed with this key (RFC 9001 §6.6).</summary>
     internal ulong ConfidentialityLimit => _suite.ConfidentialityLimit;
@@ -79,12 +79,12 @@ internal sealed class PacketKeys : IDisposable
     /// Encrypts in place: all but the last 16 bytes of <paramref name="payloadAndTag"/> are plaintext on entry, and the
     /// last 16 bytes become the tag.
     /// </summary>
-    internal void Seal(ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payloadAndTag, uint path = 0)
+    internal void Seal(ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payloadAndTag, uint pathId = 0)
     {
         var payload = payloadAndTag[..^PacketProtection.TagLength];
         var tag = payloadAndTag[^PacketProtection.TagLength..];
         Span<byte> nonce = stackalloc byte[Aead.NonceLength];
-        WriteNonce(path, packetNumber, nonce);
+        WriteNonce(pathId, packetNumber, nonce);
         _aead.Seal(nonce, payload, tag, header);
     }
 
@@ -92,14 +92,14 @@ internal sealed class PacketKeys : IDisposable
     /// Decrypts in place; the plaintext is all but the last 16 bytes. Returns false if the tag is wrong or missing, which leaves the buffer
     /// unusable.
     /// </summary>
-    internal bool TryOpen(ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> ciphertextAndTag, uint path = 0)
+    internal bool TryOpen(ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> ciphertextAndTag, uint pathId = 0)
     {
         if (ciphertextAndTag.Length < PacketProtection.TagLength)
             return false;
         var payload = ciphertextAndTag[..^PacketProtection.TagLength];
         var tag = ciphertextAndTag[^PacketProtection.TagLength..];
         Span<byte> nonce = stackalloc byte[Aead.NonceLength];
-        WriteNonce(path, packetNumber, nonce);
+        WriteNonce(pathId, packetNumber, nonce);
         return _aead.TryOpen(nonce, payload, tag, header);
     }
 
@@ -111,24 +111,24 @@ internal sealed class PacketKeys : IDisposable
         CryptographicOperations.ZeroMemory(_secret);
         CryptographicOperations.ZeroMemory(_iv);
         _aead.Dispose();
-        if (--_shared.ReferenceCount == 0)
-            _shared.Protection.Dispose();
+        if (--_sharedProtection.ReferenceCount == 0)
+            _sharedProtection.Protection.Dispose();
     }
 
     // RFC 9001 §5.3: the nonce is the IV XOR the left-padded packet number. Each path numbers its packets from 0, so the path id goes into
     // the padding to keep nonces unique.
-    private void WriteNonce(uint path, ulong packetNumber, Span<byte> nonce)
+    private void WriteNonce(uint pathId, ulong packetNumber, Span<byte> nonce)
     {
         ReadOnlySpan<byte> iv = _iv;
         iv.CopyTo(nonce);
-        if (path != 0)
-            BinaryPrimitives.WriteUInt32BigEndian(nonce, BinaryPrimitives.ReadUInt32BigEndian(nonce) ^ path);
-        var low = nonce[4..];
-        BinaryPrimitives.WriteUInt64BigEndian(low, BinaryPrimitives.ReadUInt64BigEndian(low) ^ packetNumber);
+        if (pathId != 0)
+            BinaryPrimitives.WriteUInt32BigEndian(nonce, BinaryPrimitives.ReadUInt32BigEndian(nonce) ^ pathId);
+        var lowBytes = nonce[4..];
+        BinaryPrimitives.WriteUInt64BigEndian(lowBytes, BinaryPrimitives.ReadUInt64BigEndian(lowBytes) ^ packetNumber);
     }
 
     [System.Runtime.CompilerServices.InlineArray(Aead.NonceLength)]
-    private struct NonceBase
+    private struct IvBuffer
     {
         private byte _first;
     }

@@ -35,16 +35,16 @@ internal static class PacketProtection
         int packetNumberOffset,
         int packetNumberLength,
         ulong packetNumber,
-        uint path = 0)
+        uint pathId = 0)
     {
         var headerLength = packetNumberOffset + packetNumberLength;
         if (packet.Length - packetNumberOffset < SampleOffset + HeaderProtection.SampleLength)
             throw new ArgumentException("The packet is too short for a header-protection sample.", nameof(packet));
-        keys.Seal(packetNumber, packet[..headerLength], packet[headerLength..], path);
+        keys.Seal(packetNumber, packet[..headerLength], packet[headerLength..], pathId);
         Span<byte> mask = stackalloc byte[HeaderProtection.MaskLength];
         keys.HeaderProtection.ComputeMask(
             packet.Slice(packetNumberOffset + SampleOffset, HeaderProtection.SampleLength), mask);
-        packet[0] ^= (byte)(mask[0] & FirstByteMask(packet[0]));
+        packet[0] ^= (byte)(mask[0] & GetFirstByteMask(packet[0]));
         for (var i = 0; i < packetNumberLength; i++)
             packet[packetNumberOffset + i] ^= mask[i + 1];
     }
@@ -54,7 +54,7 @@ internal static class PacketProtection
     /// is too short to contain a sample.
     /// </summary>
     internal static bool TryRemoveHeaderProtection(
-        HeaderProtection hp,
+        HeaderProtection headerProtection,
         Span<byte> packet,
         int packetNumberOffset,
         out int packetNumberLength,
@@ -68,8 +68,8 @@ internal static class PacketProtection
             return false;
         }
         Span<byte> mask = stackalloc byte[HeaderProtection.MaskLength];
-        hp.ComputeMask(packet.Slice(packetNumberOffset + SampleOffset, HeaderProtection.SampleLength), mask);
-        packet[0] ^= (byte)(mask[0] & FirstByteMask(packet[0]));
+        headerProtection.ComputeMask(packet.Slice(packetNumberOffset + SampleOffset, HeaderProtection.SampleLength), mask);
+        packet[0] ^= (byte)(mask[0] & GetFirstByteMask(packet[0]));
         packetNumberLength = (packet[0] & PacketNumberLengthBits) + 1;
         var number = packet.Slice(packetNumberOffset, packetNumberLength);
         for (var i = 0; i < number.Length; i++)
@@ -81,6 +81,6 @@ internal static class PacketProtection
     }
 
     // The header form bit is not protected, so this works on both protected and unprotected bytes.
-    private static byte FirstByteMask(byte first) =>
-        (first & LongHeaderForm) != 0 ? LongHeaderMask : ShortHeaderMask;
+    private static byte GetFirstByteMask(byte firstByte) =>
+        (firstByte & LongHeaderForm) != 0 ? LongHeaderMask : ShortHeaderMask;
 }

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 namespace Mosaik.Quic.Crypto;
 
 /// <summary>
-/// Wraps the .NET AEAD ciphers. Used for ChaCha20-Poly1305, and for AES-GCM when <see cref="AesGcmInstructions"/> is unsupported or
+/// Wraps the .NET AEAD ciphers. Used for ChaCha20-Poly1305, and for AES-GCM when <see cref="AesGcmIntrinsics"/> is unsupported or
 /// disabled.
 /// </summary>
 internal sealed class PlatformAead : Aead
@@ -23,24 +23,24 @@ internal sealed class PlatformAead : Aead
     private ChaCha20Poly1305 ChaCha => _chaCha!;
 
     /// <inheritdoc/>
-    internal override void Seal(ReadOnlySpan<byte> nonce, Span<byte> text, Span<byte> tag, ReadOnlySpan<byte> associated)
+    internal override void Seal(ReadOnlySpan<byte> nonce, Span<byte> buffer, Span<byte> tag, ReadOnlySpan<byte> associatedData)
     {
         if (_aes is not null)
-            _aes.Encrypt(nonce, text, text, tag, associated);
+            _aes.Encrypt(nonce, buffer, buffer, tag, associatedData);
         else
-            ChaCha.Encrypt(nonce, text, text, tag, associated);
+            ChaCha.Encrypt(nonce, buffer, buffer, tag, associatedData);
     }
 
     /// <inheritdoc/>
     internal override bool TryOpen(
-        ReadOnlySpan<byte> nonce, Span<byte> text, ReadOnlySpan<byte> tag, ReadOnlySpan<byte> associated)
+        ReadOnlySpan<byte> nonce, Span<byte> buffer, ReadOnlySpan<byte> tag, ReadOnlySpan<byte> associatedData)
     {
         try
         {
             if (_aes is not null)
-                _aes.Decrypt(nonce, text, tag, text, associated);
+                _aes.Decrypt(nonce, buffer, tag, buffer, associatedData);
             else
-                ChaCha.Decrypt(nonce, text, tag, text, associated);
+                ChaCha.Decrypt(nonce, buffer, tag, buffer, associatedData);
             return true;
         }
         catch (AuthenticationTagMismatchException)

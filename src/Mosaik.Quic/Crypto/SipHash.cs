@@ -39,10 +39,10 @@ internal readonly struct SipHash
         state.Absorb(BinaryPrimitives.ReadUInt64LittleEndian(message[8..]));
         state.Absorb((ulong)Length << 56);
         state.V2 ^= 0xff;
-        state.Round();
-        state.Round();
-        state.Round();
-        state.Round();
+        state.SipRound();
+        state.SipRound();
+        state.SipRound();
+        state.SipRound();
         return state.V0 ^ state.V1 ^ state.V2 ^ state.V3;
     }
 
@@ -54,12 +54,12 @@ internal readonly struct SipHash
         public void Absorb(ulong word)
         {
             V3 ^= word;
-            Round();
-            Round();
+            SipRound();
+            SipRound();
             V0 ^= word;
         }
 
-        public void Round()
+        public void SipRound()
         {
             V0 += V1;
             V2 += V3;

@@ -44,7 +44,7 @@ internal sealed class X25519Exchange : KeyExchange
     internal override ReadOnlySpan<byte> PublicShare => _publicKey;
 
     /// <inheritdoc/>
-    internal override bool TryAgree(ReadOnlySpan<byte> peerShare, Span<byte> secret) =>
+    internal override bool TryDeriveSharedSecret(ReadOnlySpan<byte> peerShare, Span<byte> secret) =>
         peerShare.Length == KeyLength && X25519.CalculateAgreement(_privateKey, peerShare, secret[..KeyLength]);
 
     /// <inheritdoc/>

@@ -4,10 +4,10 @@ namespace Mosaik.Quic.Driver;
 internal enum BatchSendResult
 {
     /// <summary>The batch limit was reached.</summary>
-    MayHaveMore,
+    LimitReached,
 
     /// <summary>All pending datagrams were sent.</summary>
-    NothingLeft,
+    Completed,
 
     /// <summary>A socket's send buffer is full. The batch is retried later.</summary>
     WouldBlock,

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Quic.Connection;
 using Mosaik.Quic.Endpoint;
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 
 namespace Mosaik.Quic.Driver;
 
@@ -16,49 +16,49 @@ namespace Mosaik.Quic.Driver;
 internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets, bool isKeyLogging, ILogger logger)
 {
     /// <summary>The minimum interval between warnings about a path MTU that is too small.</summary>
-    private static readonly TimeSpan TooLargeMessageInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MtuWarningInterval = TimeSpan.FromSeconds(10);
 
     private readonly byte[] _buffer = GC.AllocateUninitializedArray<byte>(ushort.MaxValue, pinned: true);
-    private Transmit _blocked;
+    private Transmit _blockedBatch;
     private int _blockedOffset;
     private bool _isBlocked;
     private TimeSpan _retryAt;
-    private TimeSpan _nextTooLargeMessage;
+    private TimeSpan _nextMtuWarningAt;
 
     /// <summary>When to retry a blocked batch; <see cref="TimeSpan.MaxValue"/> if there is none.</summary>
     public TimeSpan RetryAt => _isBlocked ? _retryAt : TimeSpan.MaxValue;
 
-    public BatchSendResult Send(TimeSpan now, int batches)
+    public BatchSendResult Send(TimeSpan now, int maxBatches)
     {
         if (_isBlocked)
         {
             if (now < _retryAt)
                 return BatchSendResult.WouldBlock;
             _isBlocked = false;
-            if (!TrySend(now, _blocked, _blockedOffset))
+            if (!TrySend(now, _blockedBatch, _blockedOffset))
                 return BatchSendResult.WouldBlock;
         }
 
-        for (var i = 0; i < batches; i++)
+        for (var i = 0; i < maxBatches; i++)
         {
             if (!core.PollTransmit(now, _buffer, out var transmit))
-                return BatchSendResult.NothingLeft;
+                return BatchSendResult.Completed;
             if (!TrySend(now, transmit, 0))
                 return BatchSendResult.WouldBlock;
         }
 
-        return BatchSendResult.MayHaveMore;
+        return BatchSendResult.LimitReached;
     }
 
     /// <summary>Sends one batch in as few calls as the socket allows. Returns false if it must be retried.</summary>
     private bool TrySend(TimeSpan now, in Transmit transmit, int offset)
     {
-        if (sockets.For(transmit.Path) is not { } socket)
+        if (sockets.FindSocket(transmit.Path) is not { } socket)
             return true; // drop the batch: the connection's dedicated socket is closed, or the socket is being replaced
         while (offset < transmit.Length)
         {
-            var segments = isKeyLogging ? 1 : Math.Max(1, socket.MaxSegments);
-            var length = Math.Min(transmit.Length - offset, segments * transmit.SegmentSize);
+            var maxSegments = isKeyLogging ? 1 : Math.Max(1, socket.MaxSegments);
+            var length = Math.Min(transmit.Length - offset, maxSegments * transmit.SegmentSize);
             var datagrams = new OutgoingDatagrams(
                 _buffer.AsSpan(offset, length), transmit.SegmentSize, transmit.Path.Remote, transmit.Ecn)
             {
@@ -67,14 +67,14 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
             switch (socket.Send(datagrams))
             {
                 case DatagramSendResult.WouldBlock:
-                    (_blocked, _blockedOffset, _isBlocked) = (transmit, offset, true);
+                    (_blockedBatch, _blockedOffset, _isBlocked) = (transmit, offset, true);
                     _retryAt = now + SendSchedulingPolicy.SendRetryDelay;
                     return false;
                 case DatagramSendResult.TooLarge
-                    when !core.OnDatagramsRefused(now, transmit.SegmentSize) && now >= _nextTooLargeMessage:
+                    when !core.OnDatagramsTooLarge(now, transmit.SegmentSize) && now >= _nextMtuWarningAt:
                     // The datagrams already have the minimum size (RFC 9000 §14), so there is no fallback.
                     Log.DatagramTooLarge(logger, transmit.Path.Remote, transmit.SegmentSize);
-                    _nextTooLargeMessage = now + TooLargeMessageInterval;
+                    _nextMtuWarningAt = now + MtuWarningInterval;
                     break;
             }
 

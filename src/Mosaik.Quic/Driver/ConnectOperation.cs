@@ -9,7 +9,7 @@ internal sealed class ConnectOperation(
 {
     private ConnectionDriver? _connection;
 
-    protected override void Attempt()
+    protected override void CompleteOrWait()
     {
         if (Driver.ClosedError is { } error)
         {
@@ -25,7 +25,7 @@ internal sealed class ConnectOperation(
             SetException(e);
             return;
         }
-        _connection.Connecting = this;
+        _connection.PendingConnect = this;
         BeginWaiting();
         Driver.EventLoop.RequestTurn();
     }
@@ -35,7 +35,7 @@ internal sealed class ConnectOperation(
     {
         if (_connection is null)
             return;
-        _connection.Connecting = null;
+        _connection.PendingConnect = null;
         _connection.Core.Close(Driver.Now, 0, "");
         Driver.EventLoop.RequestTurn();
     }

@@ -3,7 +3,7 @@ namespace Mosaik.Quic.Driver;
 // Unreliable datagrams (RFC 9221).
 internal sealed partial class ConnectionDriver
 {
-    private OperationQueue<byte[]>? _readingDatagrams;
+    private OperationQueue<byte[]>? _pendingDatagramReads;
 
     public int MaxDatagramLength => ReadLocked(static core => core.MaxDatagramLength);
 
@@ -46,8 +46,8 @@ internal sealed partial class ConnectionDriver
 
     private void OnDatagram()
     {
-        while (_readingDatagrams is { IsEmpty: false } && Core.TryReadDatagram(out var datagram)
-            && _readingDatagrams.TryTake(out var operation))
+        while (_pendingDatagramReads is { IsEmpty: false } && Core.TryReadDatagram(out var datagram)
+            && _pendingDatagramReads.TryDequeue(out var operation))
         {
             operation.SetResult(datagram);
         }
@@ -55,16 +55,16 @@ internal sealed partial class ConnectionDriver
 
     private sealed class ReceiveDatagramOperation(ConnectionDriver connection) : DriverOperation<byte[]>(connection.Driver)
     {
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
             if (connection.Core.TryReadDatagram(out var datagram))
                 SetResult(datagram);
             else if (connection.ClosedError is { } error)
                 SetException(error);
             else
-                (connection._readingDatagrams ??= new OperationQueue<byte[]>()).Add(this);
+                (connection._pendingDatagramReads ??= new OperationQueue<byte[]>()).Add(this);
         }
 
-        protected override void RemoveFromWaitQueue() => connection._readingDatagrams!.Remove(this);   // created when this operation was queued
+        protected override void RemoveFromWaitQueue() => connection._pendingDatagramReads!.Remove(this);   // created when this operation was queued
     }
 }

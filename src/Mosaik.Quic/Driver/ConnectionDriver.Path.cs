@@ -9,11 +9,11 @@ internal sealed partial class ConnectionDriver
     private readonly List<WaitUnresponsiveOperation> _unresponsiveWaiters = [];
     private MigrateOperation? _migration;
     private WaitObservedAddressOperation? _observedAddressWaiter;
-    private int _unansweredProbes;
+    private int _probeTimeoutCount;
 
-    public int UnansweredProbes => Volatile.Read(ref _unansweredProbes);
+    public int ProbeTimeoutCount => Volatile.Read(ref _probeTimeoutCount);
 
-    public ValueTask<bool> TryMoveAsync(IPEndPoint remote, CancellationToken cancellationToken)
+    public ValueTask<bool> TryMigrateAsync(IPEndPoint remote, CancellationToken cancellationToken)
     {
         if (!IsClient)
             throw new InvalidOperationException("Only the client side of a connection can migrate it to another path.");
@@ -22,16 +22,16 @@ internal sealed partial class ConnectionDriver
             : Driver.Start(new MigrateOperation(this, remote), cancellationToken);
     }
 
-    public ValueTask WaitSilentAsync(int unansweredProbes, CancellationToken cancellationToken)
+    public ValueTask WaitUnresponsiveAsync(int minProbeTimeouts, CancellationToken cancellationToken)
     {
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(unansweredProbes);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(minProbeTimeouts);
         return cancellationToken.IsCancellationRequested
             ? ValueTask.FromCanceled(cancellationToken)
-            : Driver.StartUntyped(new WaitUnresponsiveOperation(this, unansweredProbes), cancellationToken);
+            : Driver.StartUntyped(new WaitUnresponsiveOperation(this, minProbeTimeouts), cancellationToken);
     }
 
     /// <summary>Waits for the first report from an address discovery server. Supports only one caller.</summary>
-    public ValueTask<AddressReport> WaitObservedAsync(CancellationToken cancellationToken) =>
+    public ValueTask<AddressReport> WaitObservedAddressAsync(CancellationToken cancellationToken) =>
         Driver.Start(new WaitObservedAddressOperation(this), cancellationToken);
 
     private void OnMigrationEnded()
@@ -44,11 +44,11 @@ internal sealed partial class ConnectionDriver
 
     private void OnPathChanged()
     {
-        _nextRttSample = TimeSpan.Zero;
-        OnUnanswered();
+        _nextRttSampleAt = TimeSpan.Zero;
+        OnProbeTimeoutCountChanged();
     }
 
-    private void OnUnanswered()
+    private void OnProbeTimeoutCountChanged()
     {
         PublishPath();
         for (var i = _unresponsiveWaiters.Count - 1; i >= 0; i--)
@@ -60,8 +60,8 @@ internal sealed partial class ConnectionDriver
         var remote = Core.Path.Remote;
         if (!ReferenceEquals(_remote, remote))
             Volatile.Write(ref _remote, remote);
-        if (_unansweredProbes != Core.UnansweredProbes)
-            Volatile.Write(ref _unansweredProbes, Core.UnansweredProbes);
+        if (_probeTimeoutCount != Core.ProbeTimeoutCount)
+            Volatile.Write(ref _probeTimeoutCount, Core.ProbeTimeoutCount);
     }
 
     private void FailPathOperations(QuicException error)
@@ -78,18 +78,18 @@ internal sealed partial class ConnectionDriver
     private sealed class MigrateOperation(ConnectionDriver connection, IPEndPoint remote) : DriverOperation<bool>(connection.Driver)
     {
         // A connection has a dedicated socket when TLS key logging is enabled. Keep using that socket after the migration.
-        private readonly PathAddress _to = connection.Core.Path.DedicatedSocket is var dedicated and not 0
-            ? new PathAddress(remote, null, dedicated)
-            : connection.Driver.PathTo(remote);
+        private readonly PathAddress _target = connection.Core.Path.DedicatedSocketId is var socketId and not 0
+            ? new PathAddress(remote, null, socketId)
+            : connection.Driver.SelectPath(remote);
 
         /// <summary>Completes the operation when the migration has ended or is superseded.</summary>
         public void Finish()
         {
             connection._migration = null;
-            SetResult(connection.Core.Path == _to);
+            SetResult(connection.Core.Path == _target);
         }
 
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
             if (connection.ClosedError is { } error)
             {
@@ -99,7 +99,7 @@ internal sealed partial class ConnectionDriver
 
             connection._migration?.Finish();
             connection._migration = this;
-            connection.Core.TryMigrate(Driver.Now, _to);
+            connection.Core.BeginMigration(Driver.Now, _target);
             if (connection.Core.IsMigrating)
                 Driver.EventLoop.RequestTurn();
             else
@@ -117,13 +117,13 @@ internal sealed partial class ConnectionDriver
     {
         public void CompleteIfReady()
         {
-            if (connection.Core.ObservedAddress is not { } observed)
+            if (connection.Core.ObservedAddress is not { } observedAddress)
                 return;
             connection._observedAddressWaiter = null;
-            SetResult(new AddressReport(observed, connection.Core.PeerCertificates));
+            SetResult(new AddressReport(observedAddress, connection.Core.PeerCertificates));
         }
 
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
             if (connection.ClosedError is { } error)
             {
@@ -138,18 +138,18 @@ internal sealed partial class ConnectionDriver
         protected override void RemoveFromWaitQueue() => connection._observedAddressWaiter = null;
     }
 
-    private sealed class WaitUnresponsiveOperation(ConnectionDriver connection, int unansweredProbes)
+    private sealed class WaitUnresponsiveOperation(ConnectionDriver connection, int minProbeTimeouts)
         : DriverOperation<bool>(connection.Driver)
     {
         public void CompleteIfReady()
         {
-            if (connection.Core.UnansweredProbes < unansweredProbes)
+            if (connection.Core.ProbeTimeoutCount < minProbeTimeouts)
                 return;
             connection._unresponsiveWaiters.Remove(this);
             SetResult(true);
         }
 
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
             if (connection.ClosedError is { } error)
             {

@@ -18,11 +18,11 @@ internal sealed partial class ConnectionDriver : IConnectionListener
 
     private readonly Dictionary<ulong, StreamDriver> _streams = [];
     private readonly LinkedList<StreamDriver> _streamsByAge = new();
-    private readonly StreamQueues _bidirectional = new();
-    private readonly StreamQueues _unidirectional = new();
-    private readonly OperationQueue<bool> _closing = new();
-    private readonly Completion<QuicCloseInfo> _closed;
-    private TimeSpan _nextRttSample;
+    private readonly StreamQueues _bidirectionalQueues = new();
+    private readonly StreamQueues _unidirectionalQueues = new();
+    private readonly OperationQueue<bool> _pendingCloses = new();
+    private readonly Completion<QuicCloseInfo> _closeCompletion;
+    private TimeSpan _nextRttSampleAt;
     private long _smoothedRttTicks;
     private IPEndPoint _remote;
 
@@ -31,7 +31,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         Driver = driver;
         Core = core;
         Id = Interlocked.Increment(ref LastId);
-        _closed = new Completion<QuicCloseInfo>(driver.Scheduler);
+        _closeCompletion = new Completion<QuicCloseInfo>(driver.Scheduler);
         _remote = core.Path.Remote;
         Connection = new QuicConnection(this);
     }
@@ -54,7 +54,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
 
     public TimeSpan SmoothedRtt => TimeSpan.FromTicks(Volatile.Read(ref _smoothedRttTicks));
 
-    public QuicCloseInfo? CloseInfo => _closed.TryGetResult(out var info) ? info : null;
+    public QuicCloseInfo? CloseInfo => _closeCompletion.TryGetResult(out var info) ? info : null;
 
     /// <summary>The exception that all operations throw once the connection has closed.</summary>
     public QuicException? ClosedError { get; private set; }
@@ -63,12 +63,12 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public LinkedListNode<ConnectionDriver>? ListNode { get; set; }
 
     /// <summary>The connect operation that is waiting for the handshake.</summary>
-    public ConnectOperation? Connecting { get; set; }
+    public ConnectOperation? PendingConnect { get; set; }
 
     public bool IsConnected { get; private set; }
 
     public ValueTask<QuicCloseInfo> WaitClosedAsync(CancellationToken cancellationToken) =>
-        _closed.WaitAsync(cancellationToken);
+        _closeCompletion.WaitAsync(cancellationToken);
 
     public ValueTask<QuicStream> OpenStreamAsync(QuicStreamDirection direction, CancellationToken cancellationToken)
     {
@@ -85,7 +85,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     }
 
     public void AllowStreams(QuicStreamDirection direction, int count) => Driver.EventLoop.Run(
-        static state => state.Core.AllowStreams(state.IsBidirectional, (ulong)state.Count),
+        static state => state.Core.RaiseStreamLimit(state.IsBidirectional, (ulong)state.Count),
         (Core, IsBidirectional: direction == QuicStreamDirection.Bidirectional, Count: count));
 
     public ValueTask CloseAsync(ulong code, string reason)
@@ -143,8 +143,8 @@ internal sealed partial class ConnectionDriver : IConnectionListener
             case ConnectionEventKind.AddressObserved:
                 _observedAddressWaiter?.CompleteIfReady();
                 break;
-            case ConnectionEventKind.Unanswered:
-                OnUnanswered();
+            case ConnectionEventKind.ProbeTimedOut:
+                OnProbeTimeoutCountChanged();
                 break;
             case ConnectionEventKind.Closed:
                 OnClosed();
@@ -159,16 +159,16 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public void OnReceived(TimeSpan now)
     {
         PublishPath();
-        if (now < _nextRttSample || (!Core.Recovery.Rtt.HasSample && Core.ActivePath.Id != 0))
+        if (now < _nextRttSampleAt || (!Core.Recovery.Rtt.HasSample && Core.ActivePath.Id != 0))
             return;
-        _nextRttSample = now + RttSamplingInterval;
+        _nextRttSampleAt = now + RttSamplingInterval;
         Volatile.Write(ref _smoothedRttTicks, Core.SmoothedRtt.Ticks);
     }
 
     /// <summary>Completes the pending close operations after the CONNECTION_CLOSE packet has been sent.</summary>
     public void OnCloseSent()
     {
-        while (_closing.TryTake(out var operation))
+        while (_pendingCloses.TryDequeue(out var operation))
             operation.SetResult(true);
     }
 
@@ -188,9 +188,9 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         Alpn = Core.Alpn;
         Volatile.Write(ref _smoothedRttTicks, Core.SmoothedRtt.Ticks);
         Driver.Connections.OnConnected(this);
-        if (Connecting is not { } operation)
+        if (PendingConnect is not { } operation)
             return;
-        Connecting = null;
+        PendingConnect = null;
         operation.SetResult(Connection);
     }
 
@@ -206,10 +206,10 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     {
         ClosedError = error;
         // Set this first, so that CloseInfo is available to any caller whose operation fails.
-        _closed.TrySetResult(info);
-        if (Connecting is { } operation)
+        _closeCompletion.TrySetResult(info);
+        if (PendingConnect is { } operation)
         {
-            Connecting = null;
+            PendingConnect = null;
             operation.SetException(error.Kind == QuicErrorKind.EndpointClosed
                 ? error
                 : new QuicException(QuicErrorKind.ConnectFailed, $"The connection could not be established: {info}.", info));
@@ -217,24 +217,24 @@ internal sealed partial class ConnectionDriver : IConnectionListener
 
         for (var node = _streamsByAge.First; node is not null; node = node.Next)
             node.Value.OnConnectionClosed();
-        _bidirectional.Accepting.FailAll(error);
-        _unidirectional.Accepting.FailAll(error);
-        _bidirectional.Opening.FailAll(error);
-        _unidirectional.Opening.FailAll(error);
+        _bidirectionalQueues.PendingAccepts.FailAll(error);
+        _unidirectionalQueues.PendingAccepts.FailAll(error);
+        _bidirectionalQueues.PendingOpens.FailAll(error);
+        _unidirectionalQueues.PendingOpens.FailAll(error);
         FailPathOperations(error);
-        _readingDatagrams?.FailAll(error);
+        _pendingDatagramReads?.FailAll(error);
     }
 
     private void OnStreamEvent(in StreamEvent e)
     {
         if (e.Kind == StreamEventKind.Opened)
         {
-            OnOpened(e.Id.Value);
+            OnStreamOpened(e.Id.Value);
             return;
         }
         if (e.Kind == StreamEventKind.StreamsAvailable)
         {
-            OpenWaiting(e.Id.IsBidirectional);
+            CompletePendingOpens(e.Id.IsBidirectional);
             return;
         }
         if (!_streams.TryGetValue(e.Id.Value, out var stream))
@@ -255,29 +255,29 @@ internal sealed partial class ConnectionDriver : IConnectionListener
                 break;
             case StreamEventKind.Finished:
                 stream.OnFinished();
-                Remove(stream);
+                RemoveStream(stream);
                 break;
         }
     }
 
-    private void OnOpened(ulong id)
+    private void OnStreamOpened(ulong id)
     {
-        var stream = Add(id, isLocal: false);
-        var queue = QueuesFor(stream.IsBidirectional);
-        if (queue.Accepting.TryTake(out var operation))
+        var stream = AddStream(id, isLocal: false);
+        var queue = GetQueues(stream.IsBidirectional);
+        if (queue.PendingAccepts.TryDequeue(out var operation))
             operation.SetReceivedResult(stream.Stream);
         else
-            queue.Ready.AddLast(stream);
+            queue.UnacceptedStreams.AddLast(stream);
     }
 
-    private void OpenWaiting(bool bidirectional)
+    private void CompletePendingOpens(bool bidirectional)
     {
-        var queue = QueuesFor(bidirectional).Opening;
-        while (!queue.IsEmpty && Core.TryOpenStream(bidirectional, out var id) && queue.TryTake(out var operation))
-            operation.SetResult(Add(id.Value, isLocal: true).Stream);
+        var queue = GetQueues(bidirectional).PendingOpens;
+        while (!queue.IsEmpty && Core.TryOpenStream(bidirectional, out var id) && queue.TryDequeue(out var operation))
+            operation.SetResult(AddStream(id.Value, isLocal: true).Stream);
     }
 
-    private StreamDriver Add(ulong id, bool isLocal)
+    private StreamDriver AddStream(ulong id, bool isLocal)
     {
         var stream = new StreamDriver(this, id, isLocal);
         stream.ListNode = _streamsByAge.AddLast(stream);
@@ -285,17 +285,17 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         return stream;
     }
 
-    private void Remove(StreamDriver stream)
+    private void RemoveStream(StreamDriver stream)
     {
         _streams.Remove(stream.Id);
         _streamsByAge.Remove(stream.ListNode!); // set when it was added
         // If the application has not accepted this stream yet, the peer must have reset it. Remove it from the accept queue, so that a peer
         // cannot fill the queue with reset streams.
         if (!stream.IsLocal)
-            QueuesFor(stream.IsBidirectional).Ready.Remove(stream);
+            GetQueues(stream.IsBidirectional).UnacceptedStreams.Remove(stream);
     }
 
-    private StreamQueues QueuesFor(bool bidirectional) => bidirectional ? _bidirectional : _unidirectional;
+    private StreamQueues GetQueues(bool bidirectional) => bidirectional ? _bidirectionalQueues : _unidirectionalQueues;
 
     private static void ValidateCloseArguments(ulong code, string reason)
     {
@@ -306,11 +306,11 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     /// <summary>The queues for one stream type. Accept calls wait for an incoming stream, and open calls for the peer's stream limit.</summary>
     private sealed class StreamQueues
     {
-        public LinkedList<StreamDriver> Ready { get; } = new();
+        public LinkedList<StreamDriver> UnacceptedStreams { get; } = new();
 
-        public OperationQueue<QuicStream> Accepting { get; } = new();
+        public OperationQueue<QuicStream> PendingAccepts { get; } = new();
 
-        public OperationQueue<QuicStream> Opening { get; } = new();
+        public OperationQueue<QuicStream> PendingOpens { get; } = new();
     }
 
     private sealed class OpenOperation(ConnectionDriver connection, QuicStreamDirection direction)
@@ -318,14 +318,14 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     {
         private bool IsBidirectional => direction == QuicStreamDirection.Bidirectional;
 
-        private OperationQueue<QuicStream> Waiters => connection.QueuesFor(IsBidirectional).Opening;
+        private OperationQueue<QuicStream> Waiters => connection.GetQueues(IsBidirectional).PendingOpens;
 
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
             if (connection.ClosedError is { } error)
                 SetException(error);
             else if (Waiters.IsEmpty && connection.Core.TryOpenStream(IsBidirectional, out var id))
-                SetResult(connection.Add(id.Value, isLocal: true).Stream);
+                SetResult(connection.AddStream(id.Value, isLocal: true).Stream);
             else
                 Waiters.Add(this);
         }
@@ -336,13 +336,13 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     private sealed class AcceptOperation(ConnectionDriver connection, QuicStreamDirection direction)
         : DriverOperation<QuicStream>(connection.Driver)
     {
-        private StreamQueues Queues => connection.QueuesFor(direction == QuicStreamDirection.Bidirectional);
+        private StreamQueues Queues => connection.GetQueues(direction == QuicStreamDirection.Bidirectional);
 
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
-            if (Queues.Ready.First is { } first)
+            if (Queues.UnacceptedStreams.First is { } first)
             {
-                Queues.Ready.RemoveFirst();
+                Queues.UnacceptedStreams.RemoveFirst();
                 SetResult(first.Value.Stream);
             }
             else if (connection.ClosedError is { } error)
@@ -351,29 +351,29 @@ internal sealed partial class ConnectionDriver : IConnectionListener
             }
             else
             {
-                Queues.Accepting.Add(this);
+                Queues.PendingAccepts.Add(this);
             }
         }
 
-        protected override void RemoveFromWaitQueue() => Queues.Accepting.Remove(this);
+        protected override void RemoveFromWaitQueue() => Queues.PendingAccepts.Remove(this);
     }
 
     private sealed class CloseOperation(ConnectionDriver connection, ulong code, string reason)
         : DriverOperation<bool>(connection.Driver)
     {
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
             if (connection.ClosedError is not null)
             {
                 SetResult(true);
                 return;
             }
-            connection._closing.Add(this);
+            connection._pendingCloses.Add(this);
             connection.Core.Close(Driver.Now, code, reason);
             Driver.Connections.AddPendingClose(connection);
             Driver.EventLoop.RequestTurn();
         }
 
-        protected override void RemoveFromWaitQueue() => connection._closing.Remove(this);
+        protected override void RemoveFromWaitQueue() => connection._pendingCloses.Remove(this);
     }
 }

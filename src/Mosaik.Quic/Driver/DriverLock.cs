@@ -1,4 +1,4 @@
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 
 namespace Mosaik.Quic.Driver;
 
@@ -13,18 +13,18 @@ namespace Mosaik.Quic.Driver;
 /// lock holder does. The remaining work is scheduled on another thread.</para> <para>No user code runs under the lock: continuations are
 /// posted to the scheduler.</para>
 /// </remarks>
-/// <param name="runPosted">Runs posted work within a budget.</param>
+/// <param name="runPostedWork">Runs posted work within a budget.</param>
 /// <param name="scheduleRemainingWork">Schedules another thread to run the remaining work.</param>
-internal sealed class DriverLock(Action<EventLoopBudget> runPosted, Action scheduleRemainingWork)
+internal sealed class DriverLock(Action<EventLoopBudget> runPostedWork, Action scheduleRemainingWork)
 {
     private readonly WorkQueue _queue = new();
-    private int _entered;
+    private int _isLocked;
     private int _turnRequested;
 
     /// <summary>Whether work or a turn request is pending.</summary>
-    public bool HasPosted => !_queue.IsEmpty || Volatile.Read(ref _turnRequested) != 0;
+    public bool HasPendingWork => !_queue.IsEmpty || Volatile.Read(ref _turnRequested) != 0;
 
-    public bool TryEnter() => Volatile.Read(ref _entered) == 0 && Interlocked.CompareExchange(ref _entered, 1, 0) == 0;
+    public bool TryEnter() => Volatile.Read(ref _isLocked) == 0 && Interlocked.CompareExchange(ref _isLocked, 1, 0) == 0;
 
     /// <summary>Tries to acquire the lock, spinning for a few microseconds, which is cheaper than waking the caller later.</summary>
     public bool TryEnterWithSpin()
@@ -33,7 +33,7 @@ internal sealed class DriverLock(Action<EventLoopBudget> runPosted, Action sched
         {
             if (TryEnter())
                 return true;
-            Thread.SpinWait(SendSchedulingPolicy.SpinLength);
+            Thread.SpinWait(SendSchedulingPolicy.SpinIterations);
         }
 
         return TryEnter();
@@ -50,16 +50,16 @@ internal sealed class DriverLock(Action<EventLoopBudget> runPosted, Action sched
     /// <summary>Runs posted work and releases the lock.</summary>
     public void Leave(in EventLoopBudget budget)
     {
-        for (var pass = 0; pass < budget.Passes; pass++)
+        for (var pass = 0; pass < budget.MaxPasses; pass++)
         {
-            if (HasPosted)
-                runPosted(budget);
-            Interlocked.Exchange(ref _entered, 0);
-            if (!HasPosted || !TryEnter())
+            if (HasPendingWork)
+                runPostedWork(budget);
+            Interlocked.Exchange(ref _isLocked, 0);
+            if (!HasPendingWork || !TryEnter())
                 return;
         }
 
-        Interlocked.Exchange(ref _entered, 0);
+        Interlocked.Exchange(ref _isLocked, 0);
         scheduleRemainingWork();
     }
 
@@ -70,7 +70,7 @@ internal sealed class DriverLock(Action<EventLoopBudget> runPosted, Action sched
     }
 
     /// <summary>Queues a work item. If the lock is free, the calling thread runs the item. Otherwise the lock holder runs it.</summary>
-    public void Post(IWork item, in EventLoopBudget budget)
+    public void Post(IDriverWorkItem item, in EventLoopBudget budget)
     {
         _queue.Add(item);
         if (TryEnter())
@@ -87,8 +87,8 @@ internal sealed class DriverLock(Action<EventLoopBudget> runPosted, Action sched
     }
 
     /// <summary>Returns and clears the turn request. Requires the lock.</summary>
-    public bool TakeTurnRequest() => Volatile.Read(ref _turnRequested) != 0 && Interlocked.Exchange(ref _turnRequested, 0) != 0;
+    public bool TryClearTurnRequest() => Volatile.Read(ref _turnRequested) != 0 && Interlocked.Exchange(ref _turnRequested, 0) != 0;
 
     /// <summary>Dequeues all posted work, oldest first. Requires the lock.</summary>
-    public IWork? TakePosted() => _queue.TakeAll();
+    public IDriverWorkItem? TakePostedWork() => _queue.TakeAll();
 }

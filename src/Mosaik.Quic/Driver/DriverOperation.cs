@@ -12,21 +12,21 @@ namespace Mosaik.Quic.Driver;
 /// <see cref="SetException"/>, and can be reused after its result is fetched. Cancellation is also posted to the event loop, so it never
 /// races with a running operation. Cancelling a completed operation has no effect.
 /// </remarks>
-internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSource<T>(driver.Scheduler), IWork
+internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSource<T>(driver.Scheduler), IDriverWorkItem
 {
     private bool _isPendingReader;
 
-    IWork? IWork.Next { get; set; }
+    IDriverWorkItem? IDriverWorkItem.Next { get; set; }
 
     public bool IsWaiting { get; private set; }
 
     protected QuicEndpointDriver Driver => driver;
 
     /// <summary>Runs the posted operation under the driver lock.</summary>
-    void IWork.Run()
+    void IDriverWorkItem.Run()
     {
         IsWaiting = true;
-        Attempt();
+        CompleteOrWait();
     }
 
     /// <summary>Marks the operation as pending because it could not complete immediately.</summary>
@@ -44,7 +44,7 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
         IsWaiting = false;
         _isPendingReader = true;
         driver.EventLoop.OnReaderNotified();
-        SucceedCollected(result);
+        SucceedAndCollect(result);
     }
 
     public void SetException(Exception error)
@@ -54,7 +54,7 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
     }
 
     /// <summary>Completes the operation if possible, and otherwise adds it to its wait queue.</summary>
-    protected abstract void Attempt();
+    protected abstract void CompleteOrWait();
 
     protected abstract void RemoveFromWaitQueue();
 
@@ -76,9 +76,9 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
         SetException(new OperationCanceledException(token));
     }
 
-    private sealed class Cancellation(DriverOperation<T> operation, CancellationToken token) : IWork
+    private sealed class Cancellation(DriverOperation<T> operation, CancellationToken token) : IDriverWorkItem
     {
-        public IWork? Next { get; set; }
+        public IDriverWorkItem? Next { get; set; }
 
         public void Run() => operation.Cancel(token);
     }

@@ -12,18 +12,18 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
 {
     private const int MaxQueuedIcmpReports = 64;
 
-    private readonly LinkedList<ConnectionDriver> _all = new();
-    private readonly LinkedList<ConnectionDriver> _ready = new();
-    private readonly OperationQueue<QuicConnection> _accepting = new();
+    private readonly LinkedList<ConnectionDriver> _connections = new();
+    private readonly LinkedList<ConnectionDriver> _acceptQueue = new();
+    private readonly OperationQueue<QuicConnection> _pendingAccepts = new();
     private readonly List<ConnectionDriver> _pendingCloses = [];
-    private int _queuedIcmpReports;
+    private int _queuedIcmpReportCount;
 
     /// <summary>Creates and registers the driver of a connection.</summary>
     public ConnectionDriver Register(QuicConnectionCore connectionCore)
     {
         var connection = new ConnectionDriver(driver, connectionCore);
         connectionCore.Listener = connection;
-        connection.ListNode = _all.AddLast(connection);
+        connection.ListNode = _connections.AddLast(connection);
         driver.EventLoop.TimerResolution.SetHighResolution(true);
         return connection;
     }
@@ -31,17 +31,17 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     /// <summary>Dispatches all pending connection events. Returns true if there were any.</summary>
     public bool DispatchEvents()
     {
-        var any = false;
+        var hasEvents = false;
         while (core.TryPollEvent(out var connectionCore, out var e))
         {
-            any = true;
+            hasEvents = true;
             // An incoming connection gets a driver only when its handshake completes.
             if (connectionCore.Listener is null && e.Kind == ConnectionEventKind.Connected)
                 Register(connectionCore);
             connectionCore.Listener?.OnEvent(e);
         }
 
-        return any;
+        return hasEvents;
     }
 
     public ValueTask<QuicConnection> AcceptAsync(CancellationToken cancellationToken) =>
@@ -54,14 +54,14 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
             logger, connection.Id, connection.RemoteEndPoint, connection.IsClient ? "client" : "server", connection.Alpn);
         if (connection.IsClient)
             return;
-        if (_accepting.TryTake(out var operation))
+        if (_pendingAccepts.TryDequeue(out var operation))
         {
             core.OnAccepted(connection.Core);
             operation.SetResult(connection.Connection);
         }
         else
         {
-            _ready.AddLast(connection);
+            _acceptQueue.AddLast(connection);
         }
     }
 
@@ -72,9 +72,9 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     public void OnPortClosed(ReadOnlySpan<byte> rejectedDatagram)
     {
         // Only established connections are of interest, and their packets have a short header.
-        if (rejectedDatagram is not [< 0x80, .. var destination] || Volatile.Read(ref _queuedIcmpReports) >= MaxQueuedIcmpReports)
+        if (rejectedDatagram is not [< 0x80, .. var destination] || Volatile.Read(ref _queuedIcmpReportCount) >= MaxQueuedIcmpReports)
             return;
-        Interlocked.Increment(ref _queuedIcmpReports);
+        Interlocked.Increment(ref _queuedIcmpReportCount);
         driver.EventLoop.Run(static state => state.Self.ReportPortClosed(state.Destination), (Self: this, Destination: destination.ToArray()));
     }
 
@@ -87,10 +87,10 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     public void OnDrained(ConnectionDriver connection)
     {
         if (connection.ListNode is { } node)
-            _all.Remove(node);
+            _connections.Remove(node);
         connection.ListNode = null;
-        _ready.Remove(connection);
-        driver.EventLoop.TimerResolution.SetHighResolution(_all.Count > 0);
+        _acceptQueue.Remove(connection);
+        driver.EventLoop.TimerResolution.SetHighResolution(_connections.Count > 0);
     }
 
     /// <summary>Registers a connection whose caller waits for the close packet to be sent.</summary>
@@ -108,19 +108,19 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         return true;
     });
 
-    public void FailPendingAccepts(QuicException error) => _accepting.FailAll(error);
+    public void FailPendingAccepts(QuicException error) => _pendingAccepts.FailAll(error);
 
     /// <summary>Fails all connections without notifying their peers, because the endpoint has stopped.</summary>
     public void AbortAll(QuicException error)
     {
-        for (var node = _all.First; node is not null; node = node.Next)
+        for (var node = _connections.First; node is not null; node = node.Next)
         {
             node.Value.OnEndpointStopped(error);
             node.Value.ListNode = null; // its Drained event may still be pending
         }
 
-        _all.Clear();
-        _ready.Clear();
+        _connections.Clear();
+        _acceptQueue.Clear();
         _pendingCloses.Clear();
         driver.EventLoop.TimerResolution.SetHighResolution(false);
     }
@@ -129,12 +129,12 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     // (RFC 9000 §14.2.1).
     private void ReportPortClosed(byte[] destination)
     {
-        Interlocked.Decrement(ref _queuedIcmpReports);
-        foreach (var connection in _all)
+        Interlocked.Decrement(ref _queuedIcmpReportCount);
+        foreach (var connection in _connections)
         {
-            if (connection is { Connection.PortClosed: { } report, Core.RemoteIds.Current: { IsEmpty: false } current }
-                && ConnectionId.TryRead(destination, current.Length, out var id) && id == current)
-                report();
+            if (connection is { Connection.PortUnreachableCallback: { } onPortClosed, Core.RemoteIds.Current: { IsEmpty: false } currentId }
+                && ConnectionId.TryRead(destination, currentId.Length, out var id) && id == currentId)
+                onPortClosed();
         }
     }
 
@@ -143,24 +143,24 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     private sealed class AcceptOperation(EndpointConnections connections, QuicEndpointDriver driver)
         : DriverOperation<QuicConnection>(driver)
     {
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
             if (Driver.ClosedError is { } error)
             {
                 SetException(error);
             }
-            else if (connections._ready.First is { } first)
+            else if (connections._acceptQueue.First is { } first)
             {
-                connections._ready.RemoveFirst();
+                connections._acceptQueue.RemoveFirst();
                 connections.OnAccepted(first.Value.Core);
                 SetResult(first.Value.Connection);
             }
             else
             {
-                connections._accepting.Add(this);
+                connections._pendingAccepts.Add(this);
             }
         }
 
-        protected override void RemoveFromWaitQueue() => connections._accepting.Remove(this);
+        protected override void RemoveFromWaitQueue() => connections._pendingAccepts.Remove(this);
     }
 }

@@ -1,5 +1,5 @@
 using Mosaik.Quic.Driver.Timers;
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Driver;
@@ -19,14 +19,14 @@ namespace Mosaik.Quic.Driver;
 /// </remarks>
 internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
 {
-    private readonly IEventLoopSteps _work;
+    private readonly IEventLoopSteps _steps;
     private readonly DriverLock _lock;
     private readonly EventLoopTimer _timer;
     private readonly SendSchedulingPolicy _policy = new();
-    private readonly NodeWorkItem _scheduled = new();
-    private IWork? _unfinished;
+    private readonly NodeWorkSlot _turnWorkItem = new();
+    private IDriverWorkItem? _remainingWork;
     private int _isScheduled;
-    private int _pendingReaders;
+    private int _pendingReaderCount;
 
     /// <summary>Creates an idle event loop.</summary>
     /// <param name="work">The steps of a turn.</param>
@@ -34,9 +34,9 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     /// <param name="scheduler">Runs the turns that are not run inline.</param>
     public EndpointEventLoop(IEventLoopSteps work, TimeProvider clock, TaskScheduler scheduler)
     {
-        _work = work;
+        _steps = work;
         Scheduler = scheduler;
-        _lock = new DriverLock(RunPosted, Schedule);
+        _lock = new DriverLock(RunPostedWork, ScheduleTurn);
         _timer = new EventLoopTimer(clock, _lock.RequestTurn);
         TimerResolution = new TimerResolutionRequest(clock);
     }
@@ -53,20 +53,20 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     /// Whether another thread is already responsible for running a turn. Valid only immediately after acquiring the lock. If there is work
     /// at that point, the previous lock holder has either requested a turn or will request one after it has run a reader inline.
     /// </summary>
-    public bool IsTurnPending => _work.HasWork;
+    public bool IsTurnPending => _steps.HasWork;
 
     /// <summary>
     /// The number of continuations that are likely to write soon. Includes the node's internal loops that are queued on the thread pool, so
     /// that the messages of several busy groups can share a packet.
     /// </summary>
-    private int ExpectedWriters =>
-        Math.Max(Volatile.Read(ref _pendingReaders), ReferenceEquals(Scheduler, TaskScheduler.Default) ? NodeWorkItem.WaitingCount : 0);
+    private int ExpectedWriterCount =>
+        Math.Max(Volatile.Read(ref _pendingReaderCount), ReferenceEquals(Scheduler, TaskScheduler.Default) ? NodeWorkSlot.WaitingCount : 0);
 
     public bool TryEnter()
     {
         if (!_lock.TryEnter())
             return false;
-        ReadClock();
+        UpdateNow();
         return true;
     }
 
@@ -77,7 +77,7 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     {
         if (!(SendSchedulingPolicy.ShouldSpinToWrite(length) ? _lock.TryEnterWithSpin() : _lock.TryEnter()))
             return false;
-        ReadClock();
+        UpdateNow();
         return true;
     }
 
@@ -85,20 +85,20 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     public void Enter()
     {
         _lock.Enter();
-        ReadClock();
+        UpdateNow();
     }
 
     /// <summary>Releases the lock and schedules a turn if there is work.</summary>
-    public void Leave() => Leave(SendSchedulingPolicy.AfterOther(_work.HasWork));
+    public void Leave() => Leave(SendSchedulingPolicy.DecideAfterOtherOperation(_steps.HasWork));
 
     /// <summary>Releases the lock after a read.</summary>
     /// <param name="wasTurnPending">The value of <see cref="IsTurnPending"/> before the read.</param>
-    public void LeaveAfterRead(bool wasTurnPending) => Leave(SendSchedulingPolicy.AfterRead(wasTurnPending, _work.HasWork));
+    public void LeaveAfterRead(bool wasTurnPending) => Leave(SendSchedulingPolicy.DecideAfterRead(wasTurnPending, _steps.HasWork));
 
     /// <summary>Releases the lock after a write of <paramref name="length"/> bytes.</summary>
     public void LeaveAfterWrite(int length)
     {
-        Leave(_policy.AfterWrite(Now, length, ExpectedWriters, _work.HasWork));
+        Leave(_policy.DecideAfterWrite(Now, length, ExpectedWriterCount, _steps.HasWork));
         _policy.OnWriteFinished(_timer.Elapsed);
     }
 
@@ -112,13 +112,13 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
             return false;
         try
         {
-            var any = _unfinished is not null && RunQueue(TimeSpan.MaxValue);
-            if (RunQueue(TimeSpan.MaxValue) || any)
-                ReadClock();
+            var hasRunWork = _remainingWork is not null && RunQueue(TimeSpan.MaxValue);
+            if (RunQueue(TimeSpan.MaxValue) || hasRunWork)
+                UpdateNow();
         }
         catch (Exception e)
         {
-            _work.OnTurnFailed(e);
+            _steps.OnTurnFailed(e);
         }
 
         return true;
@@ -132,11 +132,11 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     {
         try
         {
-            _work.DispatchEvents();
+            _steps.DispatchEvents();
         }
         catch (Exception e)
         {
-            _work.OnTurnFailed(e);
+            _steps.OnTurnFailed(e);
         }
         finally
         {
@@ -148,11 +148,11 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     public void OnReaderNotified()
     {
         _policy.OnReaderNotified(Now);
-        Interlocked.Increment(ref _pendingReaders);
+        Interlocked.Increment(ref _pendingReaderCount);
     }
 
     /// <summary>Called when a notified reader has fetched its result.</summary>
-    public void OnReaderResumed() => Interlocked.Decrement(ref _pendingReaders);
+    public void OnReaderResumed() => Interlocked.Decrement(ref _pendingReaderCount);
 
     /// <summary>Runs an action under the lock: immediately if the lock is free, otherwise on the holder's thread.</summary>
     public void Run<TState>(Action<TState> action, TState state)
@@ -174,10 +174,10 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     }
 
     /// <summary>Queues work from an application thread, and runs it if the lock is free.</summary>
-    public void Post(IWork work) => _lock.Post(work, EventLoopBudget.ApplicationThread);
+    public void Post(IDriverWorkItem work) => _lock.Post(work, EventLoopBudget.ApplicationThread);
 
     /// <summary>Queues work from a receive thread, and runs it if the lock is free.</summary>
-    public void PostReceived(IWork work) => _lock.Post(work, EventLoopBudget.DriverThread);
+    public void PostReceived(IDriverWorkItem work) => _lock.Post(work, EventLoopBudget.DriverThread);
 
     /// <summary>
     /// Runs a turn now if the lock is free. Otherwise the thread that holds the lock, possibly the calling thread, runs the turn when it
@@ -195,7 +195,7 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     /// <summary>Stops the timer. Requires the lock.</summary>
     public void Dispose() => _timer.Dispose();
 
-    private void ReadClock() => Now = _timer.Elapsed;
+    private void UpdateNow() => Now = _timer.Elapsed;
 
     private void Leave(SendAction action)
     {
@@ -205,7 +205,7 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
                 _lock.RunTurnAndLeave(EventLoopBudget.ApplicationThread);
                 return;
             case SendAction.Schedule:
-                Schedule();
+                ScheduleTurn();
                 break;
         }
 
@@ -213,13 +213,13 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     }
 
     /// <summary>Queues a turn on the scheduler.</summary>
-    private void Schedule()
+    private void ScheduleTurn()
     {
         if (Interlocked.Exchange(ref _isScheduled, 1) != 0)
             return;
         if (ReferenceEquals(Scheduler, TaskScheduler.Default))
         {
-            _scheduled.Post(this, preferLocal: !SendSchedulingPolicy.ShouldQueueAfterReaders(ExpectedWriters));
+            _turnWorkItem.Post(this, preferLocal: !SendSchedulingPolicy.ShouldQueueAfterReaders(ExpectedWriterCount));
             return;
         }
 
@@ -232,52 +232,52 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     }
 
     /// <summary>Runs posted work, and a turn if one was requested. Requires the lock.</summary>
-    private void RunPosted(EventLoopBudget budget)
+    private void RunPostedWork(EventLoopBudget budget)
     {
         try
         {
-            ReadClock();
-            var limit = Now + budget.Time;
-            RunQueue(limit);
-            if (_lock.TakeTurnRequest())
-                RunTurn(limit, budget.Batches);
-            else if (_work.HasWork)
-                Schedule();
+            UpdateNow();
+            var deadline = Now + budget.MaxTime;
+            RunQueue(deadline);
+            if (_lock.TryClearTurnRequest())
+                RunTurn(deadline, budget.MaxBatches);
+            else if (_steps.HasWork)
+                ScheduleTurn();
         }
         catch (Exception e)
         {
-            _work.OnTurnFailed(e);
+            _steps.OnTurnFailed(e);
         }
     }
 
     /// <summary>Loops until no work is left. At the time limit, schedules another turn for the remainder.</summary>
-    private void RunTurn(TimeSpan limit, int batches)
+    private void RunTurn(TimeSpan deadline, int maxBatches)
     {
-        while (!_work.IsStopped)
+        while (!_steps.IsStopped)
         {
-            _work.HandleTimeouts();
-            _work.DispatchEvents();
-            var active = _work.Transmit(batches);
+            _steps.HandleTimeouts();
+            _steps.DispatchEvents();
+            var madeProgress = _steps.Transmit(maxBatches);
             // Sending frees buffer space for writers, and reading grants flow control credit, so either may create more work.
-            active |= _work.DispatchEvents();
-            active |= RunQueue(limit);
-            if (!active)
+            madeProgress |= _steps.DispatchEvents();
+            madeProgress |= RunQueue(deadline);
+            if (!madeProgress)
                 break;
-            ReadClock();
-            if (Now < limit)
+            UpdateNow();
+            if (Now < deadline)
                 continue;
-            Schedule();
+            ScheduleTurn();
             break;
         }
 
-        if (!_work.IsStopped)
-            _timer.Arm(Now, _work.NextDeadline);
+        if (!_steps.IsStopped)
+            _timer.Arm(Now, _steps.NextDeadline);
     }
 
-    private bool RunQueue(TimeSpan limit)
+    private bool RunQueue(TimeSpan deadline)
     {
-        var work = _unfinished ?? _lock.TakePosted();
-        _unfinished = null;
+        var work = _remainingWork ?? _lock.TakePostedWork();
+        _remainingWork = null;
         if (work is null)
             return false;
         while (work is not null)
@@ -289,20 +289,20 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
             work = next;
             if (work is null)
                 break;
-            ReadClock();
-            if (Now < limit)
+            UpdateNow();
+            if (Now < deadline)
                 continue;
-            _unfinished = work;
-            Schedule();
+            _remainingWork = work;
+            ScheduleTurn();
             break;
         }
 
         return true;
     }
 
-    private sealed class ActionWork<TState>(Action<TState> action, TState state) : IWork
+    private sealed class ActionWork<TState>(Action<TState> action, TState state) : IDriverWorkItem
     {
-        public IWork? Next { get; set; }
+        public IDriverWorkItem? Next { get; set; }
 
         public void Run() => action(state);
     }

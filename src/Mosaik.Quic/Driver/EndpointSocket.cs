@@ -5,22 +5,22 @@ namespace Mosaik.Quic.Driver;
 /// <summary>One socket of an endpoint. Passes its received datagrams to the driver.</summary>
 /// <param name="driver">The driver.</param>
 /// <param name="socket">The socket.</param>
-/// <param name="number">The 1-based index among the endpoint's shared sockets; 0 for a socket dedicated to one connection.</param>
-/// <param name="dedicatedSocket">The id of a dedicated socket; 0 for a shared socket.</param>
-internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket socket, int number = 0, int dedicatedSocket = 0)
+/// <param name="sharedSocketId">The 1-based index among the endpoint's shared sockets; 0 for a socket dedicated to one connection.</param>
+/// <param name="dedicatedSocketId">The id of a dedicated socket; 0 for a shared socket.</param>
+internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket socket, int sharedSocketId = 0, int dedicatedSocketId = 0)
     : IDatagramReceiver
 {
     public IDatagramSocket Socket { get; } = socket;
 
-    public IPEndPoint Local => Socket.LocalEndPoint;
+    public IPEndPoint LocalEndPoint => Socket.LocalEndPoint;
 
-    public int Number => number;
+    public int SharedSocketId => sharedSocketId;
 
-    public int DedicatedSocket => dedicatedSocket;
+    public int DedicatedSocketId => dedicatedSocketId;
 
     /// <summary>
     /// Whether the socket is used instead of a shared socket for one remote address (see <see cref="SideSockets"/>). If so,
-    /// <see cref="Number"/> identifies that shared socket.
+    /// <see cref="SharedSocketId"/> identifies that shared socket.
     /// </summary>
     public bool IsSideSocket { get; init; }
 
@@ -47,7 +47,7 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
         {
             // The work item is cached on the pooled buffer to avoid allocations.
             foreach (var datagrams in batch)
-                driver.EventLoop.PostReceived(datagrams.Work ??= new ReceiveWork(driver, datagrams, this));
+                driver.EventLoop.PostReceived(datagrams.WorkItem ??= new ReceiveWork(driver, datagrams, this));
             return;
         }
 
@@ -68,10 +68,10 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
 
     public void OnFailed(Exception exception) => driver.OnSocketFailed(this, exception);
 
-    private sealed class ReceiveWork(QuicEndpointDriver driver, ReceivedDatagrams datagrams, EndpointSocket entry) : IWork
+    private sealed class ReceiveWork(QuicEndpointDriver driver, ReceivedDatagrams datagrams, EndpointSocket source) : IDriverWorkItem
     {
-        public IWork? Next { get; set; }
+        public IDriverWorkItem? Next { get; set; }
 
-        public void Run() => driver.Receive(datagrams, entry);
+        public void Run() => driver.Receive(datagrams, source);
     }
 }

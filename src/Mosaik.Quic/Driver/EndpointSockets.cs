@@ -34,8 +34,8 @@ internal sealed class EndpointSockets
     private readonly QuicOptions _options;
     private readonly ILogger _logger;
     private readonly bool _isKeyLogging;
-    private readonly EndpointSocket[] _shared;
-    private readonly Dictionary<int, EndpointSocket> _dedicated = [];
+    private readonly EndpointSocket[] _sharedSockets;
+    private readonly Dictionary<int, EndpointSocket> _dedicatedSockets = [];
     private int _lastDedicatedId;
     private bool _hasLoggedLimit;
     private TimeSpan? _reopenAt;
@@ -53,7 +53,7 @@ internal sealed class EndpointSockets
         try
         {
             foreach (var local in options.BindEndPoints)
-                entries.Add(new EndpointSocket(driver, Open(local, logger), number: entries.Count + 1));
+                entries.Add(new EndpointSocket(driver, Open(local, logger), sharedSocketId: entries.Count + 1));
         }
         catch
         {
@@ -62,50 +62,50 @@ internal sealed class EndpointSockets
             throw;
         }
 
-        _shared = [.. entries];
+        _sharedSockets = [.. entries];
     }
 
     /// <summary>The local addresses of the shared sockets.</summary>
-    public IPEndPoint[] LocalEndPoints => [.. _shared.Select(static entry => entry.Local)];
+    public IPEndPoint[] LocalEndPoints => [.. _sharedSockets.Select(static entry => entry.LocalEndPoint)];
 
     /// <summary>The side sockets, each of which serves one remote address.</summary>
-    public SideSockets Side { get; } = new();
+    public SideSockets SideSockets { get; } = new();
 
     /// <summary>When <see cref="Reopen"/> must be called; null if no socket needs to be replaced.</summary>
     public TimeSpan? ReopenAt => _reopenAt;
 
     public void Start()
     {
-        foreach (var entry in _shared)
+        foreach (var entry in _sharedSockets)
             entry.Socket.Start(entry);
     }
 
     /// <summary>Returns the socket for a path, or null if that socket has failed or is closed.</summary>
-    public IDatagramSocket? For(in PathAddress path)
+    public IDatagramSocket? FindSocket(in PathAddress path)
     {
-        if (path.DedicatedSocket == 0 && Side.For(path.Remote) is { } side)
-            return side;
-        var entry = path.DedicatedSocket == 0 ? _shared[path.SharedSocket - 1] : _dedicated.GetValueOrDefault(path.DedicatedSocket);
+        if (path.DedicatedSocketId == 0 && SideSockets.Find(path.Remote) is { } sideSocket)
+            return sideSocket;
+        var entry = path.DedicatedSocketId == 0 ? _sharedSockets[path.SharedSocketId - 1] : _dedicatedSockets.GetValueOrDefault(path.DedicatedSocketId);
         return entry?.Failure is null ? entry?.Socket : null;
     }
 
     /// <summary>
     /// Returns the path for initiating traffic to a peer, using the first socket that matches the OS's choice of source address.
     /// </summary>
-    public PathAddress PathTo(IPEndPoint remote)
+    public PathAddress SelectPath(IPEndPoint remote)
     {
         var path = new PathAddress(remote);
-        return path with { SharedSocket = _shared.Length == 1 ? 1 : Choose(path.Remote).Number };
+        return path with { SharedSocketId = _sharedSockets.Length == 1 ? 1 : SelectSharedSocket(path.Remote).SharedSocketId };
     }
 
     /// <summary>Returns the path for an outgoing connection. Opens a dedicated socket if TLS key logging is enabled.</summary>
     /// <exception cref="QuicException">The socket cannot be opened.</exception>
     public PathAddress CreateClientPath(IPEndPoint remote)
     {
-        var path = PathTo(remote);
+        var path = SelectPath(remote);
         if (!_isKeyLogging)
             return path;
-        if (_dedicated.Count >= MaxDedicatedSockets)
+        if (_dedicatedSockets.Count >= MaxDedicatedSockets)
         {
             if (!_hasLoggedLimit)
                 Log.DedicatedSocketLimitReached(_logger, MaxDedicatedSockets);
@@ -113,16 +113,16 @@ internal sealed class EndpointSockets
             return path;
         }
 
-        var entry = new EndpointSocket(_driver, OpenDedicated(path, remote), dedicatedSocket: ++_lastDedicatedId);
-        _dedicated.Add(_lastDedicatedId, entry);
+        var entry = new EndpointSocket(_driver, OpenDedicated(path, remote), dedicatedSocketId: ++_lastDedicatedId);
+        _dedicatedSockets.Add(_lastDedicatedId, entry);
         entry.Socket.Start(entry);
         return new PathAddress(remote, null, _lastDedicatedId);
     }
 
     /// <summary>Opens a side socket for <paramref name="remote"/>. Failures are only logged.</summary>
-    public void OpenSide(TimeSpan now, IPEndPoint local, IPEndPoint remote)
+    public void OpenSideSocket(TimeSpan now, IPEndPoint local, IPEndPoint remote)
     {
-        if (!Side.CanAdd(remote))
+        if (!SideSockets.CanAdd(remote))
         {
             Log.NoSideSocket(_logger, remote, $"the limit of {SideSockets.MaxCount} per-peer sockets was reached");
             return;
@@ -139,12 +139,12 @@ internal sealed class EndpointSockets
             return;
         }
 
-        Side.Add(now, remote, new EndpointSocket(_driver, socket, PathTo(remote).SharedSocket) { IsSideSocket = true });
+        SideSockets.Add(now, remote, new EndpointSocket(_driver, socket, SelectPath(remote).SharedSocketId) { IsSideSocket = true });
     }
 
-    public void CloseDedicated(int number)
+    public void CloseDedicated(int socketId)
     {
-        if (_dedicated.Remove(number, out var entry))
+        if (_dedicatedSockets.Remove(socketId, out var entry))
             entry.Socket.Dispose();
     }
 
@@ -179,79 +179,79 @@ internal sealed class EndpointSockets
 
     /// <summary>Replaces the failed sockets.</summary>
     /// <param name="now">The current time.</param>
-    /// <param name="lost">The first socket that could not be reopened by its deadline, and the reason; otherwise null.</param>
+    /// <param name="lostSocket">The first socket that could not be reopened by its deadline, and the reason; otherwise null.</param>
     /// <returns>Whether any socket was replaced.</returns>
-    public bool Reopen(TimeSpan now, out (EndpointSocket Socket, string Why)? lost)
+    public bool Reopen(TimeSpan now, out (EndpointSocket Socket, string Why)? lostSocket)
     {
-        (_reopenAt, lost) = (null, null);
-        var any = false;
-        for (var i = 0; i < _shared.Length; i++)
+        (_reopenAt, lostSocket) = (null, null);
+        var anyReplaced = false;
+        for (var i = 0; i < _sharedSockets.Length; i++)
         {
-            var old = _shared[i];
-            if (old.Failure is not { } failure)
+            var oldEntry = _sharedSockets[i];
+            if (oldEntry.Failure is not { } failure)
                 continue;
             EndpointSocket entry;
             try
             {
-                entry = new EndpointSocket(_driver, Open(old.Local, _logger), old.Number) { OpenedAt = now, ReopenDeadline = old.ReopenDeadline };
+                entry = new EndpointSocket(_driver, Open(oldEntry.LocalEndPoint, _logger), oldEntry.SharedSocketId) { OpenedAt = now, ReopenDeadline = oldEntry.ReopenDeadline };
             }
             catch (Exception e) // a factory may throw anything
             {
-                if (now < old.ReopenDeadline)
+                if (now < oldEntry.ReopenDeadline)
                 {
                     _reopenAt = now + ReopenInterval;
                     continue;
                 }
 
-                lost = (old, e.Message);
-                return any;
+                lostSocket = (oldEntry, e.Message);
+                return anyReplaced;
             }
 
-            _shared[i] = entry;
-            any = true;
-            Log.SocketReplaced(_logger, old.Local, failure.Message);
+            _sharedSockets[i] = entry;
+            anyReplaced = true;
+            Log.SocketReplaced(_logger, oldEntry.LocalEndPoint, failure.Message);
             entry.Socket.Start(entry);
         }
 
-        return any;
+        return anyReplaced;
     }
 
     public void Close()
     {
-        foreach (var entry in _shared)
+        foreach (var entry in _sharedSockets)
             entry.Socket.Dispose();
-        foreach (var entry in _dedicated.Values)
+        foreach (var entry in _dedicatedSockets.Values)
             entry.Socket.Dispose();
-        _dedicated.Clear();
-        Side.Close(static _ => true);
+        _dedicatedSockets.Clear();
+        SideSockets.Close(static _ => true);
     }
 
-    private EndpointSocket Choose(IPEndPoint remote)
+    private EndpointSocket SelectSharedSocket(IPEndPoint remote)
     {
-        var candidates = Array.FindAll(_shared, entry => entry.Local.AddressFamily == remote.AddressFamily);
+        var candidates = Array.FindAll(_sharedSockets, entry => entry.LocalEndPoint.AddressFamily == remote.AddressFamily);
         if (candidates.Length == 0) // a dual-stack socket serves IPv4, too
-            candidates = Array.FindAll(_shared, static entry => entry.Local.AddressFamily == AddressFamily.InterNetworkV6);
-        if (candidates.Length > 1 && candidates[0].Socket is UdpSocketDriver && UdpSocketDriver.FindSource(remote) is { } source)
+            candidates = Array.FindAll(_sharedSockets, static entry => entry.LocalEndPoint.AddressFamily == AddressFamily.InterNetworkV6);
+        if (candidates.Length > 1 && candidates[0].Socket is UdpSocketDriver && UdpSocketDriver.FindSourceAddress(remote) is { } source)
         {
-            var chosen = Array.Find(
-                candidates, entry => UdpSocketDriver.IsWildcard(entry.Local.Address) || entry.Local.Address.Equals(source));
-            if (chosen is not null)
-                return chosen;
+            var match = Array.Find(
+                candidates, entry => UdpSocketDriver.IsWildcard(entry.LocalEndPoint.Address) || entry.LocalEndPoint.Address.Equals(source));
+            if (match is not null)
+                return match;
         }
 
-        return candidates.Length > 0 ? candidates[0] : _shared[0];
+        return candidates.Length > 0 ? candidates[0] : _sharedSockets[0];
     }
 
     private IDatagramSocket Open(IPEndPoint local, ILogger logger)
     {
         var hasIpv4 = _options.BindEndPoints.Any(static e => e.AddressFamily == AddressFamily.InterNetwork);
         return _options.SocketFactory?.Invoke(local)
-            ?? UdpSocketDriver.Open(local, dualStack: !hasIpv4, logger, busyPolling: _options.BusyPolling);
+            ?? UdpSocketDriver.Open(local, dualStack: !hasIpv4, logger, busyPollDuration: _options.BusyPolling);
     }
 
     private IDatagramSocket OpenDedicated(in PathAddress path, IPEndPoint remote)
     {
-        var local = new IPEndPoint(_shared[path.SharedSocket - 1].Local.Address, 0);
+        var local = new IPEndPoint(_sharedSockets[path.SharedSocketId - 1].LocalEndPoint.Address, 0);
         try
         {
             // Missing OS features were already logged for the shared sockets.

@@ -27,11 +27,11 @@ internal sealed class EventLoopTimer : IDisposable
 
     private readonly TimeProvider _clock;
     private readonly long _epoch;
-    private readonly bool _isRounding;
+    private readonly bool _roundsToMilliseconds;
     private readonly Action _callback;
     private readonly ITimer _timer;
-    private TimeSpan? _armedFor;
-    private TimeSpan _mayPostponeAt;
+    private TimeSpan? _armedDeadline;
+    private TimeSpan _nextPostponementAt;
     private bool _hasFired;
 
     /// <summary>Creates the timer without arming it.</summary>
@@ -40,7 +40,7 @@ internal sealed class EventLoopTimer : IDisposable
     public EventLoopTimer(TimeProvider clock, Action callback)
     {
         (_clock, _callback) = (clock, callback);
-        _isRounding = ReferenceEquals(clock, TimeProvider.System);
+        _roundsToMilliseconds = ReferenceEquals(clock, TimeProvider.System);
         _epoch = clock.GetTimestamp();
         _timer = clock.StartTimer(
             static timer => ((EventLoopTimer)timer!).OnFired(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
@@ -50,38 +50,38 @@ internal sealed class EventLoopTimer : IDisposable
     public TimeSpan Elapsed => _clock.GetElapsedTime(_epoch);
 
     /// <summary>
-    /// Ensures that the timer fires by the deadline <paramref name="next"/>. The timer may fire earlier, because it is not rescheduled for
+    /// Ensures that the timer fires by the deadline <paramref name="deadline"/>. The timer may fire earlier, because it is not rescheduled for
     /// every change to a later deadline.
     /// </summary>
-    public void Arm(TimeSpan now, TimeSpan next)
+    public void Arm(TimeSpan now, TimeSpan deadline)
     {
         // The timer is one-shot. After it has fired, it must be armed again even if the deadline has not passed yet.
         if (Volatile.Read(ref _hasFired))
         {
             Volatile.Write(ref _hasFired, false);
-            _armedFor = null;
+            _armedDeadline = null;
         }
 
-        if (next == TimeSpan.MaxValue)
+        if (deadline == TimeSpan.MaxValue)
             return;
-        var due = next - now;
-        if (due < TimeSpan.Zero)
-            due = TimeSpan.Zero;
-        else if (due > MaxDueTime)
-            due = MaxDueTime;
+        var dueTime = deadline - now;
+        if (dueTime < TimeSpan.Zero)
+            dueTime = TimeSpan.Zero;
+        else if (dueTime > MaxDueTime)
+            dueTime = MaxDueTime;
         // System timers truncate to milliseconds. Round up so that the timer does not fire before the deadline.
-        if (_isRounding)
-            due = TimeSpan.FromMilliseconds(Math.Ceiling(due.TotalMilliseconds));
+        if (_roundsToMilliseconds)
+            dueTime = TimeSpan.FromMilliseconds(Math.Ceiling(dueTime.TotalMilliseconds));
         // Compare rounded values. Otherwise a deadline that changes with every packet would wake the timer thread each time.
-        if (_armedFor is { } armed && armed <= now + due)
+        if (_armedDeadline is { } armedDeadline && armedDeadline <= now + dueTime)
         {
-            if (now + due < armed + MinPostponement || now < _mayPostponeAt)
+            if (now + dueTime < armedDeadline + MinPostponement || now < _nextPostponementAt)
                 return;
-            _mayPostponeAt = now + PostponementInterval;
+            _nextPostponementAt = now + PostponementInterval;
         }
 
-        _armedFor = now + due;
-        _timer.Change(due, Timeout.InfiniteTimeSpan);
+        _armedDeadline = now + dueTime;
+        _timer.Change(dueTime, Timeout.InfiniteTimeSpan);
     }
 
     public void Dispose() => _timer.Dispose();

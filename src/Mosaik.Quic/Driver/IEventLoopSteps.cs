@@ -17,8 +17,8 @@ internal interface IEventLoopSteps
     /// <summary>Completes the operations that are waiting for pending events. Returns true if there were any events.</summary>
     bool DispatchEvents();
 
-    /// <summary>Sends up to <paramref name="batches"/> batches. Returns true if there may be more.</summary>
-    bool Transmit(int batches);
+    /// <summary>Sends up to <paramref name="maxBatches"/> batches. Returns true if there may be more.</summary>
+    bool Transmit(int maxBatches);
 
     /// <summary>Handles an unexpected exception. The state may be corrupt, so all pending operations must fail instead of hanging.</summary>
     void OnTurnFailed(Exception error);

@@ -15,7 +15,7 @@ internal sealed class OperationQueue<T>
 
     public void Remove(DriverOperation<T> operation) => _operations.Remove(operation);
 
-    public bool TryTake(out DriverOperation<T> operation)
+    public bool TryDequeue(out DriverOperation<T> operation)
     {
         if (_operations.First is not { } first)
         {
@@ -29,7 +29,7 @@ internal sealed class OperationQueue<T>
 
     public void FailAll(Exception error)
     {
-        while (TryTake(out var operation))
+        while (TryDequeue(out var operation))
             operation.SetException(error);
     }
 }

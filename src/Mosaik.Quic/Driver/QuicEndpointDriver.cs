@@ -27,7 +27,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     private readonly QuicEndpointCore _core;
     private readonly EndpointSockets _sockets;
     private readonly BatchSender _sender;
-    private readonly OperationQueue<bool> _closing = new();
+    private readonly OperationQueue<bool> _pendingCloses = new();
     private TimeSpan _closeDeadline;
     private bool _isStopped;
 
@@ -37,7 +37,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         _logger = (ILogger?)options.LoggerFactory?.CreateLogger("Mosaik.Quic") ?? NullLogger.Instance;
         _identity = Ed25519SigningKey.FromSeed(options.IdentitySeed.Span);
         PublicKey = _identity.PublicKey.ToArray();
-        var keyLog = KeyLogFile.SinkFor(options, _logger, out _keyLogFile);
+        var keyLog = KeyLogFile.CreateSink(options, _logger, out _keyLogFile);
         var isKeyLogging = keyLog is not null;
         _core = new QuicEndpointCore(CreateSettings(options, keyLog));
         Connections = new EndpointConnections(this, _core, _logger);
@@ -90,8 +90,8 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
             var next = _core.NextTimeout ?? TimeSpan.MaxValue;
             if (_sender.RetryAt < next)
                 next = _sender.RetryAt;
-            if (_sockets.Side.NextTimeout < next)
-                next = _sockets.Side.NextTimeout;
+            if (_sockets.SideSockets.NextTimeout < next)
+                next = _sockets.SideSockets.NextTimeout;
             return _sockets.ReopenAt < next ? _sockets.ReopenAt.Value : next;
         }
     }
@@ -131,7 +131,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     public void NotifyNetworkChanged() => EventLoop.Run(static driver => driver.OnNetworkChanged(), this);
 
     public void SetDirectAddresses(IReadOnlyList<IPEndPoint> addresses) => EventLoop.Run(
-        static state => state.Driver._core.SetOwnAddresses(state.Driver.Now, state.Addresses), (Driver: this, Addresses: addresses));
+        static state => state.Driver._core.SetLocalAddresses(state.Driver.Now, state.Addresses), (Driver: this, Addresses: addresses));
 
     /// <summary>See <see cref="QuicEndpoint.SendForeignDatagram"/>.</summary>
     public void SendNonQuic(IPEndPoint remote, byte[] datagram) => EventLoop.Run(
@@ -139,7 +139,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         {
             if (state.Driver._isStopped)
                 return;
-            state.Driver._core.SendNonQuic(state.Driver.PathTo(state.Remote), state.Datagram);
+            state.Driver._core.SendNonQuic(state.Driver.SelectPath(state.Remote), state.Datagram);
             state.Driver.EventLoop.RequestTurn();
         },
         (Driver: this, Remote: remote, Datagram: datagram));
@@ -149,12 +149,12 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         {
             if (state.Driver._isStopped)
                 return;
-            state.Driver._sockets.OpenSide(state.Driver.Now, state.Local, state.Remote);
+            state.Driver._sockets.OpenSideSocket(state.Driver.Now, state.Local, state.Remote);
             state.Driver.EventLoop.RequestTurn();
         },
         (Driver: this, Local: local, Remote: remote));
 
-    public void CloseSideSockets() => EventLoop.Run(static sockets => sockets.Side.Close(static _ => true), _sockets);
+    public void CloseSideSockets() => EventLoop.Run(static sockets => sockets.SideSockets.Close(static _ => true), _sockets);
 
     /// <summary>See <see cref="QuicEndpoint.DisposeAsync"/>.</summary>
     public ValueTask CloseAsync() => StartUntyped(new CloseOperation(this), CancellationToken.None);
@@ -165,24 +165,24 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     /// <summary>Handles a socket that can no longer receive.</summary>
     public void OnSocketFailed(EndpointSocket socket, Exception exception)
     {
-        Log.ReceiveFailed(_logger, socket.Local, exception);
+        Log.ReceiveFailed(_logger, socket.LocalEndPoint, exception);
         EventLoop.Run(
             static state => state.Driver.ReplaceSocket(state.Socket, state.Exception),
             (Driver: this, Socket: socket, Exception: exception));
     }
 
     /// <summary>Returns the path for initiating traffic to a peer. Requires the driver lock.</summary>
-    public PathAddress PathTo(IPEndPoint remote) => _sockets.PathTo(remote);
+    public PathAddress SelectPath(IPEndPoint remote) => _sockets.SelectPath(remote);
 
     /// <summary>Starts a connection attempt. Requires the driver lock.</summary>
     /// <exception cref="QuicException">The connection limit is reached, or a socket cannot be opened.</exception>
     public ConnectionDriver Connect(IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     {
         // An empty peer key means address discovery. Use the shared socket, because the goal is to learn that socket's public address.
-        var path = peerKey.IsEmpty ? _sockets.PathTo(remote) : _sockets.CreateClientPath(remote);
+        var path = peerKey.IsEmpty ? _sockets.SelectPath(remote) : _sockets.CreateClientPath(remote);
         if (_core.Connect(Now, path, peerKey, serverName, alpn) is { } core)
             return Connections.Register(core);
-        _sockets.CloseDedicated(path.DedicatedSocket);
+        _sockets.CloseDedicated(path.DedicatedSocketId);
         throw new QuicException(
             QuicErrorKind.ConnectFailed,
             "The endpoint has reached its connection limit (MaxConnections).",
@@ -194,7 +194,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     {
         Connections.OnDrained(connection);
         if (connection.IsClient)
-            _sockets.CloseDedicated(connection.Core.Path.DedicatedSocket);
+            _sockets.CloseDedicated(connection.Core.Path.DedicatedSocketId);
     }
 
     /// <summary>Processes received datagrams. Requires the driver lock.</summary>
@@ -207,17 +207,17 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         }
 
         socket.LastReceivedAt = Now;
-        var path = new PathAddress(datagrams.Remote, datagrams.LocalAddress, socket.DedicatedSocket) { SharedSocket = socket.Number };
+        var path = new PathAddress(datagrams.Remote, datagrams.LocalAddress, socket.DedicatedSocketId) { SharedSocketId = socket.SharedSocketId };
         QuicConnectionCore? connection = null;
-        var segment = datagrams.SegmentSize is > 0 and var size && size < datagrams.Length ? size : datagrams.Length;
+        var segmentSize = datagrams.SegmentSize is > 0 and var size && size < datagrams.Length ? size : datagrams.Length;
         try
         {
-            for (var at = 0; at < datagrams.Length; at += segment)
+            for (var offset = 0; offset < datagrams.Length; offset += segmentSize)
             {
-                var length = Math.Min(segment, datagrams.Length - at);
-                var outcome = _core.HandleDatagram(Now, path, datagrams.Ecn, datagrams.Buffer.AsSpan(at, length), out connection);
+                var length = Math.Min(segmentSize, datagrams.Length - offset);
+                var outcome = _core.HandleDatagram(Now, path, datagrams.Ecn, datagrams.Buffer.AsSpan(offset, length), out connection);
                 if (outcome == DatagramOutcome.NonQuic)
-                    _options.ForeignDatagramReceived?.Invoke(datagrams.Remote, datagrams.Buffer.AsMemory(at, length));
+                    _options.ForeignDatagramReceived?.Invoke(datagrams.Remote, datagrams.Buffer.AsMemory(offset, length));
             }
         }
         catch (Exception e)
@@ -238,21 +238,21 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     {
         if (_sockets.ReopenAt <= Now)
             ReopenSockets();
-        if (_sockets.Side.NextTimeout <= Now)
-            _sockets.Side.CloseIdle(Now);
+        if (_sockets.SideSockets.NextTimeout <= Now)
+            _sockets.SideSockets.CloseIdle(Now);
         if (_core.NextTimeout <= Now)
             _core.HandleTimeouts(Now);
     }
 
-    bool IEventLoopSteps.Transmit(int batches)
+    bool IEventLoopSteps.Transmit(int maxBatches)
     {
-        var result = _sender.Send(Now, batches);
+        var result = _sender.Send(Now, maxBatches);
         if (result != BatchSendResult.WouldBlock)
             Connections.CompletePendingCloses();
-        if (!_closing.IsEmpty
-            && (result == BatchSendResult.NothingLeft || (result == BatchSendResult.WouldBlock && Now >= _closeDeadline)))
-            Finish();
-        return result == BatchSendResult.MayHaveMore;
+        if (!_pendingCloses.IsEmpty
+            && (result == BatchSendResult.Completed || (result == BatchSendResult.WouldBlock && Now >= _closeDeadline)))
+            Stop();
+        return result == BatchSendResult.LimitReached;
     }
 
     void IEventLoopSteps.OnTurnFailed(Exception error)
@@ -263,11 +263,11 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
 
     private EndpointSettings CreateSettings(QuicOptions options, Action<string>? keyLog)
     {
-        var settings = EndpointSettings.From(options, _identity, keyLog);
-        settings = settings with { Connection = settings.Connection with { PathTo = PathTo } };
-        if (QlogFiles.For(options, _logger) is { } qlog)
-            settings = settings with { Connection = settings.Connection with { Trace = qlog.Open } };
-        if (options.AdjustConnections is { } adjust)
+        var settings = EndpointSettings.FromOptions(options, _identity, keyLog);
+        settings = settings with { Connection = settings.Connection with { PathSelector = SelectPath } };
+        if (QlogTraceFactory.CreateIfEnabled(options, _logger) is { } qlog)
+            settings = settings with { Connection = settings.Connection with { TraceFactory = qlog.CreateTrace } };
+        if (options.ConfigureConnectionSettings is { } adjust)
             settings = settings with { Connection = adjust(settings.Connection) };
         return settings;
     }
@@ -284,9 +284,9 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     private void ReplaceSocket(EndpointSocket socket, Exception exception)
     {
         if (socket.IsSideSocket)
-            _sockets.Side.Close(entry => entry == socket);
-        else if (socket.DedicatedSocket != 0)
-            AbortConnectionOn(socket.DedicatedSocket);
+            _sockets.SideSockets.Close(entry => entry == socket);
+        else if (socket.DedicatedSocketId != 0)
+            AbortConnectionOnSocket(socket.DedicatedSocketId);
         else if (_isStopped)
             return;
         else if (_sockets.OnFailed(socket, exception, Now))
@@ -295,11 +295,11 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
             OnSocketLost(socket, "the replacement sockets failed too.");
     }
 
-    private void AbortConnectionOn(int dedicatedSocket)
+    private void AbortConnectionOnSocket(int dedicatedSocket)
     {
         foreach (var core in _core.Connections)
         {
-            if (core.IsClient && core.Path.DedicatedSocket == dedicatedSocket)
+            if (core.IsClient && core.Path.DedicatedSocketId == dedicatedSocket)
             {
                 core.Abort(Now);
                 return;
@@ -309,23 +309,23 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
 
     private void ReopenSockets()
     {
-        if (_sockets.Reopen(Now, out var lost))
+        if (_sockets.Reopen(Now, out var lostSocket))
             OnNetworkChanged();
-        if (lost is { } missing)
-            OnSocketLost(missing.Socket, missing.Why);
+        if (lostSocket is { } failure)
+            OnSocketLost(failure.Socket, failure.Why);
     }
 
     private void OnSocketLost(EndpointSocket socket, string reason)
     {
         var failure = socket.Failure!; // only called for failed sockets
-        Log.SocketLost(_logger, socket.Local, failure);
+        Log.SocketLost(_logger, socket.LocalEndPoint, failure);
         AbortWithError(new QuicException(
             QuicErrorKind.EndpointClosed,
-            $"The operating system closed socket {socket.Local} ({failure.Message}), and it could not be replaced: {reason}",
+            $"The operating system closed socket {socket.LocalEndPoint} ({failure.Message}), and it could not be replaced: {reason}",
             failure));
     }
 
-    /// <summary>Closes all connections gracefully. <see cref="Finish"/> runs once their close packets are sent.</summary>
+    /// <summary>Closes all connections gracefully. <see cref="Stop"/> runs once their close packets are sent.</summary>
     private void BeginClosing()
     {
         ClosedError = new QuicException(QuicErrorKind.EndpointClosed, "The endpoint is closed.");
@@ -344,11 +344,11 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
             return;
         ClosedError ??= error;
         Connections.FailPendingAccepts(ClosedError);
-        Finish();
+        Stop();
     }
 
     /// <summary>Closes the sockets and completes all pending operations.</summary>
-    private void Finish()
+    private void Stop()
     {
         _isStopped = true;
         EventLoop.Dispose();
@@ -358,13 +358,13 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
             core.Abort(Now);
         _identity.Dispose();
         _keyLogFile?.Dispose();
-        while (_closing.TryTake(out var operation))
+        while (_pendingCloses.TryDequeue(out var operation))
             operation.SetResult(true);
     }
 
     private sealed class CloseOperation(QuicEndpointDriver driver) : DriverOperation<bool>(driver)
     {
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
             if (Driver._isStopped)
             {
@@ -372,11 +372,11 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
                 return;
             }
 
-            Driver._closing.Add(this);
+            Driver._pendingCloses.Add(this);
             if (Driver.ClosedError is null)
                 Driver.BeginClosing();
         }
 
-        protected override void RemoveFromWaitQueue() => Driver._closing.Remove(this);
+        protected override void RemoveFromWaitQueue() => Driver._pendingCloses.Remove(this);
     }
 }

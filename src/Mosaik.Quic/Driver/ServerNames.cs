@@ -10,22 +10,22 @@ internal static class ServerNames
     private const string Domain = ".iroh.invalid";
     private const int BitsPerDigit = 5;
 
-    public static string Of(ReadOnlySpan<byte> publicKey)
+    public static string FromPublicKey(ReadOnlySpan<byte> publicKey)
     {
         Span<char> name = stackalloc char[((publicKey.Length * 8) + BitsPerDigit - 1) / BitsPerDigit];
-        var (buffer, bits, at) = (0u, 0, 0);
+        var (buffer, bitCount, position) = (0u, 0, 0);
         foreach (var b in publicKey)
         {
             buffer = (buffer << 8) | b;
-            bits += 8;
-            while (bits >= BitsPerDigit)
+            bitCount += 8;
+            while (bitCount >= BitsPerDigit)
             {
-                bits -= BitsPerDigit;
-                name[at++] = Alphabet[(int)(buffer >> bits) & 31];
+                bitCount -= BitsPerDigit;
+                name[position++] = Alphabet[(int)(buffer >> bitCount) & 31];
             }
         }
-        if (bits > 0)
-            name[at] = Alphabet[(int)(buffer << (BitsPerDigit - bits)) & 31];
+        if (bitCount > 0)
+            name[position] = Alphabet[(int)(buffer << (BitsPerDigit - bitCount)) & 31];
         return string.Concat(name, Domain);
     }
 }

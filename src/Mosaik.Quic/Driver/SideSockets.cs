@@ -22,7 +22,7 @@ internal sealed class SideSockets
     /// <summary>When <see cref="CloseIdle"/> is due; <see cref="TimeSpan.MaxValue"/> if never.</summary>
     public TimeSpan NextTimeout { get; private set; } = TimeSpan.MaxValue;
 
-    public IDatagramSocket? For(IPEndPoint remote) => _byRemote.Count > 0 && _byRemote.TryGetValue(remote, out var entry) ? entry.Socket : null;
+    public IDatagramSocket? Find(IPEndPoint remote) => _byRemote.Count > 0 && _byRemote.TryGetValue(remote, out var entry) ? entry.Socket : null;
 
     public bool CanAdd(IPEndPoint remote) => _byRemote.Count < MaxCount || _byRemote.ContainsKey(remote);
 
@@ -39,7 +39,7 @@ internal sealed class SideSockets
 
     public void Close(Func<EndpointSocket, bool> predicate)
     {
-        foreach (var (remote, entry) in _byRemote.Where(each => predicate(each.Value)).ToArray())
+        foreach (var (remote, entry) in _byRemote.Where(pair => predicate(pair.Value)).ToArray())
         {
             _byRemote.Remove(remote);
             entry.Socket.Dispose();

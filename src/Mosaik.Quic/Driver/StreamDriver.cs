@@ -15,17 +15,17 @@ internal sealed class StreamDriver
 {
     private readonly ConnectionDriver _connection;
     private readonly EndpointEventLoop _eventLoop;
-    private ReadOperation? _read;
-    private WriteOperation? _write;
-    private OperationQueue<bool>? _acknowledgements;
+    private ReadOperation? _readOperation;
+    private WriteOperation? _writeOperation;
+    private OperationQueue<bool>? _ackWaiters;
 
     // The core removes a stream when both directions have closed, so their final status is kept here.
     private StreamResult _finalReadResult;
     private QuicException? _writeError;
-    private SendStream? _sendingHalf;
+    private SendStream? _sendStream;
     private bool _isRemoved;
-    private int _reading;
-    private int _writing;
+    private int _isReading;
+    private int _isWriting;
 
     public StreamDriver(ConnectionDriver connection, ulong id, bool isLocal)
     {
@@ -49,7 +49,7 @@ internal sealed class StreamDriver
     public QuicStream Stream { get; }
 
     /// <summary>See <see cref="QuicStream.AcknowledgedBytes"/>. Read without the lock: the value only grows and may be slightly stale.</summary>
-    public long AcknowledgedBytes => (long)(_sendingHalf?.AcknowledgedEnd ?? 0);
+    public long AcknowledgedBytes => (long)(_sendStream?.AcknowledgedEnd ?? 0);
 
     /// <summary>This stream's node in the connection's stream list, which is ordered oldest first.</summary>
     public LinkedListNode<StreamDriver>? ListNode { get; set; }
@@ -64,27 +64,27 @@ internal sealed class StreamDriver
             return ValueTask.FromCanceled<int>(cancellationToken);
         if (destination.IsEmpty)
             return new ValueTask<int>(0);
-        if (Interlocked.Exchange(ref _reading, 1) != 0)
+        if (Interlocked.Exchange(ref _isReading, 1) != 0)
             throw new InvalidOperationException("Another read on this stream is in progress.");
 
-        var operation = _read;
+        var operation = _readOperation;
         if (_eventLoop.TryEnter())
         {
             var isTurnPending = _eventLoop.IsTurnPending;
-            int read;
+            int bytesRead;
             QuicException? error;
             try
             {
-                if (TryRead(destination.Span, out read, out error))
+                if (TryRead(destination.Span, out bytesRead, out error))
                 {
-                    Volatile.Write(ref _reading, 0);
+                    Volatile.Write(ref _isReading, 0);
                 }
                 else
                 {
-                    operation ??= _read = new ReadOperation(this);
-                    operation.Arm(destination, cancellationToken);
+                    operation ??= _readOperation = new ReadOperation(this);
+                    operation.Initialize(destination, cancellationToken);
                     operation.BeginWaiting();
-                    read = -1;
+                    bytesRead = -1;
                 }
             }
             finally
@@ -94,13 +94,13 @@ internal sealed class StreamDriver
 
             if (error is not null)
                 return ValueTask.FromException<int>(error);
-            if (read >= 0)
-                return new ValueTask<int>(read);
+            if (bytesRead >= 0)
+                return new ValueTask<int>(bytesRead);
         }
         else
         {
-            operation ??= _read = new ReadOperation(this);
-            operation.Arm(destination, cancellationToken);
+            operation ??= _readOperation = new ReadOperation(this);
+            operation.Initialize(destination, cancellationToken);
             _eventLoop.Post(operation);
         }
 
@@ -110,32 +110,32 @@ internal sealed class StreamDriver
         return task;
     }
 
-    public ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool complete, CancellationToken cancellationToken)
+    public ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool completeWrites, CancellationToken cancellationToken)
     {
         if (!CanWrite)
             throw new InvalidOperationException("An incoming unidirectional stream cannot be written to.");
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
-        if (Interlocked.Exchange(ref _writing, 1) != 0)
+        if (Interlocked.Exchange(ref _isWriting, 1) != 0)
             throw new InvalidOperationException("Another write on this stream is in progress.");
 
-        var operation = _write;
+        var operation = _writeOperation;
         var length = data.Length;
         if (_eventLoop.TryEnterToWrite(length))
         {
-            bool done;
+            bool isDone;
             QuicException? error;
             try
             {
-                done = TryWrite(ref data, complete, out error);
-                if (done)
+                isDone = TryWrite(ref data, completeWrites, out error);
+                if (isDone)
                 {
-                    Volatile.Write(ref _writing, 0);
+                    Volatile.Write(ref _isWriting, 0);
                 }
                 else
                 {
-                    operation ??= _write = new WriteOperation(this);
-                    operation.Arm(data, complete, cancellationToken);
+                    operation ??= _writeOperation = new WriteOperation(this);
+                    operation.Initialize(data, completeWrites, cancellationToken);
                     operation.BeginWaiting();
                 }
             }
@@ -144,13 +144,13 @@ internal sealed class StreamDriver
                 _eventLoop.LeaveAfterWrite(length);
             }
 
-            if (done)
+            if (isDone)
                 return error is null ? ValueTask.CompletedTask : ValueTask.FromException(error);
         }
         else
         {
-            operation ??= _write = new WriteOperation(this);
-            operation.Arm(data, complete, cancellationToken);
+            operation ??= _writeOperation = new WriteOperation(this);
+            operation.Initialize(data, completeWrites, cancellationToken);
             _eventLoop.Post(operation);
         }
 
@@ -162,16 +162,16 @@ internal sealed class StreamDriver
 
     public void CompleteWrites()
     {
-        RequireWritable();
-        if (Volatile.Read(ref _writing) != 0)
+        ThrowIfNotWritable();
+        if (Volatile.Read(ref _isWriting) != 0)
             throw new InvalidOperationException("A write on this stream is still in progress.");
         _eventLoop.Run(static stream => stream.Core.Finish(stream.Id), this);
     }
 
     public void Reset(ulong code)
     {
-        RequireWritable();
-        CheckCode(code);
+        ThrowIfNotWritable();
+        ValidateErrorCode(code);
         _eventLoop.Run(static state => state.Stream.AbortWrite(state.Code), (Stream: this, Code: code));
     }
 
@@ -179,13 +179,13 @@ internal sealed class StreamDriver
     {
         if (!CanRead)
             throw new InvalidOperationException("An outgoing unidirectional stream cannot be read.");
-        CheckCode(code);
+        ValidateErrorCode(code);
         _eventLoop.Run(static state => state.Stream.AbortRead(state.Code), (Stream: this, Code: code));
     }
 
     public ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken)
     {
-        RequireWritable();
+        ThrowIfNotWritable();
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         var operation = new AcknowledgementOperation(this) { Token = cancellationToken };
@@ -198,28 +198,28 @@ internal sealed class StreamDriver
     /// <summary>Resumes a pending read after data, FIN or a reset has arrived.</summary>
     public void OnReadable()
     {
-        if (_read is { IsWaiting: true } operation)
+        if (_readOperation is { IsWaiting: true } operation)
             operation.Continue();
     }
 
     public void OnWritable()
     {
-        if (_write is { IsWaiting: true } operation)
+        if (_writeOperation is { IsWaiting: true } operation)
             operation.Continue();
     }
 
     /// <summary>Handles the peer's STOP_SENDING.</summary>
     public void OnSendStopped(ulong code)
     {
-        _writeError ??= StoppedError(code);
+        _writeError ??= CreateStoppedError(code);
         OnWritable();
-        _acknowledgements?.FailAll(_writeError);
+        _ackWaiters?.FailAll(_writeError);
     }
 
     /// <summary>Completes the operations that wait for all written data to be acknowledged.</summary>
     public void OnAllAcknowledged()
     {
-        while (_acknowledgements is not null && _acknowledgements.TryTake(out var operation))
+        while (_ackWaiters is not null && _ackWaiters.TryDequeue(out var operation))
             operation.SetResult(true);
     }
 
@@ -238,18 +238,18 @@ internal sealed class StreamDriver
         OnReadable();
         OnWritable();
         // The connection sets ClosedError before this call.
-        _acknowledgements?.FailAll(_connection.ClosedError!);
+        _ackWaiters?.FailAll(_connection.ClosedError!);
     }
 
     /// <summary>Returns true if the read completed or failed.</summary>
-    private bool TryRead(Span<byte> destination, out int read, out QuicException? error)
+    private bool TryRead(Span<byte> destination, out int bytesRead, out QuicException? error)
     {
         var result = _finalReadResult.Status == StreamStatus.Open ? Core.Read(Id, destination) : _finalReadResult;
-        read = result.Count;
+        bytesRead = result.Count;
         if (result.Status == StreamStatus.Open)
         {
-            error = read > 0 ? null : _connection.ClosedError;
-            return read > 0 || error is not null;
+            error = bytesRead > 0 ? null : _connection.ClosedError;
+            return bytesRead > 0 || error is not null;
         }
         _finalReadResult = result with { Count = 0 };
         error = result.Status switch
@@ -257,30 +257,30 @@ internal sealed class StreamDriver
             StreamStatus.Finished => null,
             StreamStatus.Aborted => new QuicException(
                 QuicErrorKind.StreamReset, $"The peer reset stream {Id} with code {result.Code}.", result.Code),
-            _ => AlreadyClosedError(),
+            _ => CreateAlreadyClosedError(),
         };
         return true;
     }
 
     /// <summary>Returns true if the write completed or failed. Otherwise <paramref name="data"/> holds the unwritten remainder.</summary>
-    private bool TryWrite(ref ReadOnlyMemory<byte> data, bool complete, out QuicException? error)
+    private bool TryWrite(ref ReadOnlyMemory<byte> data, bool completeWrites, out QuicException? error)
     {
         error = _writeError ?? _connection.ClosedError;
         if (error is not null)
             return true;
-        _sendingHalf ??= Core.SendingHalf(Id);
+        _sendStream ??= Core.FindSendStream(Id);
         var result = Core.Write(Id, data.Span);
         data = data[result.Count..];
         switch (result.Status)
         {
             case StreamStatus.Open when data.IsEmpty:
-                if (complete)
+                if (completeWrites)
                     Core.Finish(Id);
                 return true;
-            case StreamStatus.Open or StreamStatus.ConnectionEnded:
+            case StreamStatus.Open or StreamStatus.ConnectionClosed:
                 return false;   // resumed when buffer space is free or the connection closes
             default:
-                error = result.Status == StreamStatus.Aborted ? StoppedError(result.Code) : AlreadyClosedError();
+                error = result.Status == StreamStatus.Aborted ? CreateStoppedError(result.Code) : CreateAlreadyClosedError();
                 return true;
         }
     }
@@ -292,7 +292,7 @@ internal sealed class StreamDriver
         _writeError = new QuicException(QuicErrorKind.StreamEnded, $"Stream {Id} was reset with code {code}.");
         Core.Reset(Id, code);
         OnWritable();
-        _acknowledgements?.FailAll(_writeError);
+        _ackWaiters?.FailAll(_writeError);
     }
 
     private void AbortRead(ulong code)
@@ -300,44 +300,44 @@ internal sealed class StreamDriver
         if (_finalReadResult.Status != StreamStatus.Open || _connection.ClosedError is not null)
             return;
         // If the peer has already reset the stream, later reads report that reset instead of the local abort.
-        _finalReadResult = Core.Read(Id, []) is { Status: StreamStatus.Aborted } reset ? reset : new StreamResult(StreamStatus.Ended);
+        _finalReadResult = Core.Read(Id, []) is { Status: StreamStatus.Aborted } reset ? reset : new StreamResult(StreamStatus.AlreadyClosed);
         Core.StopSending(Id, code);
         OnReadable();
     }
 
-    private QuicException StoppedError(ulong code) =>
+    private QuicException CreateStoppedError(ulong code) =>
         new(QuicErrorKind.StreamStopped, $"The peer stopped reading stream {Id} with code {code}.", code);
 
-    private QuicException AlreadyClosedError() => new(QuicErrorKind.StreamEnded,
+    private QuicException CreateAlreadyClosedError() => new(QuicErrorKind.StreamEnded,
         $"This direction of stream {Id} is already closed.");
 
-    private void RequireWritable()
+    private void ThrowIfNotWritable()
     {
         if (!CanWrite)
             throw new InvalidOperationException("An incoming unidirectional stream cannot be written to.");
     }
 
-    private static void CheckCode(ulong code) => ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1);
+    private static void ValidateErrorCode(ulong code) => ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1);
 
     /// <summary>The stream's single, reusable read operation.</summary>
     private sealed class ReadOperation(StreamDriver stream) : DriverOperation<int>(stream._connection.Driver)
     {
         private Memory<byte> _destination;
 
-        public void Arm(Memory<byte> destination, CancellationToken cancellationToken)
+        public void Initialize(Memory<byte> destination, CancellationToken cancellationToken)
         {
             _destination = destination;
             Token = cancellationToken;
         }
 
-        public void Continue() => Attempt();
+        public void Continue() => CompleteOrWait();
 
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
-            if (!stream.TryRead(_destination.Span, out var read, out var error))
+            if (!stream.TryRead(_destination.Span, out var bytesRead, out var error))
                 return;
             if (error is null)
-                SetReceivedResult(read);
+                SetReceivedResult(bytesRead);
             else
                 SetException(error);
         }
@@ -350,7 +350,7 @@ internal sealed class StreamDriver
         {
             base.OnReleased();
             _destination = default;
-            Volatile.Write(ref stream._reading, 0);
+            Volatile.Write(ref stream._isReading, 0);
         }
     }
 
@@ -358,20 +358,20 @@ internal sealed class StreamDriver
     private sealed class WriteOperation(StreamDriver stream) : DriverOperation<bool>(stream._connection.Driver)
     {
         private ReadOnlyMemory<byte> _data;
-        private bool _complete;
+        private bool _completeWrites;
 
-        public void Arm(ReadOnlyMemory<byte> data, bool complete, CancellationToken cancellationToken)
+        public void Initialize(ReadOnlyMemory<byte> data, bool completeWrites, CancellationToken cancellationToken)
         {
             _data = data;
-            _complete = complete;
+            _completeWrites = completeWrites;
             Token = cancellationToken;
         }
 
-        public void Continue() => Attempt();
+        public void Continue() => CompleteOrWait();
 
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
-            if (!stream.TryWrite(ref _data, _complete, out var error))
+            if (!stream.TryWrite(ref _data, _completeWrites, out var error))
                 return;
             if (error is null)
                 SetResult(true);
@@ -386,27 +386,27 @@ internal sealed class StreamDriver
         protected override void OnReleased()
         {
             _data = default;
-            Volatile.Write(ref stream._writing, 0);
+            Volatile.Write(ref stream._isWriting, 0);
         }
     }
 
     /// <summary>Waits until all written data is acknowledged.</summary>
     private sealed class AcknowledgementOperation(StreamDriver stream) : DriverOperation<bool>(stream._connection.Driver)
     {
-        protected override void Attempt()
+        protected override void CompleteOrWait()
         {
             if (stream._writeError is { } error)
                 SetException(error);
             else if (stream._isRemoved)
                 SetResult(true);
-            else if (stream._connection.ClosedError is { } closed)
-                SetException(closed);
+            else if (stream._connection.ClosedError is { } closedError)
+                SetException(closedError);
             else if (stream.Core.NotifyWhenAcknowledged(stream.Id))
                 SetResult(true);
             else
-                (stream._acknowledgements ??= new OperationQueue<bool>()).Add(this);
+                (stream._ackWaiters ??= new OperationQueue<bool>()).Add(this);
         }
 
-        protected override void RemoveFromWaitQueue() => stream._acknowledgements?.Remove(this);
+        protected override void RemoveFromWaitQueue() => stream._ackWaiters?.Remove(this);
     }
 }

@@ -8,14 +8,14 @@ namespace Mosaik.Quic.Driver;
 internal sealed class WorkQueue
 {
     // Linked newest first; TakeAll reverses the list.
-    private IWork? _newest;
+    private IDriverWorkItem? _newest;
 
     public bool IsEmpty => Volatile.Read(ref _newest) is null;
 
     /// <summary>Adds an item, which must not already be queued.</summary>
-    public void Add(IWork item)
+    public void Add(IDriverWorkItem item)
     {
-        IWork? newest;
+        IDriverWorkItem? newest;
         do
         {
             newest = Volatile.Read(ref _newest);
@@ -24,13 +24,13 @@ internal sealed class WorkQueue
         while (Interlocked.CompareExchange(ref _newest, item, newest) != newest);
     }
 
-    /// <summary>Removes all items and returns the oldest. The others follow in order through <see cref="IWork.Next"/>.</summary>
-    public IWork? TakeAll()
+    /// <summary>Removes all items and returns the oldest. The others follow in order through <see cref="IDriverWorkItem.Next"/>.</summary>
+    public IDriverWorkItem? TakeAll()
     {
         if (IsEmpty)
             return null;
         var item = Interlocked.Exchange(ref _newest, null);
-        IWork? oldest = null;
+        IDriverWorkItem? oldest = null;
         while (item is not null)
         {
             var next = item.Next;

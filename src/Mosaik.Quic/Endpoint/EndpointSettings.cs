@@ -36,10 +36,10 @@ internal sealed record EndpointSettings
     /// <summary>The limit on received, unread bytes across all connections.</summary>
     public long ReceiveBudget { get; init; } = 256L * 1024 * 1024;
 
-    public static EndpointSettings From(
+    public static EndpointSettings FromOptions(
         QuicOptions options, Ed25519SigningKey identity, Action<string>? keyLog) => new()
         {
-            Connection = ConnectionSettings.From(options, identity, keyLog),
+            Connection = ConnectionSettings.FromOptions(options, identity, keyLog),
             StatelessResetKey = options.StatelessResetKey ?? DeriveResetKey(options.IdentitySeed.Span),
             AcceptedAlpn = options.AcceptedAlpn,
             MaxUnfinishedHandshakes = options.MaxUnfinishedHandshakes,

@@ -80,53 +80,53 @@ internal sealed partial class QuicEndpointCore
         return header.Type switch
         {
             PacketType.UnknownVersion => TryQueueVersionNegotiation(now, path, datagram, header),
-            PacketType.Initial when path.DedicatedSocket == 0 => TryAccept(now, path, ecn, datagram, header, out connection),
+            PacketType.Initial when path.DedicatedSocketId == 0 => HandleFirstInitial(now, path, ecn, datagram, header, out connection),
             _ => DatagramOutcome.Dropped,
         };
     }
 
-    private DatagramOutcome TryAccept(
+    private DatagramOutcome HandleFirstInitial(
         TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram, in PacketHeader header,
         out QuicConnectionCore? connection)
     {
         connection = null;
-        if (AcceptedAlpn.Count == 0 || datagram.Length < PacketHeader.MinInitialDatagram
+        if (AcceptedAlpn.Count == 0 || datagram.Length < PacketHeader.MinInitialDatagramSize
             || header.DestinationConnectionId.Length < MinFirstDestinationLength || !header.HasSample)
         {
             return DatagramOutcome.Dropped;
         }
-        if (UnfinishedHandshakes >= _settings.MaxUnfinishedHandshakes)
+        if (UnfinishedHandshakeCount >= _settings.MaxUnfinishedHandshakes)
         {
             Statistics.HandshakesDropped++;
             return DatagramOutcome.Dropped;
         }
-        if (_connections.Count >= _settings.MaxConnections || AwaitingAccept >= _settings.AcceptQueueCapacity)
+        if (_connections.Count >= _settings.MaxConnections || AwaitingAcceptCount >= _settings.AcceptQueueCapacity)
             return TryQueueClose(path, header, QuicError.ConnectionRefused);
 
-        var original = header.DestinationConnectionId;
+        var originalDestination = header.DestinationConnectionId;
         ConnectionId? retrySource = null;
         ReadOnlySpan<byte> token = datagram.Slice(header.TokenRange.Offset, header.TokenRange.Length);
-        var isValidated = TryRedeem(now, path, token);
-        switch (RetryToken.Check(
-            _retryKey, now, path.Remote, header.DestinationConnectionId, token, out var first))
+        var isValidated = TryRedeemToken(now, path, token);
+        switch (RetryToken.Validate(
+            _retryKey, now, path.Remote, header.DestinationConnectionId, token, out var tokenDestination))
         {
             case RetryTokenStatus.Valid:
-                original = first;
+                originalDestination = tokenDestination;
                 retrySource = header.DestinationConnectionId;
                 break;
-            case RetryTokenStatus.OtherAddress:
+            case RetryTokenStatus.AddressMismatch:
                 return DatagramOutcome.Dropped;
             case RetryTokenStatus.Stale:
                 // The client has already followed a Retry. If we ignored the token, our transport parameters would omit that Retry and the
                 // client would reject them.
                 return TryQueueClose(path, header, QuicError.InvalidToken);
-            case RetryTokenStatus.Unknown when !isValidated && UnfinishedHandshakes >= _settings.HandshakePressureThreshold:
+            case RetryTokenStatus.Unknown when !isValidated && UnfinishedHandshakeCount >= _settings.HandshakePressureThreshold:
                 return TryQueueRetry(now, path, header);
         }
 
         // Source addresses can be spoofed, so only validated addresses count toward the per-source limit.
-        SourceKey? source = isValidated || retrySource is not null ? SourceKey.From(path.Remote.Address) : null;
-        if (source is { } validated && IsSourceExhausted(validated))
+        SourceKey? source = isValidated || retrySource is not null ? SourceKey.FromAddress(path.Remote.Address) : null;
+        if (source is { } validatedSource && IsSourceAtLimit(validatedSource))
         {
             Statistics.HandshakesDropped++;
             return DatagramOutcome.Dropped;
@@ -134,17 +134,17 @@ internal sealed partial class QuicEndpointCore
 
         Span<byte> id = stackalloc byte[ConnectionId.MaxLength];
         id = id[..header.DestinationConnectionId.CopyTo(id)];
-        var client = InitialKeys.DeriveClient(id);
-        if (!CanDecrypt(client, datagram[header.Start..header.End], header.PacketNumberOffset - header.Start))
+        var clientKeys = InitialKeys.DeriveClient(id);
+        if (!CanDecrypt(clientKeys, datagram[header.Start..header.End], header.PacketNumberOffset - header.Start))
         {
             // Do not allocate a connection for an Initial that cannot be decrypted.
-            client.Dispose();
+            clientKeys.Dispose();
             return DatagramOutcome.Dropped;
         }
 
         connection = QuicConnectionCore.Accept(
             _settings.Connection, this, ++_lastConnectionNumber, now, path, AcceptedAlpn,
-            original, (client, InitialKeys.DeriveServer(id)), retrySource, isValidated);
+            originalDestination, (clientKeys, InitialKeys.DeriveServer(id)), retrySource, isValidated);
         connection.HandleDatagram(now, path, ecn, datagram);
         if (!connection.HasReceivedAuthenticPacket)
         {
@@ -159,9 +159,9 @@ internal sealed partial class QuicEndpointCore
         _byFirstDestination.Add(header.DestinationConnectionId, connection);
         connection.Bookkeeping.IsUnfinishedHandshake = true;
         connection.Bookkeeping.Source = source;
-        UnfinishedHandshakes++;
-        if (source is { } counted)
-            _unfinishedBySource[counted] = _unfinishedBySource.GetValueOrDefault(counted) + 1;
+        UnfinishedHandshakeCount++;
+        if (source is { } sourceKey)
+            _handshakeCountBySource[sourceKey] = _handshakeCountBySource.GetValueOrDefault(sourceKey) + 1;
         Statistics.ConnectionsAccepted++;
         return DatagramOutcome.Accepted;
     }
@@ -189,7 +189,7 @@ internal sealed partial class QuicEndpointCore
         }
     }
 
-    private bool IsSourceExhausted(SourceKey source) =>
-        UnfinishedHandshakes >= _settings.HandshakePressureThreshold
-        && _unfinishedBySource.GetValueOrDefault(source) >= _settings.MaxUnfinishedHandshakesPerSource;
+    private bool IsSourceAtLimit(SourceKey source) =>
+        UnfinishedHandshakeCount >= _settings.HandshakePressureThreshold
+        && _handshakeCountBySource.GetValueOrDefault(source) >= _settings.MaxUnfinishedHandshakesPerSource;
 }

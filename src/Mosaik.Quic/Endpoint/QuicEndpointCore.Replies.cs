@@ -9,23 +9,23 @@ namespace Mosaik.Quic.Endpoint;
 internal sealed partial class QuicEndpointCore
 {
     /// <summary>The maximum size of a stateless reset, chosen to resemble a small ordinary packet.</summary>
-    private const int MaxStatelessReset = 42;
+    private const int MaxStatelessResetLength = 42;
 
     private const int MaxQueuedReplies = 256;
 
     /// <summary>The minimum interval between stateless resets.</summary>
-    private static readonly TimeSpan ResetInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan MinResetInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// The maximum burst of Version Negotiation packets. After a burst, one packet is allowed per <see cref="NegotiationInterval"/>. The
     /// limit is needed because half of all random datagrams parse as an unknown QUIC version, and replying costs far more than receiving.
     /// </summary>
-    private const int NegotiationBurst = 32;
+    private const int MaxNegotiationBurst = 32;
 
     private static readonly TimeSpan NegotiationInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly Queue<(PathAddress Path, byte[] Bytes)> _replies = new();
-    private TimeSpan? _lastReset;
+    private TimeSpan? _lastResetAt;
     private TimeSpan _negotiationRefilledAt;
 
     /// <summary>Queues a datagram of another protocol, or drops it if the queue is full.</summary>
@@ -49,13 +49,13 @@ internal sealed partial class QuicEndpointCore
     {
         // Make the reset shorter than the datagram that triggered it, so that two endpoints cannot exchange resets indefinitely (RFC 9000
         // §10.3.3).
-        var length = Math.Min(triggerLength - 1, MaxStatelessReset);
+        var length = Math.Min(triggerLength - 1, MaxStatelessResetLength);
         if (length < StatelessResetToken.MinDatagramLength || _replies.Count >= MaxQueuedReplies
-            || (_lastReset is { } last && now - last < ResetInterval))
+            || (_lastResetAt is { } last && now - last < MinResetInterval))
         {
             return false;
         }
-        _lastReset = now;
+        _lastResetAt = now;
         var reset = new byte[length];
         _random.Fill(reset.AsSpan(0, length - StatelessResetToken.Length));
         reset[0] = (byte)((reset[0] & 0x3f) | PacketHeader.FixedBit);
@@ -69,8 +69,8 @@ internal sealed partial class QuicEndpointCore
     private DatagramOutcome TryQueueVersionNegotiation(
         TimeSpan now, in PathAddress path, ReadOnlySpan<byte> datagram, in PacketHeader header)
     {
-        if (datagram.Length < PacketHeader.MinInitialDatagram || AcceptedAlpn.Count == 0 || _replies.Count >= MaxQueuedReplies
-            || _negotiationRefilledAt >= now + NegotiationBurst * NegotiationInterval)
+        if (datagram.Length < PacketHeader.MinInitialDatagramSize || AcceptedAlpn.Count == 0 || _replies.Count >= MaxQueuedReplies
+            || _negotiationRefilledAt >= now + MaxNegotiationBurst * NegotiationInterval)
         {
             return DatagramOutcome.Dropped;
         }
@@ -97,9 +97,9 @@ internal sealed partial class QuicEndpointCore
         const int BufferLength = 7 + 2 * ConnectionId.MaxLength + RetryToken.MaxLength + RetryIntegrityTag.Length;
         Span<byte> packet = stackalloc byte[BufferLength];
         var length = PacketHeaderWriter.WriteRetry(packet, header.SourceConnectionId, source, token);
-        Span<byte> original = stackalloc byte[ConnectionId.MaxLength];
-        original = original[..header.DestinationConnectionId.CopyTo(original)];
-        RetryIntegrityTag.Compute(original, packet[..length], packet.Slice(length, RetryIntegrityTag.Length));
+        Span<byte> originalDestination = stackalloc byte[ConnectionId.MaxLength];
+        originalDestination = originalDestination[..header.DestinationConnectionId.CopyTo(originalDestination)];
+        RetryIntegrityTag.Compute(originalDestination, packet[..length], packet.Slice(length, RetryIntegrityTag.Length));
         _replies.Enqueue((path, packet[..(length + RetryIntegrityTag.Length)].ToArray()));
         Statistics.RetriesSent++;
         return DatagramOutcome.Replied;
@@ -114,7 +114,7 @@ internal sealed partial class QuicEndpointCore
             return DatagramOutcome.Dropped;
         Span<byte> id = stackalloc byte[ConnectionId.MaxLength];
         id = id[..header.DestinationConnectionId.CopyTo(id)];
-        using (var server = InitialKeys.DeriveServer(id))
+        using (var serverKeys = InitialKeys.DeriveServer(id))
         {
             Span<byte> packet = stackalloc byte[BufferLength];
             var layout = PacketHeaderWriter.WriteLong(
@@ -122,9 +122,9 @@ internal sealed partial class QuicEndpointCore
                 default, LengthSize, 0, 1);
             var writer = new FrameWriter(packet[layout.HeaderLength..^PacketProtection.TagLength]);
             writer.TryWriteConnectionClose((ulong)error, 0, default);
-            var length = layout.HeaderLength + writer.Written + PacketProtection.TagLength;
+            var length = layout.HeaderLength + writer.BytesWritten + PacketProtection.TagLength;
             PacketHeaderWriter.PatchLength(packet, layout, length);
-            PacketProtection.Seal(server, packet[..length], layout.PacketNumberOffset, layout.PacketNumberLength, 0);
+            PacketProtection.Seal(serverKeys, packet[..length], layout.PacketNumberOffset, layout.PacketNumberLength, 0);
             _replies.Enqueue((path, packet[..length].ToArray()));
         }
         Statistics.ConnectionsRefused++;

@@ -28,7 +28,7 @@ internal sealed partial class QuicEndpointCore
     {
         if (token.Length > MaxTokenLength || connection.PeerPublicKey.IsEmpty)
             return;
-        var server = ServerId(connection.PeerPublicKey.Span);
+        var server = GetServerId(connection.PeerPublicKey.Span);
         var isKnown = !_storedTokens.TryAdd(server, []);
         _storedTokens[server] = token.ToArray();
         if (isKnown)
@@ -41,7 +41,7 @@ internal sealed partial class QuicEndpointCore
     /// <summary>Removes and returns the token stored for a server. Reusing a token would let observers link the two connections.</summary>
     private byte[] TakeStoredToken(ReadOnlySpan<byte> server)
     {
-        var key = ServerId(server);
+        var key = GetServerId(server);
         if (!_storedTokens.TryGetValue(key, out var token))
             return [];
         _storedTokens[key] = [];      // keep the key, which is still in the eviction queue
@@ -49,14 +49,14 @@ internal sealed partial class QuicEndpointCore
     }
 
     /// <summary>Public keys are effectively random, so their first 8 bytes identify a server.</summary>
-    private static ulong ServerId(ReadOnlySpan<byte> publicKey) => BinaryPrimitives.ReadUInt64BigEndian(publicKey);
+    private static ulong GetServerId(ReadOnlySpan<byte> publicKey) => BinaryPrimitives.ReadUInt64BigEndian(publicKey);
 
     /// <summary>Returns whether an Initial's token validates the client's address. Each token is accepted once.</summary>
-    private bool TryRedeem(TimeSpan now, in PathAddress client, ReadOnlySpan<byte> token)
+    private bool TryRedeemToken(TimeSpan now, in PathAddress client, ReadOnlySpan<byte> token)
     {
-        if (token.IsEmpty || !AddressToken.IsValid(_retryKey, now, client.Remote.Address, token, out var number) || !_usedTokens.Add(number))
+        if (token.IsEmpty || !AddressToken.IsValid(_retryKey, now, client.Remote.Address, token, out var tokenId) || !_usedTokens.Add(tokenId))
             return false;
-        _usedTokenOrder.Enqueue(number);
+        _usedTokenOrder.Enqueue(tokenId);
         if (_usedTokenOrder.Count > MaxUsedTokens)
             _usedTokens.Remove(_usedTokenOrder.Dequeue());
         return true;

@@ -28,13 +28,13 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     private readonly Dictionary<ulong, QuicConnectionCore> _byId = [];
     private readonly Dictionary<ConnectionId, QuicConnectionCore> _byFirstDestination = [];
     private readonly Dictionary<ulong, List<QuicConnectionCore>> _byResetToken = [];
-    private readonly Dictionary<SourceKey, int> _unfinishedBySource = [];
+    private readonly Dictionary<SourceKey, int> _handshakeCountBySource = [];
     private readonly SortedDictionary<ulong, QuicConnectionCore> _connections = [];
     private readonly TimerHeap _timers = new();
-    private readonly Queue<QuicConnectionCore> _established = new();
-    private readonly Queue<QuicConnectionCore> _handshaking = new();
-    private readonly Queue<QuicConnectionCore> _withEvents = new();
-    private readonly List<QuicConnectionCore> _frozen = [];
+    private readonly Queue<QuicConnectionCore> _establishedQueue = new();
+    private readonly Queue<QuicConnectionCore> _handshakeQueue = new();
+    private readonly Queue<QuicConnectionCore> _connectionsWithEvents = new();
+    private readonly List<QuicConnectionCore> _creditWithholdingConnections = [];
     private readonly SipHash _tokenTableHash;
     private readonly byte[] _retryKey = new byte[SecretLength];
     private bool _preferHandshake;
@@ -57,14 +57,14 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     public IReadOnlyList<string> AcceptedAlpn { get; set; }
 
     /// <inheritdoc/>
-    public IReadOnlyList<IPEndPoint> OwnAddresses { get; private set; } = [];
+    public IReadOnlyList<IPEndPoint> LocalAddresses { get; private set; } = [];
 
     public int ConnectionCount => _connections.Count;
 
-    public int UnfinishedHandshakes { get; private set; }
+    public int UnfinishedHandshakeCount { get; private set; }
 
     /// <summary>The number of established incoming connections that the application has not accepted yet.</summary>
-    public int AwaitingAccept { get; private set; }
+    public int AwaitingAcceptCount { get; private set; }
 
     /// <summary>Received, unread bytes of all connections, as of each connection's last poll.</summary>
     public long BufferedReceiveBytes => _bufferedBytes;
@@ -72,12 +72,12 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     public EndpointStatistics Statistics { get; } = new();
 
     /// <summary>Whether there may be datagrams to send or events to poll.</summary>
-    public bool HasWork => _established.Count > 0 || _handshaking.Count > 0 || _withEvents.Count > 0 || _replies.Count > 0;
+    public bool HasWork => _establishedQueue.Count > 0 || _handshakeQueue.Count > 0 || _connectionsWithEvents.Count > 0 || _replies.Count > 0;
 
     /// <summary>
     /// When <see cref="HandleTimeouts"/> must be called; valid when <see cref="PollTransmit"/> has returned false.
     /// </summary>
-    public TimeSpan? NextTimeout => _timers.Next;
+    public TimeSpan? NextTimeout => _timers.EarliestDeadline;
 
     /// <summary>The live connections in the order of their creation.</summary>
     public IReadOnlyCollection<QuicConnectionCore> Connections => _connections.Values;
@@ -101,24 +101,24 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>Sets the addresses at which peers may reach this endpoint directly.</summary>
-    public void SetOwnAddresses(TimeSpan now, IReadOnlyList<IPEndPoint> addresses)
+    public void SetLocalAddresses(TimeSpan now, IReadOnlyList<IPEndPoint> addresses)
     {
-        if (addresses.SequenceEqual(OwnAddresses))
+        if (addresses.SequenceEqual(LocalAddresses))
             return;
-        OwnAddresses = addresses;
+        LocalAddresses = addresses;
         foreach (var connection in _connections.Values)
-            connection.OnOwnAddressesChanged(now);
+            connection.OnLocalAddressesChanged(now);
     }
 
     /// <summary>Records that the application has accepted an incoming connection.</summary>
     public void OnAccepted(QuicConnectionCore connection)
     {
         // Update the handshake counters first. A waiting accept call can take the connection before OnWorkDone has updated them.
-        CountHandshake(connection);
+        UpdateHandshakeCounts(connection);
         if (!connection.Bookkeeping.IsAwaitingAccept)
             return;
         connection.Bookkeeping.IsAwaitingAccept = false;
-        AwaitingAccept--;
+        AwaitingAcceptCount--;
     }
 
     /// <summary>
@@ -152,16 +152,16 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// Called when the OS rejects the last <see cref="PollTransmit"/> batch as too large. Returns false if the datagram size cannot be
     /// reduced.
     /// </summary>
-    public bool OnDatagramsRefused(TimeSpan now, int size) => _lastSender?.OnDatagramRefused(now, size) ?? false;
+    public bool OnDatagramsTooLarge(TimeSpan now, int size) => _lastSender?.OnDatagramTooLarge(now, size) ?? false;
 
     /// <summary>Handles every deadline that has passed.</summary>
     public void HandleTimeouts(TimeSpan now)
     {
-        while (_timers.Next is { } next && next <= now)
+        while (_timers.EarliestDeadline is { } next && next <= now)
         {
-            var connection = _timers.First;
+            var connection = _timers.EarliestConnection;
             // The connection reenters the heap only after it has sent its output, so no deadline is handled twice.
-            _timers.Set(connection, null);
+            _timers.SetDeadline(connection, null);
             connection.HandleTimeout(now);
         }
     }
@@ -169,14 +169,14 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>Dequeues the next event from any connection.</summary>
     public bool TryPollEvent(out QuicConnectionCore connection, out ConnectionEvent e)
     {
-        while (_withEvents.TryPeek(out var first))
+        while (_connectionsWithEvents.TryPeek(out var first))
         {
             if (first.TryPollEvent(out e))
             {
                 connection = first;
                 return true;
             }
-            _withEvents.Dequeue();
+            _connectionsWithEvents.Dequeue();
             first.Bookkeeping.IsEventQueued = false;
         }
         connection = null!;     // only when false is returned
@@ -184,14 +184,14 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         return false;
     }
 
-    void IConnectionOwner.OnWork(QuicConnectionCore connection)
+    void IConnectionOwner.OnWorkAvailable(QuicConnectionCore connection)
     {
         if (!connection.Bookkeeping.IsQueued)
             Requeue(connection);
         if (connection.Bookkeeping.IsEventQueued)
             return;
         connection.Bookkeeping.IsEventQueued = true;
-        _withEvents.Enqueue(connection);
+        _connectionsWithEvents.Enqueue(connection);
     }
 
     ulong IConnectionOwner.IssueConnectionId(QuicConnectionCore connection)
@@ -210,7 +210,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     void IConnectionOwner.AddPeerResetToken(QuicConnectionCore connection, in StatelessResetToken token)
     {
-        var key = TokenTableKey(token);
+        var key = HashResetToken(token);
         if (!_byResetToken.TryGetValue(key, out var list))
             _byResetToken.Add(key, list = new List<QuicConnectionCore>(1));
         list.Add(connection);
@@ -218,7 +218,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     void IConnectionOwner.RemovePeerResetToken(QuicConnectionCore connection, in StatelessResetToken token)
     {
-        var key = TokenTableKey(token);
+        var key = HashResetToken(token);
         if (!_byResetToken.TryGetValue(key, out var list))
             return;
         list.Remove(connection);
@@ -230,7 +230,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// Returns the dictionary key for a reset token. The hash is keyed, so that lookup timing reveals nothing about stored tokens. After
     /// the lookup, the connection compares the full token in constant time (RFC 9000 §10.3.1).
     /// </summary>
-    private ulong TokenTableKey(in StatelessResetToken token)
+    private ulong HashResetToken(in StatelessResetToken token)
     {
         Span<byte> bytes = stackalloc byte[StatelessResetToken.Length];
         token.CopyTo(bytes);
@@ -246,13 +246,13 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>Alternates between established connections and handshakes, so that neither can starve the other.</summary>
     private bool TryTakeWork([System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out QuicConnectionCore? connection) =>
         _preferHandshake
-            ? _handshaking.TryDequeue(out connection) || _established.TryDequeue(out connection)
-            : _established.TryDequeue(out connection) || _handshaking.TryDequeue(out connection);
+            ? _handshakeQueue.TryDequeue(out connection) || _establishedQueue.TryDequeue(out connection)
+            : _establishedQueue.TryDequeue(out connection) || _handshakeQueue.TryDequeue(out connection);
 
     private void Requeue(QuicConnectionCore connection)
     {
         connection.Bookkeeping.IsQueued = true;
-        (connection.IsHandshakeComplete ? _established : _handshaking).Enqueue(connection);
+        (connection.IsHandshakeComplete ? _establishedQueue : _handshakeQueue).Enqueue(connection);
     }
 
     /// <summary>Updates the counters and the timer of a connection that has no more work.</summary>
@@ -260,67 +260,67 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     {
         if (!connection.Bookkeeping.IsRegistered)
             return;
-        CountHandshake(connection);
-        CountBufferedBytes(connection);
+        UpdateHandshakeCounts(connection);
+        UpdateBufferedBytes(connection);
         if (connection.State == ConnectionState.Drained)
             Remove(connection);
         else
-            _timers.Set(connection, connection.NextTimeout);
+            _timers.SetDeadline(connection, connection.NextTimeout);
     }
 
-    private void CountHandshake(QuicConnectionCore connection)
+    private void UpdateHandshakeCounts(QuicConnectionCore connection)
     {
-        ref var hooks = ref connection.Bookkeeping;
-        if (!hooks.IsUnfinishedHandshake
+        ref var bookkeeping = ref connection.Bookkeeping;
+        if (!bookkeeping.IsUnfinishedHandshake
             || connection is { IsHandshakeComplete: false, State: ConnectionState.Handshaking })
         {
             return;
         }
-        hooks.IsUnfinishedHandshake = false;
-        UnfinishedHandshakes--;
-        if (hooks.Source is { } source && --_unfinishedBySource[source] == 0)
-            _unfinishedBySource.Remove(source);
+        bookkeeping.IsUnfinishedHandshake = false;
+        UnfinishedHandshakeCount--;
+        if (bookkeeping.Source is { } source && --_handshakeCountBySource[source] == 0)
+            _handshakeCountBySource.Remove(source);
         if (!connection.IsHandshakeComplete)
             return;
-        hooks.IsAwaitingAccept = true;
-        AwaitingAccept++;
+        bookkeeping.IsAwaitingAccept = true;
+        AwaitingAcceptCount++;
     }
 
     /// <summary>
     /// Updates the total of unread bytes. While the total exceeds the endpoint's budget, connections that use more than an equal share
     /// withhold flow control credit from their peers.
     /// </summary>
-    private void CountBufferedBytes(QuicConnectionCore connection)
+    private void UpdateBufferedBytes(QuicConnectionCore connection)
     {
-        var buffered = connection.State == ConnectionState.Drained ? 0 : connection.BufferedReceiveBytes;
-        _bufferedBytes += (long)buffered - (long)connection.Bookkeeping.BufferedBytes;
-        connection.Bookkeeping.BufferedBytes = buffered;
+        var bufferedBytes = connection.State == ConnectionState.Drained ? 0 : connection.BufferedReceiveBytes;
+        _bufferedBytes += (long)bufferedBytes - (long)connection.Bookkeeping.BufferedBytes;
+        connection.Bookkeeping.BufferedBytes = bufferedBytes;
         var isOverBudget = _bufferedBytes > _settings.ReceiveBudget;
-        SetFrozen(connection, isOverBudget && (long)buffered > _settings.ReceiveBudget / _connections.Count);
-        while (!isOverBudget && _frozen.Count > 0)
-            SetFrozen(_frozen[^1], false);
+        SetWithholdingCredit(connection, isOverBudget && (long)bufferedBytes > _settings.ReceiveBudget / _connections.Count);
+        while (!isOverBudget && _creditWithholdingConnections.Count > 0)
+            SetWithholdingCredit(_creditWithholdingConnections[^1], false);
     }
 
-    private void SetFrozen(QuicConnectionCore connection, bool isFrozen)
+    private void SetWithholdingCredit(QuicConnectionCore connection, bool isWithholding)
     {
-        if (connection.Bookkeeping.IsFrozen == isFrozen)
+        if (connection.Bookkeeping.IsWithholdingCredit == isWithholding)
             return;
-        connection.Bookkeeping.IsFrozen = isFrozen;
-        connection.SetWindowsFrozen(isFrozen);
-        if (isFrozen)
+        connection.Bookkeeping.IsWithholdingCredit = isWithholding;
+        connection.SetWithholdingCredit(isWithholding);
+        if (isWithholding)
         {
-            _frozen.Add(connection);
+            _creditWithholdingConnections.Add(connection);
             return;
         }
-        _frozen.Remove(connection);
+        _creditWithholdingConnections.Remove(connection);
         // Send the credit that was withheld.
-        ((IConnectionOwner)this).OnWork(connection);
+        ((IConnectionOwner)this).OnWorkAvailable(connection);
     }
 
     private void Remove(QuicConnectionCore connection)
     {
         connection.Bookkeeping.IsRegistered = false;
-        _timers.Set(connection, null);
+        _timers.SetDeadline(connection, null);
         _connections.Remove(connection.Id);
         connection.RetireIds();
         if (!connection.Bookkeeping.FirstDestination.IsEmpty)

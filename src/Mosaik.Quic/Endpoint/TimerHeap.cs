@@ -14,14 +14,14 @@ internal sealed class TimerHeap
     /// <summary>Connections with a deadline.</summary>
     public int Count => _count;
 
-    public TimeSpan? Next => _count == 0 ? null : _heap[0].Bookkeeping.Deadline;
+    public TimeSpan? EarliestDeadline => _count == 0 ? null : _heap[0].Bookkeeping.Deadline;
 
     /// <summary>The connection with the earliest deadline. The heap must not be empty.</summary>
-    public QuicConnectionCore First => _count > 0 ? _heap[0] : throw new InvalidOperationException(
+    public QuicConnectionCore EarliestConnection => _count > 0 ? _heap[0] : throw new InvalidOperationException(
         "The timer heap is empty.");
 
     /// <summary>Sets a connection's deadline. A null deadline removes the connection from the heap.</summary>
-    public void Set(QuicConnectionCore connection, TimeSpan? deadline)
+    public void SetDeadline(QuicConnectionCore connection, TimeSpan? deadline)
     {
         if (connection.Bookkeeping.Deadline == deadline)
             return;
@@ -59,21 +59,21 @@ internal sealed class TimerHeap
 
     private void SiftUp(int index)
     {
-        var moving = _heap[index];
+        var connection = _heap[index];
         while (index > 0)
         {
             var parent = (index - 1) / 2;
-            if (!IsBefore(moving, _heap[parent]))
+            if (!IsBefore(connection, _heap[parent]))
                 break;
             Place(_heap[parent], index);
             index = parent;
         }
-        Place(moving, index);
+        Place(connection, index);
     }
 
     private void SiftDown(int index)
     {
-        var moving = _heap[index];
+        var connection = _heap[index];
         while (true)
         {
             var child = 2 * index + 1;
@@ -81,12 +81,12 @@ internal sealed class TimerHeap
                 break;
             if (child + 1 < _count && IsBefore(_heap[child + 1], _heap[child]))
                 child++;
-            if (!IsBefore(_heap[child], moving))
+            if (!IsBefore(_heap[child], connection))
                 break;
             Place(_heap[child], index);
             index = child;
         }
-        Place(moving, index);
+        Place(connection, index);
     }
 
     private void Place(QuicConnectionCore connection, int index)

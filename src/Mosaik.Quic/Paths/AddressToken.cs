@@ -37,15 +37,15 @@ internal static class AddressToken
     /// <param name="now">The current time.</param>
     /// <param name="client">The packet's source address.</param>
     /// <param name="token">The token that the client sent.</param>
-    /// <param name="number">The token's unique id, for replay detection.</param>
-    public static bool IsValid(ReadOnlySpan<byte> key, TimeSpan now, IPAddress client, ReadOnlySpan<byte> token, out ulong number)
+    /// <param name="tokenId">The token's unique id, for replay detection.</param>
+    public static bool IsValid(ReadOnlySpan<byte> key, TimeSpan now, IPAddress client, ReadOnlySpan<byte> token, out ulong tokenId)
     {
-        number = 0;
+        tokenId = 0;
         if (token.Length != Length || token[8] != Marker)
             return false;
         Span<byte> mac = stackalloc byte[MacLength];
         ComputeMac(key, token[..ContentLength], client, mac);
-        number = BinaryPrimitives.ReadUInt64BigEndian(token[9..]);
+        tokenId = BinaryPrimitives.ReadUInt64BigEndian(token[9..]);
         return CryptographicOperations.FixedTimeEquals(mac, token[ContentLength..])
             && now.Ticks < BinaryPrimitives.ReadInt64BigEndian(token);
     }
@@ -56,8 +56,8 @@ internal static class AddressToken
         input.Clear();
         content.CopyTo(input);
         client.TryWriteBytes(input[ContentLength..], out _);    // PathAddress has normalized IPv4-mapped addresses
-        Span<byte> full = stackalloc byte[HMACSHA256.HashSizeInBytes];
-        HMACSHA256.HashData(key, input, full);
-        full[..MacLength].CopyTo(mac);
+        Span<byte> fullMac = stackalloc byte[HMACSHA256.HashSizeInBytes];
+        HMACSHA256.HashData(key, input, fullMac);
+        fullMac[..MacLength].CopyTo(mac);
     }
 }

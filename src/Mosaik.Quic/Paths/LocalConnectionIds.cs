@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Paths;
 /// <summary>The connection ids that this side has issued to the peer (RFC 9000 §5.1.1).</summary>
 /// <remarks>
 /// <para>The id used in the handshake has sequence number 0. After the handshake, ids are issued up to the smaller of the peer's
-/// active_connection_id_limit and <see cref="MaxActive"/>, and each retired id is replaced. We never ask the peer to retire ids. The
+/// active_connection_id_limit and <see cref="MaxActiveIds"/>, and each retired id is replaced. We never ask the peer to retire ids. The
 /// endpoint generates the ids and their reset tokens.</para> <para>Call <see cref="SetPeerLimit"/> when the handshake completes. While
 /// <see cref="MissingCount"/> is positive, register a new id with the endpoint and pass it to <see cref="Add"/>. <see cref="WriteFrames"/>
 /// and <see cref="OnLost"/> deliver the ids to the peer. When <see cref="OnRetired"/> returns an id, remove that id from the endpoint's
@@ -15,45 +15,45 @@ namespace Mosaik.Quic.Paths;
 /// </remarks>
 internal sealed class LocalConnectionIds
 {
-    public const int MaxActive = 5;
+    public const int MaxActiveIds = 5;
 
-    private readonly Entry[] _active = new Entry[MaxActive];
-    private readonly uint _path;
+    private readonly Entry[] _entries = new Entry[MaxActiveIds];
+    private readonly uint _pathId;
     private int _count;
-    private int _target = 1;
-    private int _pending;
+    private int _targetCount = 1;
+    private int _pendingCount;
     private ulong _nextSequence;
 
     /// <summary>Starts with the handshake's id.</summary>
-    public LocalConnectionIds(in ConnectionId initial)
+    public LocalConnectionIds(in ConnectionId initialId)
     {
-        _active[0] = new Entry { Id = initial };
+        _entries[0] = new Entry { Id = initialId };
         _count = 1;
         _nextSequence = 1;
     }
 
     /// <summary>Starts empty, for an additional path.</summary>
-    public LocalConnectionIds(uint path) => (_path, _target) = (path, 0);
+    public LocalConnectionIds(uint pathId) => (_pathId, _targetCount) = (pathId, 0);
 
     /// <summary>The number of active ids, including ids that have not been sent yet.</summary>
     public int Count => _count;
 
     /// <summary>The number of ids that need to be issued.</summary>
-    public int MissingCount => Math.Max(0, _target - _count);
+    public int MissingCount => Math.Max(0, _targetCount - _count);
 
-    public bool HasPendingFrames => _pending > 0;
+    public bool HasPendingFrames => _pendingCount > 0;
 
-    public ConnectionId this[int index] => index < _count ? _active[index].Id : throw new ArgumentOutOfRangeException(nameof(index));
+    public ConnectionId this[int index] => index < _count ? _entries[index].Id : throw new ArgumentOutOfRangeException(nameof(index));
 
-    public void SetPeerLimit(ulong activeConnectionIdLimit) => _target = (int)Math.Min(activeConnectionIdLimit, MaxActive);
+    public void SetPeerLimit(ulong activeConnectionIdLimit) => _targetCount = (int)Math.Min(activeConnectionIdLimit, MaxActiveIds);
 
     /// <summary>Adds an id and returns its sequence number. The endpoint must already route the id to this connection.</summary>
     public ulong Add(in ConnectionId id, in StatelessResetToken token)
     {
-        if (_count == MaxActive)
+        if (_count == MaxActiveIds)
             throw new InvalidOperationException("The peer already holds the maximum number of connection ids.");
-        _active[_count++] = new Entry { Sequence = _nextSequence, Id = id, Token = token, MustSend = true };
-        _pending++;
+        _entries[_count++] = new Entry { Sequence = _nextSequence, Id = id, Token = token, MustSend = true };
+        _pendingCount++;
         return _nextSequence++;
     }
 
@@ -61,50 +61,50 @@ internal sealed class LocalConnectionIds
     {
         for (var i = 0; i < _count; i++)
         {
-            if (_active[i].Id == id)
+            if (_entries[i].Id == id)
                 return true;
         }
         return false;
     }
 
     /// <summary>Writes as many NEW_CONNECTION_ID frames as fit.</summary>
-    public void WriteFrames(ref FrameWriter writer, ref SentFrameList sent)
+    public void WriteFrames(ref FrameWriter writer, ref SentFrameList sentFrames)
     {
-        if (_pending == 0)
+        if (_pendingCount == 0)
             return;
         for (var i = 0; i < _count; i++)
         {
-            ref var entry = ref _active[i];
+            ref var entry = ref _entries[i];
             if (!entry.MustSend)
                 continue;
-            if (!writer.TryWriteNewConnectionId(entry.Sequence, 0, entry.Id, entry.Token.Bytes, _path))
+            if (!writer.TryWriteNewConnectionId(entry.Sequence, 0, entry.Id, entry.Token.Bytes, _pathId))
                 return;
-            sent.Add(new SentFrame(SentFrameKind.NewConnectionId, entry.Sequence, _path));
+            sentFrames.Add(new SentFrame(SentFrameKind.NewConnectionId, entry.Sequence, _pathId));
             entry.MustSend = false;
-            _pending--;
+            _pendingCount--;
         }
     }
 
     /// <summary>Handles a RETIRE_CONNECTION_ID frame.</summary>
     /// <param name="sequence">The frame's sequence number.</param>
     /// <param name="packetDestination">The enclosing packet's destination id, which the frame must not retire (RFC 9000 §19.16).</param>
-    /// <param name="retired">The id to stop routing, or null if it was already retired.</param>
+    /// <param name="retiredId">The id to stop routing, or null if it was already retired.</param>
     /// <returns>PROTOCOL_VIOLATION, or null.</returns>
-    public QuicError? OnRetired(ulong sequence, in ConnectionId packetDestination, out ConnectionId? retired)
+    public QuicError? OnRetired(ulong sequence, in ConnectionId packetDestination, out ConnectionId? retiredId)
     {
-        retired = null;
+        retiredId = null;
         if (sequence >= _nextSequence)
             return QuicError.ProtocolViolation;
         var index = IndexOf(sequence);
         if (index < 0)
             return null;
-        var entry = _active[index];
+        var entry = _entries[index];
         if (entry.Id == packetDestination)
             return QuicError.ProtocolViolation;
         if (entry.MustSend)
-            _pending--;
-        retired = entry.Id;
-        _active.AsSpan((index + 1).._count).CopyTo(_active.AsSpan(index));
+            _pendingCount--;
+        retiredId = entry.Id;
+        _entries.AsSpan((index + 1).._count).CopyTo(_entries.AsSpan(index));
         _count--;
         return null;
     }
@@ -113,17 +113,17 @@ internal sealed class LocalConnectionIds
     public void OnLost(ulong sequence)
     {
         var index = IndexOf(sequence);
-        if (index < 0 || (sequence == 0 && _path == 0) || _active[index].MustSend)
+        if (index < 0 || (sequence == 0 && _pathId == 0) || _entries[index].MustSend)
             return;
-        _active[index].MustSend = true;
-        _pending++;
+        _entries[index].MustSend = true;
+        _pendingCount++;
     }
 
     private int IndexOf(ulong sequence)
     {
         for (var i = 0; i < _count; i++)
         {
-            if (_active[i].Sequence == sequence)
+            if (_entries[i].Sequence == sequence)
                 return i;
         }
         return -1;

@@ -23,84 +23,84 @@ internal sealed class MtuDiscovery
     /// <summary>The delay before searching again after a black hole.</summary>
     public static readonly TimeSpan BlackHoleCooldown = TimeSpan.FromMinutes(1);
 
-    private readonly int _largest;
-    private int _ceiling;
-    private int _probe;
-    private int _lostProbes;
+    private readonly int _maxSize;
+    private int _upperBound;
+    private int _inFlightProbeSize;
+    private int _lostProbeCount;
     private TimeSpan _pausedUntil;
 
     /// <summary>Begins a search.</summary>
-    /// <param name="current">A size that is known to work.</param>
-    /// <param name="largest">The largest size to probe.</param>
-    public MtuDiscovery(int current, int largest)
+    /// <param name="currentSize">A size that is known to work.</param>
+    /// <param name="maxSize">The largest size to probe.</param>
+    public MtuDiscovery(int currentSize, int maxSize)
     {
-        Current = current;
-        _largest = Math.Max(current, largest);
-        _ceiling = _largest;
+        CurrentSize = currentSize;
+        _maxSize = Math.Max(currentSize, maxSize);
+        _upperBound = _maxSize;
     }
 
     /// <summary>The largest confirmed size.</summary>
-    public int Current { get; private set; }
+    public int CurrentSize { get; private set; }
 
     /// <summary>Gets the next size to probe. Returns false while a probe is in flight or the search is paused or complete.</summary>
     public bool TryTakeProbe(TimeSpan now, out int size)
     {
         size = 0;
-        if (_probe != 0 || Current >= _largest || now < _pausedUntil)
+        if (_inFlightProbeSize != 0 || CurrentSize >= _maxSize || now < _pausedUntil)
             return false;
-        if (_ceiling - Current < Resolution && _ceiling < _largest)
+        if (_upperBound - CurrentSize < Resolution && _upperBound < _maxSize)
         {
             // The search has converged. After the pause, it restarts at the maximum size.
-            _ceiling = _largest;
+            _upperBound = _maxSize;
             _pausedUntil = now + SearchInterval;
             return false;
         }
-        _probe = _ceiling == _largest ? _largest : (Current + _ceiling + 1) / 2;
-        size = _probe;
+        _inFlightProbeSize = _upperBound == _maxSize ? _maxSize : (CurrentSize + _upperBound + 1) / 2;
+        size = _inFlightProbeSize;
         return true;
     }
 
     /// <summary>Adopts the size of an acknowledged probe.</summary>
     public void OnAcknowledged(int size)
     {
-        if (size != _probe)
+        if (size != _inFlightProbeSize)
             return; // stale: sent before a route change, or already declared lost
-        (_probe, _lostProbes) = (0, 0);
-        Current = size;
+        (_inFlightProbeSize, _lostProbeCount) = (0, 0);
+        CurrentSize = size;
     }
 
     /// <summary>Counts a lost probe, and lowers the search's upper bound after <see cref="MaxProbes"/> losses.</summary>
     public void OnLost(int size)
     {
-        if (size != _probe)
+        if (size != _inFlightProbeSize)
             return;
-        _probe = 0;
-        if (++_lostProbes < MaxProbes)
+        _inFlightProbeSize = 0;
+        if (++_lostProbeCount < MaxProbes)
             return;
-        _lostProbes = 0;
-        _ceiling = size - 1;
+        _lostProbeCount = 0;
+        _upperBound = size - 1;
     }
 
     /// <summary>Handles the OS rejecting a datagram as too large.</summary>
-    public void OnRefused(TimeSpan now, int size)
+    public void OnDatagramTooLarge(TimeSpan now, int size)
     {
-        if (size <= Current)
+        if (size <= CurrentSize)
         {
             OnBlackHole(now);
             return;
         }
-        (_probe, _lostProbes) = (0, 0);
-        _ceiling = Math.Min(_ceiling, size - 1);
+        (_inFlightProbeSize, _lostProbeCount) = (0, 0);
+        _upperBound = Math.Min(_upperBound, size - 1);
     }
 
     /// <summary>Falls back to the minimum size because large datagrams are being dropped.</summary>
     public void OnBlackHole(TimeSpan now)
     {
-        if (Current == PathState.MinDatagramSize)
+        if (CurrentSize == PathState.MinDatagramSize)
             return;
-        Current = PathState.MinDatagramSize;
-        (_probe, _lostProbes) = (0, 0);
-        _ceiling = _largest;
+        CurrentSize = PathState.MinDatagramSize;
+        (_inFlightProbeSize, _lostProbeCount) = (0, 0);
+        _upperBound = _maxSize;
         _pausedUntil = now + BlackHoleCooldown;
     }
 }

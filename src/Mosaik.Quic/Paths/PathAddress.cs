@@ -13,12 +13,12 @@ namespace Mosaik.Quic.Paths;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PathAddress : IEquatable<PathAddress>
 {
-    public PathAddress(IPEndPoint remote, IPAddress? local = null, int dedicatedSocket = 0)
+    public PathAddress(IPEndPoint remote, IPAddress? local = null, int dedicatedSocketId = 0)
     {
         ArgumentNullException.ThrowIfNull(remote);
         Remote = remote.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port) : remote;
         Local = local is { IsIPv4MappedToIPv6: true } ? local.MapToIPv4() : local;
-        DedicatedSocket = dedicatedSocket;
+        DedicatedSocketId = dedicatedSocketId;
     }
 
     /// <summary>The peer's address and port.</summary>
@@ -31,10 +31,10 @@ internal readonly record struct PathAddress : IEquatable<PathAddress>
     /// The id of a socket dedicated to one outgoing connection, or 0 for a shared socket. A dedicated socket accepts no incoming
     /// connections, because it is closed together with the outgoing connection.
     /// </summary>
-    public int DedicatedSocket { get; }
+    public int DedicatedSocketId { get; }
 
     /// <summary>The 1-based index of the endpoint's shared socket; 0 if unknown.</summary>
-    public int SharedSocket { get; init; }
+    public int SharedSocketId { get; init; }
 
     /// <summary>
     /// Whether the paths are equal when the remote port is ignored. A port-only change usually indicates NAT rebinding, which does not
@@ -59,5 +59,5 @@ internal readonly record struct PathAddress : IEquatable<PathAddress>
 
     private bool HasSameLocal(in PathAddress other) =>
         (Local is null || other.Local is null || Local.Equals(other.Local))
-        && (SharedSocket == 0 || other.SharedSocket == 0 || SharedSocket == other.SharedSocket);
+        && (SharedSocketId == 0 || other.SharedSocketId == 0 || SharedSocketId == other.SharedSocketId);
 }

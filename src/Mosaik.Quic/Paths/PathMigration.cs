@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Paths;
 /// validating that address. The anti-amplification limit applies until validation succeeds. The last validated path is kept as the
 /// fallback, even if the address changes again. The server returns to the fallback if validation fails or a newer packet arrives on the
 /// fallback path. If only the port changes, the RTT and congestion state are kept (RFC 9000 §9.4). Changes beyond
-/// <see cref="MaxChangesPerSecond"/> are ignored.</para> <para>A client migrates only to an address that <see cref="PathTrial"/> has
+/// <see cref="MaxChangesPerSecond"/> are ignored.</para> <para>A client migrates only to an address that <see cref="CandidatePath"/> has
 /// validated, and starts with new RTT and congestion state. The client remembers the previous path so that it can accept delayed packets.
 /// If the client migrates back within <see cref="StateRetention"/>, it reuses the previous path's state.</para> <para>After a path change,
 /// the caller passes the RTT estimator and congestion controller of <see cref="Current"/> to
@@ -29,23 +29,23 @@ internal sealed class PathMigration
     public static readonly TimeSpan LatePacketWindow = TimeSpan.FromSeconds(3);
 
     private readonly RandomSource _random;
-    private readonly Func<int, CongestionController> _newController;
+    private readonly Func<int, CongestionController> _createController;
     private PathState? _fallback;
-    private PathState? _previous;
+    private PathState? _previousPath;
     private TimeSpan _migratedAt;
     private bool _mustChallengeFallback;
     private TimeSpan _rateWindowStart;
-    private int _changes;
+    private int _changeCount;
 
     /// <summary>Begins with the path of the handshake.</summary>
-    /// <param name="initial">The path in use.</param>
+    /// <param name="initialPath">The path in use.</param>
     /// <param name="random">Generates challenge data.</param>
-    /// <param name="newController">Creates a congestion controller for a datagram size.</param>
-    public PathMigration(PathState initial, RandomSource random, Func<int, CongestionController> newController)
+    /// <param name="createController">Creates a congestion controller for a datagram size.</param>
+    public PathMigration(PathState initialPath, RandomSource random, Func<int, CongestionController> createController)
     {
-        Current = initial;
+        Current = initialPath;
         _random = random;
-        _newController = newController;
+        _createController = createController;
     }
 
     /// <summary>The path packets are sent on.</summary>
@@ -57,7 +57,7 @@ internal sealed class PathMigration
     /// <summary>
     /// Whether the address belongs to the fallback path or the previous path. Delayed packets can still arrive from such an address.
     /// </summary>
-    public bool IsPreviousAddress(in PathAddress address) => address == _fallback?.Address || address == _previous?.Address;
+    public bool IsPreviousAddress(in PathAddress address) => address == _fallback?.Address || address == _previousPath?.Address;
 
     /// <summary>Whether a client has migrated within the last <see cref="LatePacketWindow"/>.</summary>
     public bool HasJustMigrated(TimeSpan now) => now - _migratedAt < LatePacketWindow;
@@ -67,12 +67,12 @@ internal sealed class PathMigration
     /// </summary>
     public void MigrateTo(TimeSpan now, in PathAddress to, TimeSpan roundTrip)
     {
-        var old = Current;
+        var oldPath = Current;
         // Use roundTrip as the initial RTT estimate but not as an RTT sample, because the response may have been delayed (RFC 9002 §6.2.2).
-        Current = _previous is not null && to.IsSamePath(_previous.Address) && now - _migratedAt < StateRetention
-            ? _previous
-            : new PathState(to, validated: true, _random, new RttEstimator(roundTrip), _newController(PathState.MinDatagramSize));
-        (_previous, _migratedAt) = (old, now);
+        Current = _previousPath is not null && to.IsSamePath(_previousPath.Address) && now - _migratedAt < StateRetention
+            ? _previousPath
+            : new PathState(to, isValidated: true, _random, new RttEstimator(roundTrip), _createController(PathState.MinDatagramSize));
+        (_previousPath, _migratedAt) = (oldPath, now);
     }
 
     /// <summary>Follows the source address of the newest non-probing packet. Returns true if the path changed.</summary>
@@ -82,26 +82,26 @@ internal sealed class PathMigration
             return false;
         if (_fallback is not null && to.IsSamePath(_fallback.Address))
         {
-            if (!TryCountChange(now))
+            if (!TryAcquireChangePermit(now))
                 return false;
             Current = _fallback;
             _fallback = null;
             return true;
         }
-        if (!TryCountChange(now))
+        if (!TryAcquireChangePermit(now))
             return false;
 
         // If the peer migrates again before validation completes, follow it but keep the original fallback.
-        var old = _fallback ?? Current;
-        var sameHost = to.HasSameHost(old.Address);
+        var oldPath = _fallback ?? Current;
+        var sameHost = to.HasSameHost(oldPath.Address);
         Current = new PathState(
             to,
-            validated: old.IsValidated && to == old.Address,   // only our local address changed
+            isValidated: oldPath.IsValidated && to == oldPath.Address,   // only our local address changed
             _random,
-            sameHost ? old.Rtt : new RttEstimator(),
-            sameHost ? old.Congestion : _newController(PathState.MinDatagramSize));
+            sameHost ? oldPath.Rtt : new RttEstimator(),
+            sameHost ? oldPath.Congestion : _createController(PathState.MinDatagramSize));
         Current.BeginValidation(now, probeTimeout);
-        _fallback = old;
+        _fallback = oldPath;
         _mustChallengeFallback = true;
         return true;
     }
@@ -127,7 +127,7 @@ internal sealed class PathMigration
             return false;
         if (Current.IsValidating || _fallback is null)
             return true;
-        _previous = _fallback;
+        _previousPath = _fallback;
         _fallback = null;
         return true;
     }
@@ -139,7 +139,7 @@ internal sealed class PathMigration
     public bool OnTimeout(TimeSpan now)
     {
         Current.OnTimeout(now);
-        _mustChallengeFallback |= Current.HasChallenge;
+        _mustChallengeFallback |= Current.HasPendingChallenge;
         if (!Current.ValidationFailed || _fallback is null)
             return false;
         Current = _fallback;
@@ -147,16 +147,16 @@ internal sealed class PathMigration
         return true;
     }
 
-    private bool TryCountChange(TimeSpan now)
+    private bool TryAcquireChangePermit(TimeSpan now)
     {
-        if (_changes == 0 || now - _rateWindowStart >= TimeSpan.FromSeconds(1))
+        if (_changeCount == 0 || now - _rateWindowStart >= TimeSpan.FromSeconds(1))
         {
             _rateWindowStart = now;
-            _changes = 0;
+            _changeCount = 0;
         }
-        if (_changes == MaxChangesPerSecond)
+        if (_changeCount == MaxChangesPerSecond)
             return false;
-        _changes++;
+        _changeCount++;
         return true;
     }
 }

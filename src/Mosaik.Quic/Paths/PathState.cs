@@ -21,26 +21,26 @@ internal sealed class PathState
     public const int MaxOutstandingChallenges = 3;
 
     /// <summary>The datagram size that every path must support (RFC 9000 §14).</summary>
-    public const int MinDatagramSize = CongestionController.SmallestDatagramSize;
+    public const int MinDatagramSize = CongestionController.MinDatagramSize;
 
     private readonly RandomSource _random;
     private readonly (ulong Data, bool IsFullSize)[] _challenges = new (ulong, bool)[MaxOutstandingChallenges];
     private int _challengeCount;
     private bool _challengePending;
     private TimeSpan _challengeInterval;
-    private TimeSpan _validationEnds;
-    private TimeSpan _nextChallenge;
-    private long _received;
-    private long _sent;
+    private TimeSpan _validationDeadline;
+    private TimeSpan _nextChallengeAt;
+    private long _bytesReceived;
+    private long _bytesSent;
 
     /// <summary>
-    /// Creates a path. Set <paramref name="validated"/> if the address needs no validation, such as the server address that a client
+    /// Creates a path. Set <paramref name="isValidated"/> if the address needs no validation, such as the server address that a client
     /// connects to.
     /// </summary>
-    public PathState(in PathAddress address, bool validated, RandomSource random, RttEstimator rtt, CongestionController congestion)
+    public PathState(in PathAddress address, bool isValidated, RandomSource random, RttEstimator rtt, CongestionController congestion)
     {
         Address = address;
-        IsValidated = validated;
+        IsValidated = isValidated;
         Rtt = rtt;
         Congestion = congestion;
         _random = random;
@@ -66,21 +66,21 @@ internal sealed class PathState
     public bool ValidationFailed { get; private set; }
 
     /// <summary>Bytes that may be sent; <see cref="long.MaxValue"/> when the address is validated.</summary>
-    public long SendAllowance => IsValidated ? long.MaxValue : Math.Max(0, _received * AmplificationFactor - _sent);
+    public long SendAllowance => IsValidated ? long.MaxValue : Math.Max(0, _bytesReceived * AmplificationFactor - _bytesSent);
 
     /// <summary>Whether the allowance is less than a full datagram, which suspends the probe timer (RFC 9002 §6.2.2.1).</summary>
     public bool IsAmplificationLimited => SendAllowance < MaxDatagramSize;
 
-    public bool HasChallenge => _challengePending;
+    public bool HasPendingChallenge => _challengePending;
 
     /// <summary>When <see cref="OnTimeout"/> must be called, or null.</summary>
-    public TimeSpan? NextTimeout => IsValidating ? (_nextChallenge < _validationEnds ? _nextChallenge : _validationEnds) : null;
+    public TimeSpan? NextTimeout => IsValidating ? (_nextChallengeAt < _validationDeadline ? _nextChallengeAt : _validationDeadline) : null;
 
     /// <summary>Increases the send allowance for a received datagram that contains at least one packet of this connection.</summary>
-    public void OnDatagramReceived(int bytes) => _received += bytes;
+    public void OnDatagramReceived(int bytes) => _bytesReceived += bytes;
 
     /// <summary>Charges a datagram against the allowance.</summary>
-    public void OnDatagramSent(int bytes) => _sent += bytes;
+    public void OnDatagramSent(int bytes) => _bytesSent += bytes;
 
     /// <summary>Marks the address as validated by a Handshake packet or a token.</summary>
     public void OnPeerAddressValidated()
@@ -97,10 +97,10 @@ internal sealed class PathState
         if (IsValidating)
             return;
         // At least the initial probe timeout: the new path may be slower than the old one (RFC 9000 §8.2.4).
-        var initial = RttEstimator.Initial * 3;
-        _challengeInterval = probeTimeout > initial ? probeTimeout : initial;
-        _validationEnds = now + _challengeInterval * 3;
-        _nextChallenge = now + _challengeInterval;
+        var initialTimeout = RttEstimator.InitialRtt * 3;
+        _challengeInterval = probeTimeout > initialTimeout ? probeTimeout : initialTimeout;
+        _validationDeadline = now + _challengeInterval * 3;
+        _nextChallengeAt = now + _challengeInterval;
         _challengeCount = 0;
         _challengePending = true;
         ValidationFailed = false;
@@ -146,22 +146,22 @@ internal sealed class PathState
     {
         if (!IsValidating)
             return;
-        if (now >= _validationEnds)
+        if (now >= _validationDeadline)
         {
             EndValidation();
             ValidationFailed = true;
         }
-        else if (now >= _nextChallenge)
+        else if (now >= _nextChallengeAt)
         {
             _challengePending = true;
-            _nextChallenge = now + _challengeInterval;
+            _nextChallengeAt = now + _challengeInterval;
         }
     }
 
     private int IndexOfChallenge(ulong data)
     {
-        var known = Math.Min(_challengeCount, MaxOutstandingChallenges);
-        for (var i = 0; i < known; i++)
+        var outstandingCount = Math.Min(_challengeCount, MaxOutstandingChallenges);
+        for (var i = 0; i < outstandingCount; i++)
         {
             if (_challenges[i].Data == data)
                 return i;

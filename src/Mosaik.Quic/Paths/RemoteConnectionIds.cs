@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Paths;
 /// <remarks>
 /// <para>Ids are used in sequence number order. An id is retired on arrival if an id with a higher sequence number has already been used.
 /// For a NEW_CONNECTION_ID frame, the id is stored first, then retire_prior_to is applied, and finally the limits are checked. Exceeding
-/// <see cref="MaxActive"/> stored ids or <see cref="MaxRetirements"/> unacknowledged retirements causes CONNECTION_ID_LIMIT_ERROR
+/// <see cref="MaxActiveIds"/> stored ids or <see cref="MaxRetirements"/> unacknowledged retirements causes CONNECTION_ID_LIMIT_ERROR
 /// (CVE-2024-22189).</para> <para>Each remote address uses a different id, so that observers cannot link the paths (RFC 9000 §9.5).
 /// <see cref="TryReserve"/> reserves an id for an address, and <see cref="TryMigrate"/> makes that id the current id.</para> <para>Call
 /// <see cref="SetInitial"/> and <see cref="SetInitialResetToken"/> only during the handshake. <see cref="OnNewConnectionId"/> may change
@@ -18,33 +18,33 @@ namespace Mosaik.Quic.Paths;
 internal sealed class RemoteConnectionIds
 {
     /// <summary>Our active_connection_id_limit.</summary>
-    public const int MaxActive = 5;
+    public const int MaxActiveIds = 5;
 
     /// <summary>The limit on queued or unacknowledged retirements.</summary>
-    public const int MaxRetirements = 2 * MaxActive;
+    public const int MaxRetirements = 2 * MaxActiveIds;
 
     /// <summary>
     /// The limit on pending retirements that this side initiates. The remaining capacity lets the peer request the retirement of all ids at
     /// once.
     /// </summary>
-    private const int MaxLocalRetirements = MaxRetirements - MaxActive;
+    private const int MaxLocalRetirements = MaxRetirements - MaxActiveIds;
 
     // All ids except the current one, by ascending sequence number. One extra slot holds an id that exceeds the limit.
-    private readonly Entry[] _spares = new Entry[MaxActive];
-    private readonly Retirement[] _retirements = new Retirement[MaxRetirements + MaxActive + 1];
-    private readonly uint _path;
+    private readonly Entry[] _spares = new Entry[MaxActiveIds];
+    private readonly Retirement[] _retirements = new Retirement[MaxRetirements + MaxActiveIds + 1];
+    private readonly uint _pathId;
     private Entry _current;
     private int _spareCount;
-    private ulong _newestUsed;
+    private ulong _highestUsedSequence;
     private int _retirementCount;
-    private int _pending;
+    private int _unsentRetirementCount;
     private ulong _retirePriorTo;
 
     /// <summary>Starts with the first packet's id: a random id on a client, or the client's source id on a server.</summary>
-    public RemoteConnectionIds(in ConnectionId initial) => SetInitial(initial);
+    public RemoteConnectionIds(in ConnectionId initialId) => SetInitial(initialId);
 
     /// <summary>Starts empty, for an additional path. The first id to arrive becomes current.</summary>
-    public RemoteConnectionIds(uint path) => _path = path;
+    public RemoteConnectionIds(uint pathId) => _pathId = pathId;
 
     /// <summary>The destination id of outgoing packets.</summary>
     public ConnectionId Current => _current.Id;
@@ -60,7 +60,7 @@ internal sealed class RemoteConnectionIds
     /// <summary>RETIRE_CONNECTION_ID frames that are queued or not acknowledged.</summary>
     public int RetirementCount => _retirementCount;
 
-    public bool HasPendingFrames => _pending > 0;
+    public bool HasPendingFrames => _unsentRetirementCount > 0;
 
     /// <summary>Replaces the handshake's id with the source id of a Retry or of the peer's first packet.</summary>
     public void SetInitial(in ConnectionId id)
@@ -81,32 +81,32 @@ internal sealed class RemoteConnectionIds
     /// <returns>The error with which to close the connection, or null.</returns>
     public QuicError? OnNewConnectionId(ulong sequence, ulong retirePriorTo, in ConnectionId id, ReadOnlySpan<byte> resetToken)
     {
-        if (Current.IsEmpty && _path == 0)
+        if (Current.IsEmpty && _pathId == 0)
             return QuicError.ProtocolViolation;
         if (retirePriorTo > sequence || id.IsEmpty || resetToken.Length != StatelessResetToken.Length)
             return QuicError.FrameEncodingError;
-        var added = new Entry(sequence, id, new StatelessResetToken(resetToken), null);
+        var newEntry = new Entry(sequence, id, new StatelessResetToken(resetToken), null);
         if (Current.IsEmpty)
-            (_current, _newestUsed) = (added, sequence);
+            (_current, _highestUsedSequence) = (newEntry, sequence);
         var isKnown = sequence == CurrentSequence;
-        if (Conflicts(_current, added))
+        if (AreConflicting(_current, newEntry))
             return QuicError.ProtocolViolation;
-        foreach (ref readonly var known in _spares.AsSpan(0, _spareCount))
+        foreach (ref readonly var existingEntry in _spares.AsSpan(0, _spareCount))
         {
-            isKnown |= known.Sequence == sequence;
-            if (Conflicts(known, added))
+            isKnown |= existingEntry.Sequence == sequence;
+            if (AreConflicting(existingEntry, newEntry))
                 return QuicError.ProtocolViolation;
         }
 
-        var isObsolete = !isKnown && (sequence < _retirePriorTo || sequence <= _newestUsed);
+        var isObsolete = !isKnown && (sequence < _retirePriorTo || sequence <= _highestUsedSequence);
         if (!isKnown && !isObsolete)
-            Insert(added);
+            Insert(newEntry);
         if (retirePriorTo > _retirePriorTo)
             _retirePriorTo = retirePriorTo;
-        RetireOlder();
+        ApplyRetirePriorTo();
         if (isObsolete)
             Retire(sequence);
-        if (Count > MaxActive || _retirementCount > MaxRetirements)
+        if (Count > MaxActiveIds || _retirementCount > MaxRetirements)
             return QuicError.ConnectionIdLimitError;
         return null;
     }
@@ -114,11 +114,11 @@ internal sealed class RemoteConnectionIds
     /// <summary>Retires the current id and uses the next one, if there is one.</summary>
     public bool TrySwitch()
     {
-        var next = IndexFor(null);
+        var next = FindSpareIndex(null);
         if (next < 0 || _retirementCount >= MaxLocalRetirements)
             return false;
         Retire(_current.Sequence);
-        _current = Take(next);
+        _current = TakeSpare(next);
         return true;
     }
 
@@ -128,18 +128,18 @@ internal sealed class RemoteConnectionIds
     /// </summary>
     public bool TryReserve(IPEndPoint address, out ConnectionId id)
     {
-        var index = IndexFor(address);
+        var index = FindSpareIndex(address);
         if (index < 0)
         {
             // Retire one id at a time, because an unreachable peer would never replace them.
             if (_spareCount > 0 && _retirementCount == 0)
-                Retire(Take(0).Sequence);
+                Retire(TakeSpare(0).Sequence);
             id = default;
             return false;
         }
         ref var entry = ref _spares[index];
         entry = entry with { UsedFor = address };
-        _newestUsed = Math.Max(_newestUsed, entry.Sequence);
+        _highestUsedSequence = Math.Max(_highestUsedSequence, entry.Sequence);
         id = entry.Id;
         return true;
     }
@@ -147,7 +147,7 @@ internal sealed class RemoteConnectionIds
     /// <summary>Returns the id reserved for an address, or the current id.</summary>
     public ConnectionId UsedFor(IPEndPoint address)
     {
-        var index = IndexFor(address);
+        var index = FindSpareIndex(address);
         return index >= 0 && _spares[index].UsedFor is not null ? _spares[index].Id : Current;
     }
 
@@ -157,23 +157,23 @@ internal sealed class RemoteConnectionIds
     /// </summary>
     public bool TryMigrate(IPEndPoint from, IPEndPoint to)
     {
-        var index = IndexFor(to);
+        var index = FindSpareIndex(to);
         if (index < 0)
             return false;
         var previous = _current with { UsedFor = from };
-        _current = Take(index);
+        _current = TakeSpare(index);
         Insert(previous);
-        RetireOlder();
+        ApplyRetirePriorTo();
         return true;
     }
 
-    /// <summary>Retires the ids reserved for all addresses except <paramref name="kept"/>.</summary>
-    public void RetireReservedExcept(IPEndPoint? kept)
+    /// <summary>Retires the ids reserved for all addresses except <paramref name="excludedAddress"/>.</summary>
+    public void RetireReservedExcept(IPEndPoint? excludedAddress)
     {
         for (var i = _spareCount - 1; i >= 0 && _retirementCount < MaxLocalRetirements; i--)
         {
-            if (_spares[i].UsedFor is { } address && !address.Equals(kept))
-                Retire(Take(i).Sequence);
+            if (_spares[i].UsedFor is { } address && !address.Equals(excludedAddress))
+                Retire(TakeSpare(i).Sequence);
         }
     }
 
@@ -185,18 +185,18 @@ internal sealed class RemoteConnectionIds
         && datagram.Length >= StatelessResetToken.Length
         && token.FixedTimeEquals(datagram[^StatelessResetToken.Length..]);
 
-    public void WriteFrames(ref FrameWriter writer, ref SentFrameList sent)
+    public void WriteFrames(ref FrameWriter writer, ref SentFrameList sentFrames)
     {
-        for (var i = 0; i < _retirementCount && _pending > 0; i++)
+        for (var i = 0; i < _retirementCount && _unsentRetirementCount > 0; i++)
         {
             ref var retirement = ref _retirements[i];
             if (!retirement.MustSend)
                 continue;
-            if (!writer.TryWriteRetireConnectionId(retirement.Sequence, _path))
+            if (!writer.TryWriteRetireConnectionId(retirement.Sequence, _pathId))
                 return;
-            sent.Add(new SentFrame(SentFrameKind.RetireConnectionId, retirement.Sequence, _path));
+            sentFrames.Add(new SentFrame(SentFrameKind.RetireConnectionId, retirement.Sequence, _pathId));
             retirement = retirement with { MustSend = false };
-            _pending--;
+            _unsentRetirementCount--;
         }
     }
 
@@ -207,7 +207,7 @@ internal sealed class RemoteConnectionIds
         if (index < 0)
             return;
         if (_retirements[index].MustSend)
-            _pending--;
+            _unsentRetirementCount--;
         _retirements.AsSpan((index + 1).._retirementCount).CopyTo(_retirements.AsSpan(index));
         _retirementCount--;
     }
@@ -219,66 +219,66 @@ internal sealed class RemoteConnectionIds
         if (index < 0 || _retirements[index].MustSend)
             return;
         _retirements[index] = _retirements[index] with { MustSend = true };
-        _pending++;
+        _unsentRetirementCount++;
     }
 
     /// <summary>
     /// Whether two entries violate the rule that a sequence number maps to exactly one id and token (RFC 9000 §19.15). The token is
     /// optional for sequence number 0.
     /// </summary>
-    private static bool Conflicts(in Entry known, in Entry added)
+    private static bool AreConflicting(in Entry existingEntry, in Entry newEntry)
     {
-        var sameNumber = known.Sequence == added.Sequence;
-        return sameNumber != (known.Id == added.Id) || (sameNumber && known.Token is { } token && !token.Equals(added.Token.GetValueOrDefault()));
+        var sameNumber = existingEntry.Sequence == newEntry.Sequence;
+        return sameNumber != (existingEntry.Id == newEntry.Id) || (sameNumber && existingEntry.Token is { } token && !token.Equals(newEntry.Token.GetValueOrDefault()));
     }
 
     private void Insert(in Entry entry)
     {
-        var at = _spareCount;
-        while (at > 0 && _spares[at - 1].Sequence > entry.Sequence)
-            at--;
-        _spares.AsSpan(at.._spareCount).CopyTo(_spares.AsSpan(at + 1));
-        _spares[at] = entry;
+        var index = _spareCount;
+        while (index > 0 && _spares[index - 1].Sequence > entry.Sequence)
+            index--;
+        _spares.AsSpan(index.._spareCount).CopyTo(_spares.AsSpan(index + 1));
+        _spares[index] = entry;
         _spareCount++;
     }
 
     /// <summary>Removes a spare id in order to use or retire it.</summary>
-    private Entry Take(int index)
+    private Entry TakeSpare(int index)
     {
-        var taken = _spares[index];
+        var entry = _spares[index];
         _spares.AsSpan((index + 1).._spareCount).CopyTo(_spares.AsSpan(index));
         _spareCount--;
-        _newestUsed = Math.Max(_newestUsed, taken.Sequence);
-        return taken with { UsedFor = null };
+        _highestUsedSequence = Math.Max(_highestUsedSequence, entry.Sequence);
+        return entry with { UsedFor = null };
     }
 
     /// <summary>Finds the spare id reserved for an address, or else the first unreserved one; -1 if there is neither.</summary>
-    private int IndexFor(IPEndPoint? address)
+    private int FindSpareIndex(IPEndPoint? address)
     {
-        var unused = -1;
+        var unreservedIndex = -1;
         for (var i = _spareCount - 1; i >= 0; i--)
         {
             if (_spares[i].UsedFor is null)
-                unused = i;
+                unreservedIndex = i;
             else if (_spares[i].UsedFor!.Equals(address))
                 return i;
         }
-        return unused;
+        return unreservedIndex;
     }
 
     /// <summary>
     /// Retires the ids below retire_prior_to. The current id is kept until a replacement is available. A replacement can be missing if we
     /// have already retired the newer ids and the peer has not learned of that yet.
     /// </summary>
-    private void RetireOlder()
+    private void ApplyRetirePriorTo()
     {
         var isCurrentOld = _current.Sequence < _retirePriorTo && _spareCount > 0 && _spares[_spareCount - 1].Sequence >= _retirePriorTo;
         if (isCurrentOld)
             Retire(_current.Sequence);
         while (_spareCount > 0 && _spares[0].Sequence < _retirePriorTo)
-            Retire(Take(0).Sequence);
+            Retire(TakeSpare(0).Sequence);
         if (isCurrentOld)
-            _current = Take(Math.Max(0, IndexFor(null)));
+            _current = TakeSpare(Math.Max(0, FindSpareIndex(null)));
     }
 
     private void Retire(ulong sequence)
@@ -287,7 +287,7 @@ internal sealed class RemoteConnectionIds
         if (IndexOfRetirement(sequence) >= 0 || _retirementCount == _retirements.Length)
             return;
         _retirements[_retirementCount++] = new Retirement(sequence, MustSend: true);
-        _pending++;
+        _unsentRetirementCount++;
     }
 
     private int IndexOfRetirement(ulong sequence)

@@ -16,7 +16,7 @@ internal enum RetryTokenStatus
     /// The token was issued for another address. This is expected with iroh (Rust) clients, which send a copy of a packet from each of
     /// their addresses.
     /// </summary>
-    OtherAddress,
+    AddressMismatch,
 
     /// <summary>The token is missing or not in our format.</summary>
     Unknown,
@@ -31,7 +31,7 @@ internal enum RetryTokenStatus
 /// original destination id, and two MACs. Each MAC is the first 16 bytes of an HMAC-SHA256 over those two fields and the length-prefixed
 /// Retry source id. The second MAC also covers the client's address and port.</para> <para>The server stores nothing per token. A token is
 /// bound to the client's address and to both connection ids. It expires after 15 s or when the endpoint restarts. After a Retry, the client
-/// uses the Retry source id as its destination id, so pass the Initial packet's destination id to <see cref="Check"/>.</para>
+/// uses the Retry source id as its destination id, so pass the Initial packet's destination id to <see cref="Validate"/>.</para>
 /// </remarks>
 internal static class RetryToken
 {
@@ -62,7 +62,7 @@ internal static class RetryToken
     }
 
     /// <summary>Validates a token against the packet's destination id and source address.</summary>
-    public static RetryTokenStatus Check(
+    public static RetryTokenStatus Validate(
         ReadOnlySpan<byte> key,
         TimeSpan now,
         IPEndPoint client,
@@ -86,7 +86,7 @@ internal static class RetryToken
         }
         ComputeMac(key, content, client, retrySource, mac);
         if (!CryptographicOperations.FixedTimeEquals(mac, token[^MacLength..]))
-            return RetryTokenStatus.OtherAddress;
+            return RetryTokenStatus.AddressMismatch;
         originalDestination = new ConnectionId(content[HeaderLength..]);
         return RetryTokenStatus.Valid;
     }
@@ -105,9 +105,9 @@ internal static class RetryToken
             WriteAddress(client, input.Slice(position, AddressLength));
             position += AddressLength;
         }
-        Span<byte> full = stackalloc byte[HMACSHA256.HashSizeInBytes];
-        HMACSHA256.HashData(key, input[..position], full);
-        full[..MacLength].CopyTo(mac);
+        Span<byte> fullMac = stackalloc byte[HMACSHA256.HashSizeInBytes];
+        HMACSHA256.HashData(key, input[..position], fullMac);
+        fullMac[..MacLength].CopyTo(mac);
     }
 
     /// <summary>Writes IPv4 addresses as IPv4-mapped IPv6, so that both forms produce the same token.</summary>

@@ -19,7 +19,7 @@ internal sealed class AckPolicy
     /// The bytes required to trigger an ACK: half the minimum congestion window (RFC 9002 §7.2), so that a delayed ACK never blocks the
     /// sender.
     /// </summary>
-    public const int AckElicitingBytes = 1200;
+    public const int AckElicitingByteThreshold = 1200;
 
     /// <summary>The local max_ack_delay. It equals the protocol default, so the transport parameter is omitted.</summary>
     public static readonly TimeSpan MaxAckDelay = TimeSpan.FromMilliseconds(25);
@@ -28,13 +28,13 @@ internal sealed class AckPolicy
     /// A packet that arrives after this much idle time is acknowledged immediately. A second packet is unlikely to follow, so delaying the
     /// ACK would only add a timer wake-up.
     /// </summary>
-    public static readonly TimeSpan IdleAfter = TimeSpan.FromMilliseconds(200);
+    public static readonly TimeSpan IdleThreshold = TimeSpan.FromMilliseconds(200);
 
     private readonly bool _delaysAcks;
-    private int _unacknowledgedEliciting;
+    private int _pendingAckElicitingCount;
     private long _unacknowledgedBytes;
-    private bool _immediate;
-    private ulong? _largest;
+    private bool _isImmediateAckDue;
+    private ulong? _largestReceived;
     private TimeSpan _largestReceivedAt;
     private TimeSpan? _lastAckElicitingAt;
 
@@ -45,49 +45,49 @@ internal sealed class AckPolicy
     public TimeSpan? Deadline { get; private set; }
 
     /// <summary>Whether packets arrived that no ACK frame has reported yet.</summary>
-    public bool HasUnreported { get; private set; }
+    public bool HasUnreportedPackets { get; private set; }
 
     /// <summary>Whether an ack-eliciting packet has not been acknowledged yet. If so, any outgoing packet should include an ACK frame.</summary>
-    public bool IsPending => _unacknowledgedEliciting > 0;
+    public bool IsPending => _pendingAckElicitingCount > 0;
 
     /// <summary>Records an authenticated packet that is not a duplicate.</summary>
     public void OnPacketReceived(
         TimeSpan now, ulong packetNumber, int size, bool ackEliciting, bool congestionExperienced = false)
     {
-        var inOrder = _largest is null || packetNumber == _largest + 1;
-        HasUnreported = true;
-        if (_largest is null || packetNumber > _largest)
+        var inOrder = _largestReceived is null || packetNumber == _largestReceived + 1;
+        HasUnreportedPackets = true;
+        if (_largestReceived is null || packetNumber > _largestReceived)
         {
-            _largest = packetNumber;
+            _largestReceived = packetNumber;
             _largestReceivedAt = now;
         }
         if (!ackEliciting)
             return;
 
-        _unacknowledgedEliciting++;
+        _pendingAckElicitingCount++;
         _unacknowledgedBytes += size;
-        if (!_delaysAcks || !inOrder || congestionExperienced || now - _lastAckElicitingAt >= IdleAfter)
-            _immediate = true;
+        if (!_delaysAcks || !inOrder || congestionExperienced || now - _lastAckElicitingAt >= IdleThreshold)
+            _isImmediateAckDue = true;
         _lastAckElicitingAt = now;
         Deadline ??= now + MaxAckDelay;
     }
 
     /// <summary>Whether an ACK must be sent now, even in a packet of its own.</summary>
     public bool IsDue(TimeSpan now) =>
-        IsPending && (_immediate || now >= Deadline
-            || (_unacknowledgedEliciting >= AckElicitingThreshold && _unacknowledgedBytes >= AckElicitingBytes));
+        IsPending && (_isImmediateAckDue || now >= Deadline
+            || (_pendingAckElicitingCount >= AckElicitingThreshold && _unacknowledgedBytes >= AckElicitingByteThreshold));
 
     /// <summary>Returns the time since the highest-numbered packet arrived, which is the unscaled value of the ACK Delay field.</summary>
-    public TimeSpan AckDelay(TimeSpan now) =>
-        _largest is null || now < _largestReceivedAt ? TimeSpan.Zero : now - _largestReceivedAt;
+    public TimeSpan GetAckDelay(TimeSpan now) =>
+        _largestReceived is null || now < _largestReceivedAt ? TimeSpan.Zero : now - _largestReceivedAt;
 
     /// <summary>Records that an ACK frame for all received packets was written.</summary>
     public void OnAckSent()
     {
-        _unacknowledgedEliciting = 0;
+        _pendingAckElicitingCount = 0;
         _unacknowledgedBytes = 0;
-        _immediate = false;
-        HasUnreported = false;
+        _isImmediateAckDue = false;
+        HasUnreportedPackets = false;
         Deadline = null;
     }
 }

@@ -15,7 +15,7 @@ internal sealed class AckRanges
     public const int MaxRanges = 64;
 
     private readonly PacketNumberRange[] _ranges = new PacketNumberRange[MaxRanges];
-    private DuplicateWindow _window;
+    private DuplicateWindow _duplicateWindow;
     private int _count;
 
     public int Count => _count;
@@ -27,12 +27,12 @@ internal sealed class AckRanges
     public ReadOnlySpan<PacketNumberRange> NewestFirst => _ranges.AsSpan(0, _count);
 
     /// <summary>Whether a packet number was already received or is too old to be checked.</summary>
-    public bool IsDuplicate(ulong packetNumber) => _window.IsDuplicate(packetNumber);
+    public bool IsDuplicate(ulong packetNumber) => _duplicateWindow.IsDuplicate(packetNumber);
 
     /// <summary>Records a received packet. Returns false for a duplicate, which the caller must discard.</summary>
     public bool TryAdd(ulong packetNumber)
     {
-        if (!_window.TryAdd(packetNumber))
+        if (!_duplicateWindow.TryAdd(packetNumber))
             return false;
         if (Largest is null || packetNumber > Largest)
             Largest = packetNumber;
@@ -51,34 +51,34 @@ internal sealed class AckRanges
 
     private void Insert(ulong packetNumber)
     {
-        var at = 0;     // the first range that starts at or below the number
-        while (at < _count && _ranges[at].Smallest > packetNumber)
-            at++;
+        var index = 0;     // the first range that starts at or below the number
+        while (index < _count && _ranges[index].Smallest > packetNumber)
+            index++;
 
-        var joinsLower = at < _count && _ranges[at].Largest + 1 >= packetNumber;
-        var joinsUpper = at > 0 && _ranges[at - 1].Smallest == packetNumber + 1;
+        var joinsLower = index < _count && _ranges[index].Largest + 1 >= packetNumber;
+        var joinsUpper = index > 0 && _ranges[index - 1].Smallest == packetNumber + 1;
         if (joinsLower && joinsUpper)
         {
-            _ranges[at - 1] = new(_ranges[at].Smallest, _ranges[at - 1].Largest);
-            _ranges.AsSpan((at + 1).._count).CopyTo(_ranges.AsSpan(at));
+            _ranges[index - 1] = new(_ranges[index].Smallest, _ranges[index - 1].Largest);
+            _ranges.AsSpan((index + 1).._count).CopyTo(_ranges.AsSpan(index));
             _count--;
         }
         else if (joinsLower)
         {
-            _ranges[at] = _ranges[at] with { Largest = packetNumber };
+            _ranges[index] = _ranges[index] with { Largest = packetNumber };
         }
         else if (joinsUpper)
         {
-            _ranges[at - 1] = _ranges[at - 1] with { Smallest = packetNumber };
+            _ranges[index - 1] = _ranges[index - 1] with { Smallest = packetNumber };
         }
         else
         {
-            if (at == MaxRanges)
+            if (index == MaxRanges)
                 return;     // the array is full, and this would be its oldest range
-            var kept = Math.Min(_count, MaxRanges - 1);
-            _ranges.AsSpan(at..kept).CopyTo(_ranges.AsSpan(at + 1));
-            _ranges[at] = new(packetNumber, packetNumber);
-            _count = kept + 1;
+            var retainedCount = Math.Min(_count, MaxRanges - 1);
+            _ranges.AsSpan(index..retainedCount).CopyTo(_ranges.AsSpan(index + 1));
+            _ranges[index] = new(packetNumber, packetNumber);
+            _count = retainedCount + 1;
         }
     }
 }

@@ -13,19 +13,19 @@ internal struct DuplicateWindow
     /// <summary>The number of packet numbers tracked, counting back from the largest.</summary>
     public const int Size = 1024;
 
-    private const int Words = Size / 64;
+    private const int WordCount = Size / 64;
 
     private Bits _bits;      // bit (n mod Size) is set if n was received, for n in [_end - Size, _end)
-    private ulong _next;     // largest received + 1; 0 = none
+    private ulong _end;     // largest received + 1; 0 = none
 
     /// <summary>Whether the packet number was already received or is older than the window.</summary>
     public readonly bool IsDuplicate(ulong packetNumber)
     {
-        if (packetNumber >= _next)
+        if (packetNumber >= _end)
             return false;
-        if (_next - packetNumber > Size)
+        if (_end - packetNumber > Size)
             return true;
-        return (_bits[Word(packetNumber)] & Bit(packetNumber)) != 0;
+        return (_bits[GetWordIndex(packetNumber)] & GetBitMask(packetNumber)) != 0;
     }
 
     /// <summary>Marks a number as received; false when it was a duplicate.</summary>
@@ -33,33 +33,33 @@ internal struct DuplicateWindow
     {
         if (IsDuplicate(packetNumber))
             return false;
-        if (packetNumber >= _next)
+        if (packetNumber >= _end)
         {
             Advance(packetNumber + 1);
         }
-        _bits[Word(packetNumber)] |= Bit(packetNumber);
+        _bits[GetWordIndex(packetNumber)] |= GetBitMask(packetNumber);
         return true;
     }
 
-    private void Advance(ulong next)
+    private void Advance(ulong newEnd)
     {
-        if (next - _next >= Size)
+        if (newEnd - _end >= Size)
         {
             ((Span<ulong>)_bits).Clear();
         }
         else
         {
-            for (var n = _next; n < next; n++)
-                _bits[Word(n)] &= ~Bit(n);
+            for (var n = _end; n < newEnd; n++)
+                _bits[GetWordIndex(n)] &= ~GetBitMask(n);
         }
-        _next = next;
+        _end = newEnd;
     }
 
-    private static int Word(ulong packetNumber) => (int)(packetNumber / 64 % Words);
+    private static int GetWordIndex(ulong packetNumber) => (int)(packetNumber / 64 % WordCount);
 
-    private static ulong Bit(ulong packetNumber) => 1UL << (int)(packetNumber % 64);
+    private static ulong GetBitMask(ulong packetNumber) => 1UL << (int)(packetNumber % 64);
 
-    [InlineArray(Words)]
+    [InlineArray(WordCount)]
     private struct Bits
     {
         private ulong _first;

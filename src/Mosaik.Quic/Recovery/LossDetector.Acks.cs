@@ -5,15 +5,15 @@ namespace Mosaik.Quic.Recovery;
 
 internal sealed partial class LossDetector
 {
-    private readonly SpuriousLosses _spurious = new();
+    private readonly SpuriousLossDetector _spuriousLosses = new();
     private PacketSpace? _ackSpace;          // set between BeginAck and EndAck
     private ulong _ackLargest;
     private ulong _ackDelayField;
-    private ulong _ackBelow;                 // ranges must end below this number
-    private bool _ackedAny;
-    private bool _ackedEliciting;
-    private ulong _ackedMarked;              // acknowledged packets that were sent with an ECN mark
-    private bool _ackedMarkOnPath;              // whether any such packet was sent on the current path
+    private ulong _ackRangeLimit;                 // ranges must end below this number
+    private bool _hasNewlyAcked;
+    private bool _includesAckEliciting;
+    private ulong _ackedEcnCount;              // acknowledged packets that were sent with an ECN mark
+    private bool _hasAckedEcnOnPath;              // whether any such packet was sent on the current path
     private long _ackedBytes;                // bytes that may grow the congestion window
     private TimeSpan? _ackLargestSentAt;     // when the largest acknowledged packet was sent, if it is newly acknowledged
     private TimeSpan? _ackNewestSentAt;      // send time of this path's newest acknowledged packet
@@ -21,17 +21,17 @@ internal sealed partial class LossDetector
     /// <summary>Starts processing an ACK frame. After an error, the caller must close the connection.</summary>
     public QuicError? BeginAck(PacketSpaceId space, ulong largest, ulong ackDelay)
     {
-        var s = this[space];
-        if (largest >= s.NextPacketNumber)
+        var packetSpace = this[space];
+        if (largest >= packetSpace.NextPacketNumber)
             return QuicError.ProtocolViolation;
-        _ackSpace = s;
+        _ackSpace = packetSpace;
         _ackLargest = largest;
         _ackDelayField = ackDelay;
-        _ackBelow = largest + 1;
-        _ackedAny = false;
-        _ackedEliciting = false;
-        _ackedMarked = 0;
-        _ackedMarkOnPath = false;
+        _ackRangeLimit = largest + 1;
+        _hasNewlyAcked = false;
+        _includesAckEliciting = false;
+        _ackedEcnCount = 0;
+        _hasAckedEcnOnPath = false;
         _ackedBytes = 0;
         _ackLargestSentAt = null;
         _ackNewestSentAt = null;
@@ -39,26 +39,26 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>Processes one ACK range. Ranges must be passed newest first.</summary>
-    public QuicError? AckRange(ulong smallest, ulong largest)
+    public QuicError? ProcessAckRange(ulong smallest, ulong largest)
     {
-        var s = _ackSpace ?? throw new InvalidOperationException("BeginAck must be called first.");
-        if (smallest > largest || largest >= _ackBelow)
+        var packetSpace = _ackSpace ?? throw new InvalidOperationException("BeginAck must be called first.");
+        if (smallest > largest || largest >= _ackRangeLimit)
             return QuicError.FrameEncodingError;
-        _ackBelow = smallest;
-        if (s.CoversUnsent(smallest, largest))
+        _ackRangeLimit = smallest;
+        if (packetSpace.ContainsUnsent(smallest, largest))
             return QuicError.ProtocolViolation;
 
-        if (s.Id == PacketSpaceId.Application && _spurious.Remove(smallest, largest))
+        if (packetSpace.Id == PacketSpaceId.Application && _spuriousLosses.Remove(smallest, largest))
         {
             Congestion.UndoReduction();
             Congestion.Ecn.OnLossesUndone();
         }
-        var first = Math.Max(smallest, s.Sent.First);
-        var end = Math.Min(largest + 1, s.Sent.End);
-        for (var n = first; n < end; n++)
+        var first = Math.Max(smallest, packetSpace.Sent.FirstNumber);
+        var end = Math.Min(largest + 1, packetSpace.Sent.EndNumber);
+        for (var packetNumber = first; packetNumber < end; packetNumber++)
         {
-            if (s.Sent.IsOutstanding(n))
-                Acknowledge(s, n);
+            if (packetSpace.Sent.IsOutstanding(packetNumber))
+                OnPacketAcknowledged(packetSpace, packetNumber);
         }
         return null;
     }
@@ -66,77 +66,77 @@ internal sealed partial class LossDetector
     /// <summary>Finishes the frame: samples the RTT, detects losses, updates the congestion window and resets the probe timer.</summary>
     public void EndAck(TimeSpan now, EcnCounts? ecn = null)
     {
-        var s = _ackSpace ?? throw new InvalidOperationException("BeginAck must be called first.");
+        var packetSpace = _ackSpace ?? throw new InvalidOperationException("BeginAck must be called first.");
         _ackSpace = null;
-        var isNewest = s.LargestAcknowledged is null || _ackLargest > s.LargestAcknowledged;
+        var isNewest = packetSpace.LargestAcknowledged is null || _ackLargest > packetSpace.LargestAcknowledged;
         if (isNewest)
-            s.LargestAcknowledged = _ackLargest;
-        if (!_isServer && s.Id == PacketSpaceId.Handshake)
+            packetSpace.LargestAcknowledged = _ackLargest;
+        if (!_isServer && packetSpace.Id == PacketSpaceId.Handshake)
             _handshakeAckReceived = true;
-        if (!_ackedAny)
+        if (!_hasNewlyAcked)
             return;
 
         TimeSpan? sample = null;
-        if (_ackLargestSentAt is { } sentAt && _ackedEliciting)
+        if (_ackLargestSentAt is { } sentAt && _includesAckEliciting)
         {
             sample = now - sentAt;
-            Rtt.Update(now - sentAt, DecodeAckDelay(s.Id));
+            Rtt.Update(now - sentAt, DecodeAckDelay(packetSpace.Id));
             _firstSampleAt ??= now;
         }
         if (_ackNewestSentAt is { } newest)
-            BreakRunsOfOtherSpaces(s.Id, newest);
+            EndLossRunsInOtherSpaces(packetSpace.Id, newest);
 
-        var reduced = DetectLost(now, s);
+        var wasWindowReduced = DetectLostPackets(now, packetSpace);
         // Ignore the ECN counts in a reordered ACK frame, because they may be lower than the counts already processed.
-        if (isNewest && s.MarkedPackets > 0)
-            reduced |= OnEcnCounts(now, s, ecn ?? default);
+        if (isNewest && packetSpace.EcnMarkedPacketCount > 0)
+            wasWindowReduced |= OnEcnCounts(now, packetSpace, ecn ?? default);
         // Packets sent before a reduction must not grow the window (RFC 9002 §7.3.2).
-        if (_ackedBytes > 0 && !reduced && _ackNewestSentAt is { } newestSentAt)
+        if (_ackedBytes > 0 && !wasWindowReduced && _ackNewestSentAt is { } newestSentAt)
             Congestion.OnAcknowledged(now, newestSentAt, _ackedBytes, Rtt.Smoothed, sample);
         if (PeerCompletedAddressValidation)
             ProbeTimeoutCount = 0;
         SetTimer(now);
     }
 
-    private bool OnEcnCounts(TimeSpan now, PacketSpace s, in EcnCounts counts)
+    private bool OnEcnCounts(TimeSpan now, PacketSpace packetSpace, in EcnCounts counts)
     {
         var isCongested = Congestion.Ecn.OnAcknowledged(
-            _ackedMarked, _ackedMarkOnPath, s.MarkedPackets,
-            (s.Ecn.Ect0, s.Ecn.Ect1, s.Ecn.CongestionExperienced), (counts.Ect0, counts.Ect1, counts.CongestionExperienced));
-        s.Ecn = counts;
+            _ackedEcnCount, _hasAckedEcnOnPath, packetSpace.EcnMarkedPacketCount,
+            (packetSpace.PeerEcnCounts.Ect0, packetSpace.PeerEcnCounts.Ect1, packetSpace.PeerEcnCounts.CongestionExperienced), (counts.Ect0, counts.Ect1, counts.CongestionExperienced));
+        packetSpace.PeerEcnCounts = counts;
         if (!isCongested || _ackNewestSentAt is not { } sentAt || !Congestion.OnLost(now, sentAt, 0))
             return false;
         // ECN marks caused this reduction, so spurious losses in the same round must not undo it.
-        _spurious.Clear();
-        Congestion.KeepReduction();
+        _spuriousLosses.Clear();
+        Congestion.ConfirmReduction();
         return true;
     }
 
-    private void Acknowledge(PacketSpace s, ulong packetNumber)
+    private void OnPacketAcknowledged(PacketSpace packetSpace, ulong packetNumber)
     {
-        ref var packet = ref s.Sent[packetNumber];
-        _ackedAny = true;
-        _ackedEliciting |= packet.AckEliciting;
-        if (packet.IsMarked)
-            _ackedMarked++;
+        ref var packet = ref packetSpace.Sent[packetNumber];
+        _hasNewlyAcked = true;
+        _includesAckEliciting |= packet.IsAckEliciting;
+        if (packet.IsEcnMarked)
+            _ackedEcnCount++;
         if (ReferenceEquals(packet.Congestion, Congestion))
         {
-            _ackedMarkOnPath |= packet.IsMarked;
+            _hasAckedEcnOnPath |= packet.IsEcnMarked;
             if (packetNumber == _ackLargest)
                 _ackLargestSentAt = packet.TimeSent;
             if (_ackNewestSentAt is null || packet.TimeSent > _ackNewestSentAt)
                 _ackNewestSentAt = packet.TimeSent;
-            if (packet.InFlight && Congestion.MayGrow(packet.TimeSent))
+            if (packet.IsInFlight && Congestion.IsSentAfterReduction(packet.TimeSent))
                 _ackedBytes += packet.Size;
-            if (packet.Size > CongestionController.SmallestDatagramSize)
-                LargeLossRounds = 0;
+            if (packet.Size > CongestionController.MinDatagramSize)
+                LargePacketLossRounds = 0;
         }
         RemoveFromFlight(in packet);
         // All older packets are already acknowledged or lost, so this ACK ends the current run of losses.
-        if (packetNumber == s.Sent.First)
-            s.LossRun.Break();
-        _handler.OnFramesAcknowledged(s.Id, packet.Frames.AsSpan());
-        s.Sent.Resolve(packetNumber, SentPacketState.Acknowledged);
+        if (packetNumber == packetSpace.Sent.FirstNumber)
+            packetSpace.LossRun.Reset();
+        _handler.OnFramesAcknowledged(packetSpace.Id, packet.Frames.AsSpan());
+        packetSpace.Sent.Resolve(packetNumber, SentPacketState.Acknowledged);
     }
 
     private TimeSpan DecodeAckDelay(PacketSpaceId space)
@@ -151,85 +151,85 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>Declares packets lost, and returns whether the congestion window was reduced (RFC 9002 §A.10, §B.8).</summary>
-    private bool DetectLost(TimeSpan now, PacketSpace s)
+    private bool DetectLostPackets(TimeSpan now, PacketSpace packetSpace)
     {
-        s.LossTime = null;
-        if (s.LargestAcknowledged is not { } largestAcknowledged)
+        packetSpace.LossTime = null;
+        if (packetSpace.LargestAcknowledged is not { } largestAcknowledged)
             return false;
         var delay = Rtt.LossDelay;
         var newestLostSentAt = TimeSpan.MinValue;
         long lostBytes = 0;
-        var persistent = false;
-        var lostLarge = false;
-        var wasTesting = Congestion.Ecn.IsTesting;
+        var isPersistentCongestion = false;
+        var isLargePacketLost = false;
+        var wasTestingEcn = Congestion.Ecn.IsTesting;
 
         // Check packets from oldest to newest. Stop at the first packet that is not lost, because newer packets cannot be lost either.
-        while (s.Sent.Count > 0 && s.Sent.First < largestAcknowledged)
+        while (packetSpace.Sent.Count > 0 && packetSpace.Sent.FirstNumber < largestAcknowledged)
         {
-            var n = s.Sent.First;
-            ref var packet = ref s.Sent[n];
-            var lost = largestAcknowledged - n >= PacketThreshold || now - packet.TimeSent >= delay;
-            if (!lost)
+            var packetNumber = packetSpace.Sent.FirstNumber;
+            ref var packet = ref packetSpace.Sent[packetNumber];
+            var isLost = largestAcknowledged - packetNumber >= PacketThreshold || now - packet.TimeSent >= delay;
+            if (!isLost)
             {
-                s.LossTime = packet.TimeSent + delay;
+                packetSpace.LossTime = packet.TimeSent + delay;
                 break;
             }
             RemoveFromFlight(in packet);
-            if (packet.IsMarked)
+            if (packet.IsEcnMarked)
                 packet.Congestion?.Ecn.OnLost(now, packet.TimeSent);
             if (ReferenceEquals(packet.Congestion, Congestion) && !packet.IsMtuProbe)
             {
-                if (packet.InFlight)
+                if (packet.IsInFlight)
                 {
                     lostBytes += packet.Size;
-                    _spurious.Add(n);
+                    _spuriousLosses.Add(packetNumber);
                     newestLostSentAt = packet.TimeSent;
-                    lostLarge |= packet.Size > CongestionController.SmallestDatagramSize && packet.TimeSent >= _largeLossesSince;
+                    isLargePacketLost |= packet.Size > CongestionController.MinDatagramSize && packet.TimeSent >= _lastLargePacketLossAt;
                 }
-                if (packet.AckEliciting && packet.TimeSent > _firstSampleAt)
+                if (packet.IsAckEliciting && packet.TimeSent > _firstSampleAt)
                 {
-                    s.LossRun.Extend(packet.TimeSent);
-                    persistent |= s.LossRun.Duration > PersistentCongestionDuration;
+                    packetSpace.LossRun.Extend(packet.TimeSent);
+                    isPersistentCongestion |= packetSpace.LossRun.Duration > PersistentCongestionDuration;
                 }
             }
-            LostPackets++;
-            _handler.OnFramesLost(s.Id, packet.Frames.AsSpan());
-            s.Sent.Resolve(n, SentPacketState.Lost);
-            if (s.Sent.SkippedAcknowledgedPacket)
-                s.LossRun.Break();
+            LostPacketCount++;
+            _handler.OnFramesLost(packetSpace.Id, packet.Frames.AsSpan());
+            packetSpace.Sent.Resolve(packetNumber, SentPacketState.Lost);
+            if (packetSpace.Sent.SkippedAcknowledgedPacket)
+                packetSpace.LossRun.Reset();
         }
         if (lostBytes == 0)
             return false;
-        if (lostLarge)
+        if (isLargePacketLost)
             OnLargePacketLost(now);
-        var reduced = Congestion.OnLost(now, newestLostSentAt, lostBytes);
-        _spurious.EndBatch(reduced);
-        if (s.Id != PacketSpaceId.Application)
-            _spurious.Clear();      // only the application space tracks spurious losses
-        if (wasTesting && Congestion.Ecn.HasFailed)
+        var wasWindowReduced = Congestion.OnLost(now, newestLostSentAt, lostBytes);
+        _spuriousLosses.EndBatch(wasWindowReduced);
+        if (packetSpace.Id != PacketSpaceId.Application)
+            _spuriousLosses.Clear();      // only the application space tracks spurious losses
+        if (wasTestingEcn && Congestion.Ecn.HasFailed)
         {
             // The path dropped the packets because of their ECN marks, not because of congestion.
             Congestion.UndoReduction();
             return false;
         }
-        if (persistent)
+        if (isPersistentCongestion)
         {
             Congestion.OnPersistentCongestion();
-            Rtt.RestartMinimum();
-            s.LossRun.Break();
-            reduced = true;
+            Rtt.ResetMinimum();
+            packetSpace.LossRun.Reset();
+            wasWindowReduced = true;
         }
-        return reduced;
+        return wasWindowReduced;
     }
 
     private TimeSpan PersistentCongestionDuration => (Rtt.ProbeTimeoutBase + PeerMaxAckDelay) * PersistentCongestionThreshold;
 
-    private void BreakRunsOfOtherSpaces(PacketSpaceId space, TimeSpan timeSent)
+    private void EndLossRunsInOtherSpaces(PacketSpaceId space, TimeSpan timeSent)
     {
         foreach (var other in _spaces)
         {
             if (other.Id != space)
-                other.LossRun.BreakIfStartedBy(timeSent);
+                other.LossRun.ResetIfStartedAtOrBefore(timeSent);
         }
     }
 }

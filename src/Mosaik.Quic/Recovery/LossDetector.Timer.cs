@@ -4,7 +4,7 @@ namespace Mosaik.Quic.Recovery;
 
 internal sealed partial class LossDetector
 {
-    private TimeSpan PeriodWithBackoff(TimeSpan period) =>
+    private TimeSpan ApplyBackoff(TimeSpan period) =>
         TimeSpan.FromTicks(period.Ticks << Math.Min(ProbeTimeoutCount, MaxBackoffExponent));
 
     /// <summary>
@@ -15,37 +15,37 @@ internal sealed partial class LossDetector
 
     /// <summary>
     /// Handles the loss timer. Either declares packets lost by the time threshold, or requeues the oldest unacknowledged frames and sets
-    /// <see cref="PacketSpace.ProbesPending"/>. Does nothing before <see cref="NextTimeout"/>.
+    /// <see cref="PacketSpace.PendingProbeCount"/>. Does nothing before <see cref="NextTimeout"/>.
     /// </summary>
     public void OnTimeout(TimeSpan now)
     {
         if (NextTimeout is not { } deadline || now < deadline)
             return;
-        if (EarliestLossSpace() is { } lossSpace)
+        if (FindEarliestLossSpace() is { } lossSpace)
         {
-            DetectLost(now, lossSpace);
+            DetectLostPackets(now, lossSpace);
             SetTimer(now);
             return;
         }
 
         if (HasAckElicitingInFlight)
         {
-            if (Congestion.MaxDatagramSize > CongestionController.SmallestDatagramSize)
+            if (Congestion.MaxDatagramSize > CongestionController.MinDatagramSize)
                 OnLargePacketLost(now);
-            (_, var space) = ProbeTimeAndSpace(now);
+            (_, var space) = GetProbeTimeAndSpace(now);
             if (space is not null)
             {
-                Probe(space, ProbesPerTimeout);
+                QueueProbes(space, ProbesPerTimeout);
                 // Handshake data is sent in both Initial and Handshake packets. Probe both spaces, to recover in one round trip (RFC 9002
                 // §6.2.4).
                 if (space.Id == PacketSpaceId.Initial && _spaces[(int)PacketSpaceId.Handshake].Sent.AckElicitingCount > 0)
-                    Probe(_spaces[(int)PacketSpaceId.Handshake], 1);
+                    QueueProbes(_spaces[(int)PacketSpaceId.Handshake], 1);
             }
         }
         else
         {
             // Anti-deadlock probe: the server may be blocked by its amplification limit.
-            Probe(AntiDeadlockSpace, 1);
+            QueueProbes(AntiDeadlockSpace, 1);
         }
         ProbeTimeoutCount++;
         SetTimer(now);
@@ -58,7 +58,7 @@ internal sealed partial class LossDetector
     public void ProbeNow(TimeSpan now)
     {
         ProbeTimeoutCount = 0;
-        Probe(_spaces[(int)PacketSpaceId.Application], 1);
+        QueueProbes(_spaces[(int)PacketSpaceId.Application], 1);
         SetTimer(now);
     }
 
@@ -69,69 +69,69 @@ internal sealed partial class LossDetector
 
     private void OnLargePacketLost(TimeSpan now)
     {
-        LargeLossRounds++;
-        _largeLossesSince = now;
+        LargePacketLossRounds++;
+        _lastLargePacketLossAt = now;
     }
 
     private PacketSpace AntiDeadlockSpace => _spaces[(int)(HasHandshakeKeys ? PacketSpaceId.Handshake : PacketSpaceId.Initial)];
 
-    private void Probe(PacketSpace s, int packets)
+    private void QueueProbes(PacketSpace packetSpace, int packetCount)
     {
-        s.ProbesPending = packets;
-        Retransmit(s, packets);
+        packetSpace.PendingProbeCount = packetCount;
+        Retransmit(packetSpace, packetCount);
     }
 
-    private void Retransmit(PacketSpace s, int packets)
+    private void Retransmit(PacketSpace packetSpace, int packetCount)
     {
         // Remove the requeued frames from their packets. Each frame is then reported only once, and the next timeout moves on to later
         // packets.
-        for (var n = s.Sent.First; n < s.Sent.End && packets > 0; n++)
+        for (var packetNumber = packetSpace.Sent.FirstNumber; packetNumber < packetSpace.Sent.EndNumber && packetCount > 0; packetNumber++)
         {
-            if (!s.Sent.IsOutstanding(n))
+            if (!packetSpace.Sent.IsOutstanding(packetNumber))
                 continue;
-            ref var packet = ref s.Sent[n];
-            if (!packet.AckEliciting || packet.Frames.Count == 0)
+            ref var packet = ref packetSpace.Sent[packetNumber];
+            if (!packet.IsAckEliciting || packet.Frames.Count == 0)
                 continue;
-            _handler.OnFramesLost(s.Id, packet.Frames.AsSpan());
+            _handler.OnFramesLost(packetSpace.Id, packet.Frames.AsSpan());
             packet.Frames.Release();
-            packets--;
+            packetCount--;
         }
     }
 
-    private PacketSpace? EarliestLossSpace()
+    private PacketSpace? FindEarliestLossSpace()
     {
         PacketSpace? earliest = null;
-        foreach (var s in _spaces)
+        foreach (var packetSpace in _spaces)
         {
-            if (s.LossTime is not null && (earliest is null || s.LossTime < earliest.LossTime))
-                earliest = s;
+            if (packetSpace.LossTime is not null && (earliest is null || packetSpace.LossTime < earliest.LossTime))
+                earliest = packetSpace;
         }
         return earliest;
     }
 
-    private (TimeSpan? Time, PacketSpace? Space) ProbeTimeAndSpace(TimeSpan now)
+    private (TimeSpan? Time, PacketSpace? Space) GetProbeTimeAndSpace(TimeSpan now)
     {
         if (!HasAckElicitingInFlight)
-            return (now + PeriodWithBackoff(Rtt.ProbeTimeoutBase), AntiDeadlockSpace);
+            return (now + ApplyBackoff(Rtt.ProbeTimeoutBase), AntiDeadlockSpace);
         TimeSpan? time = null;
         PacketSpace? space = null;
-        foreach (var s in _spaces)
+        foreach (var packetSpace in _spaces)
         {
-            if (s.Sent.AckElicitingCount == 0)
+            if (packetSpace.Sent.AckElicitingCount == 0)
                 continue;
             var period = Rtt.ProbeTimeoutBase;
-            if (s.Id == PacketSpaceId.Application)
+            if (packetSpace.Id == PacketSpaceId.Application)
             {
                 // The peer may be unable to decrypt 1-RTT packets until the handshake is confirmed (RFC 9002 §6.2.1).
                 if (!IsHandshakeConfirmed)
                     break;
                 period += PeerMaxAckDelay;
             }
-            var t = s.TimeOfLastAckElicitingPacket + PeriodWithBackoff(period);
-            if (time is null || t < time)
+            var deadline = packetSpace.TimeOfLastAckElicitingPacket + ApplyBackoff(period);
+            if (time is null || deadline < time)
             {
-                time = t;
-                space = s;
+                time = deadline;
+                space = packetSpace;
             }
         }
         return (time, space);
@@ -145,10 +145,10 @@ internal sealed partial class LossDetector
 
     private TimeSpan? ComputeTimeout(TimeSpan now)
     {
-        if (EarliestLossSpace() is { } lossSpace)
+        if (FindEarliestLossSpace() is { } lossSpace)
             return lossSpace.LossTime;
         if (_amplificationLimited || (!HasAckElicitingInFlight && PeerCompletedAddressValidation))
             return null;
-        return ProbeTimeAndSpace(now).Time;
+        return GetProbeTimeAndSpace(now).Time;
     }
 }

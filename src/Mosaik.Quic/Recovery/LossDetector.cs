@@ -16,7 +16,7 @@ namespace Mosaik.Quic.Recovery;
 /// scaled by the peer's exponent, ignored outside the application space, and capped at max_ack_delay once the handshake is confirmed. An
 /// ACK resets the probe backoff only after the peer has validated our address. Discarding a packet number space always resets the
 /// backoff.</para> <para>Call <see cref="OnPacketSent"/> for each packet. For each ACK frame, call <see cref="BeginAck"/>,
-/// <see cref="AckRange"/> per range, then <see cref="EndAck"/>, and close the connection on any error. Call <see cref="OnTimeout"/> at
+/// <see cref="ProcessAckRange"/> per range, then <see cref="EndAck"/>, and close the connection on any error. Call <see cref="OnTimeout"/> at
 /// <see cref="NextTimeout"/>.</para> <para>Adaptive reordering thresholds are not implemented.</para>
 /// </remarks>
 internal sealed partial class LossDetector
@@ -40,7 +40,7 @@ internal sealed partial class LossDetector
     private readonly PacketSpace[] _spaces;
 
     private TimeSpan? _firstSampleAt;
-    private TimeSpan _largeLossesSince;
+    private TimeSpan _lastLargePacketLossAt;
     private int _ackDelayExponent = 3;
     private bool _handshakeAckReceived;
     private bool _amplificationLimited;
@@ -99,7 +99,7 @@ internal sealed partial class LossDetector
     /// The number of round trips in which datagrams larger than 1200 bytes were lost. Reset when such a datagram is acknowledged. Used to
     /// detect a reduced path MTU.
     /// </summary>
-    public int LargeLossRounds { get; private set; }
+    public int LargePacketLossRounds { get; private set; }
 
     /// <summary>The number of consecutive probe timeouts.</summary>
     public int ProbeTimeoutCount { get; private set; }
@@ -131,7 +131,7 @@ internal sealed partial class LossDetector
     public bool HasAckElicitingInFlight =>
         _spaces[0].Sent.AckElicitingCount + _spaces[1].Sent.AckElicitingCount + _spaces[2].Sent.AckElicitingCount > 0;
 
-    public ulong LostPackets { get; private set; }
+    public ulong LostPacketCount { get; private set; }
 
     public PacketSpace this[PacketSpaceId space] => _spaces[(int)space];
 
@@ -154,15 +154,15 @@ internal sealed partial class LossDetector
     public ulong OnPacketSent(
         TimeSpan now, PacketSpaceId space, int size, bool ackEliciting, bool inFlight, ref SentFrameList frames)
     {
-        var s = this[space];
-        if (s.IsDiscarded)
+        var packetSpace = this[space];
+        if (packetSpace.IsDiscarded)
             throw new InvalidOperationException("The packet number space was discarded.");
-        var packetNumber = s.TakePacketNumber(ackEliciting);
-        s.Sent.Add(packetNumber, now, size, ackEliciting, inFlight, Congestion, ref frames);
+        var packetNumber = packetSpace.TakePacketNumber(ackEliciting);
+        packetSpace.Sent.Add(packetNumber, now, size, ackEliciting, inFlight, Congestion, ref frames);
         if (IsEcnMarking)
         {
-            s.Sent[packetNumber].IsMarked = true;
-            s.MarkedPackets++;
+            packetSpace.Sent[packetNumber].IsEcnMarked = true;
+            packetSpace.EcnMarkedPacketCount++;
             Congestion.Ecn.OnSent();
         }
         if (inFlight)
@@ -170,9 +170,9 @@ internal sealed partial class LossDetector
             Congestion.OnPacketSent(now, size);
             if (ackEliciting)
             {
-                s.TimeOfLastAckElicitingPacket = now;
-                if (s.ProbesPending > 0)
-                    s.ProbesPending--;
+                packetSpace.TimeOfLastAckElicitingPacket = now;
+                if (packetSpace.PendingProbeCount > 0)
+                    packetSpace.PendingProbeCount--;
             }
             SetTimer(now);
         }
@@ -184,8 +184,8 @@ internal sealed partial class LossDetector
     /// </summary>
     public void OnOffPathPacketSent(TimeSpan now, int size, ref SentFrameList frames)
     {
-        var s = this[PacketSpaceId.Application];
-        s.Sent.Add(s.TakePacketNumber(ackEliciting: true), now, size, ackEliciting: false, inFlight: false, congestion: null, ref frames);
+        var packetSpace = this[PacketSpaceId.Application];
+        packetSpace.Sent.Add(packetSpace.TakePacketNumber(ackEliciting: true), now, size, ackEliciting: false, inFlight: false, congestion: null, ref frames);
     }
 
     /// <summary>Enables probe timeouts for the application space.</summary>
@@ -196,26 +196,26 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>Suspends the probe timer while the amplification limit blocks sending (RFC 9002 §6.2.2.1).</summary>
-    public void SetAmplificationLimited(TimeSpan now, bool limited)
+    public void SetAmplificationLimited(TimeSpan now, bool isLimited)
     {
-        if (_amplificationLimited == limited)
+        if (_amplificationLimited == isLimited)
             return;
-        _amplificationLimited = limited;
+        _amplificationLimited = isLimited;
         SetTimer(now);
     }
 
     /// <summary>Drops a space's packets, without declaring them lost, when its keys are discarded (RFC 9002 §6.4).</summary>
     public void DiscardSpace(TimeSpan now, PacketSpaceId space)
     {
-        var s = this[space];
-        if (s.IsDiscarded)
+        var packetSpace = this[space];
+        if (packetSpace.IsDiscarded)
             return;
-        RemoveAllFromFlight(s);
-        s.Sent.Clear();
-        s.IsDiscarded = true;
-        s.LossTime = null;
-        s.ProbesPending = 0;
-        s.Acks.OnAckSent();
+        RemoveAllFromFlight(packetSpace);
+        packetSpace.Sent.Clear();
+        packetSpace.IsDiscarded = true;
+        packetSpace.LossTime = null;
+        packetSpace.PendingProbeCount = 0;
+        packetSpace.Acks.OnAckSent();
         ProbeTimeoutCount = 0;
         SetTimer(now);
     }
@@ -226,16 +226,16 @@ internal sealed partial class LossDetector
     /// </summary>
     public void OnRetry(TimeSpan now)
     {
-        var s = this[PacketSpaceId.Initial];
-        RemoveAllFromFlight(s);
-        for (var n = s.Sent.First; n < s.Sent.End; n++)
+        var packetSpace = this[PacketSpaceId.Initial];
+        RemoveAllFromFlight(packetSpace);
+        for (var n = packetSpace.Sent.FirstNumber; n < packetSpace.Sent.EndNumber; n++)
         {
-            if (s.Sent.IsOutstanding(n))
-                _handler.OnFramesLost(s.Id, s.Sent[n].Frames.AsSpan());
+            if (packetSpace.Sent.IsOutstanding(n))
+                _handler.OnFramesLost(packetSpace.Id, packetSpace.Sent[n].Frames.AsSpan());
         }
-        s.Sent.Clear();
-        s.LossTime = null;
-        s.ProbesPending = 0;
+        packetSpace.Sent.Clear();
+        packetSpace.LossTime = null;
+        packetSpace.PendingProbeCount = 0;
         ProbeTimeoutCount = 0;
         SetTimer(now);
     }
@@ -252,10 +252,10 @@ internal sealed partial class LossDetector
         Congestion = congestion;
         _firstSampleAt = rtt.HasSample ? now : null;
         ProbeTimeoutCount = 0;
-        LargeLossRounds = 0;
-        _spurious.Clear();
-        foreach (var s in _spaces)
-            s.LossRun.Break();
+        LargePacketLossRounds = 0;
+        _spuriousLosses.Clear();
+        foreach (var packetSpace in _spaces)
+            packetSpace.LossRun.Reset();
         SetTimer(now);
     }
 
@@ -268,12 +268,12 @@ internal sealed partial class LossDetector
         SetTimer(now);
     }
 
-    private static void RemoveAllFromFlight(PacketSpace s)
+    private static void RemoveAllFromFlight(PacketSpace packetSpace)
     {
-        for (var n = s.Sent.First; n < s.Sent.End; n++)
+        for (var n = packetSpace.Sent.FirstNumber; n < packetSpace.Sent.EndNumber; n++)
         {
-            if (s.Sent.IsOutstanding(n))
-                RemoveFromFlight(in s.Sent[n]);
+            if (packetSpace.Sent.IsOutstanding(n))
+                RemoveFromFlight(in packetSpace.Sent[n]);
         }
     }
 
@@ -283,7 +283,7 @@ internal sealed partial class LossDetector
     /// </summary>
     private static void RemoveFromFlight(in SentPacket packet)
     {
-        if (packet.InFlight)
+        if (packet.IsInFlight)
             packet.Congestion?.OnPacketRemoved(packet.Size);
     }
 }

@@ -7,36 +7,36 @@ namespace Mosaik.Quic.Recovery;
 /// </remarks>
 internal struct LossRun
 {
-    private bool _active;
+    private bool _isActive;
 
     /// <summary>When the first ack-eliciting lost packet was sent.</summary>
-    public TimeSpan Start { get; private set; }
+    public TimeSpan FirstSentAt { get; private set; }
 
     /// <summary>When the last ack-eliciting lost packet was sent.</summary>
-    public TimeSpan End { get; private set; }
+    public TimeSpan LastSentAt { get; private set; }
 
-    public readonly TimeSpan Duration => _active ? End - Start : TimeSpan.Zero;
+    public readonly TimeSpan Duration => _isActive ? LastSentAt - FirstSentAt : TimeSpan.Zero;
 
     /// <summary>Adds a lost ack-eliciting packet.</summary>
     public void Extend(TimeSpan timeSent)
     {
-        if (!_active)
+        if (!_isActive)
         {
-            _active = true;
-            Start = timeSent;
+            _isActive = true;
+            FirstSentAt = timeSent;
         }
-        End = timeSent;
+        LastSentAt = timeSent;
     }
 
     /// <summary>Ends the run because a later packet in this space was acknowledged.</summary>
-    public void Break() => _active = false;
+    public void Reset() => _isActive = false;
 
     /// <summary>
-    /// Handles an acknowledged packet from another space: ends the run if that packet was sent at or after <see cref="Start"/>.
+    /// Handles an acknowledged packet from another space: ends the run if that packet was sent at or after <see cref="FirstSentAt"/>.
     /// </summary>
-    public void BreakIfStartedBy(TimeSpan timeSent)
+    public void ResetIfStartedAtOrBefore(TimeSpan timeSent)
     {
-        if (_active && timeSent >= Start)
-            _active = false;
+        if (_isActive && timeSent >= FirstSentAt)
+            _isActive = false;
     }
 }

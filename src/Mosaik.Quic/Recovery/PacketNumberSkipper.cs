@@ -10,41 +10,41 @@ internal sealed class PacketNumberSkipper
     private const ulong FirstInterval = 64;
 
     private readonly RandomSource _random;
-    private ulong[] _skipped = new ulong[4];
+    private ulong[] _skippedNumbers = new ulong[4];
     private int _count;
     private ulong _intervalEnd = FirstInterval;
-    private ulong _next;
+    private ulong _nextNumberToSkip;
 
     /// <summary>Chooses the first number to skip.</summary>
     public PacketNumberSkipper(RandomSource random)
     {
         _random = random;
-        _next = random.NextBelow(FirstInterval);
+        _nextNumberToSkip = random.NextBelow(FirstInterval);
     }
 
     /// <summary>The numbers skipped so far, ascending.</summary>
-    public ReadOnlySpan<ulong> Skipped => _skipped.AsSpan(0, _count);
+    public ReadOnlySpan<ulong> SkippedNumbers => _skippedNumbers.AsSpan(0, _count);
 
     /// <summary>Returns the first usable number at or above <paramref name="packetNumber"/>, and records any skipped numbers.</summary>
-    public ulong NextUsable(ulong packetNumber)
+    public ulong AdvancePastSkipped(ulong packetNumber)
     {
-        while (packetNumber == _next)
+        while (packetNumber == _nextNumberToSkip)
         {
-            if (_count == _skipped.Length)
-                Array.Resize(ref _skipped, _count * 2);
-            _skipped[_count++] = packetNumber++;
+            if (_count == _skippedNumbers.Length)
+                Array.Resize(ref _skippedNumbers, _count * 2);
+            _skippedNumbers[_count++] = packetNumber++;
             var start = _intervalEnd;
             _intervalEnd = start * 2;
-            _next = start + _random.NextBelow(_intervalEnd - start);
+            _nextNumberToSkip = start + _random.NextBelow(_intervalEnd - start);
         }
         return packetNumber;
     }
 
     public bool ContainsSkipped(ulong smallest, ulong largest)
     {
-        for (var i = _count - 1; i >= 0 && _skipped[i] >= smallest; i--)
+        for (var i = _count - 1; i >= 0 && _skippedNumbers[i] >= smallest; i--)
         {
-            if (_skipped[i] <= largest)
+            if (_skippedNumbers[i] <= largest)
                 return true;
         }
         return false;

@@ -13,7 +13,7 @@ internal sealed class PacketSpace
     public const int AckOnlyPacketsBeforePing = 32;
 
     private readonly PacketNumberSkipper? _skipper;
-    private int _ackOnlyInARow;
+    private int _consecutiveAckOnlyCount;
 
     /// <summary>Creates a space. It skips packet numbers if <paramref name="random"/> is given (1-RTT only).</summary>
     public PacketSpace(PacketSpaceId id, RandomSource? random = null)
@@ -23,7 +23,7 @@ internal sealed class PacketSpace
         if (random is not null)
         {
             _skipper = new PacketNumberSkipper(random);
-            NextPacketNumber = _skipper.NextUsable(0);
+            NextPacketNumber = _skipper.AdvancePastSkipped(0);
         }
     }
 
@@ -44,16 +44,16 @@ internal sealed class PacketSpace
     public ulong? LargestAcknowledged { get; internal set; }
 
     /// <summary>The latest ECN counts that the peer reported.</summary>
-    public EcnCounts Ecn { get; internal set; }
+    public EcnCounts PeerEcnCounts { get; internal set; }
 
     /// <summary>The ECN counts of received packets, reported in our ACK frames.</summary>
-    public EcnCounts ReceivedMarks { get; private set; }
+    public EcnCounts ReceivedEcnCounts { get; private set; }
 
     /// <summary>The number of packets sent with an ECN mark.</summary>
-    internal ulong MarkedPackets { get; set; }
+    internal ulong EcnMarkedPacketCount { get; set; }
 
     /// <summary>Ack-eliciting packets to send now regardless of the congestion window (RFC 9002 §6.2.4).</summary>
-    public int ProbesPending { get; internal set; }
+    public int PendingProbeCount { get; internal set; }
 
     /// <summary>Whether the keys and state were discarded, so that the space no longer sends or receives.</summary>
     public bool IsDiscarded { get; internal set; }
@@ -71,21 +71,21 @@ internal sealed class PacketSpace
     /// Whether to add a PING to an ACK-only packet. Without the PING, the peer would never acknowledge our ACK frames, and old ranges could
     /// never be removed from <see cref="Received"/> (RFC 9000 §13.2.4).
     /// </summary>
-    public bool ShouldElicitAck => _ackOnlyInARow >= AckOnlyPacketsBeforePing;
+    public bool ShouldElicitAck => _consecutiveAckOnlyCount >= AckOnlyPacketsBeforePing;
 
-    internal ReadOnlySpan<ulong> SkippedNumbers => _skipper is null ? [] : _skipper.Skipped;
+    internal ReadOnlySpan<ulong> SkippedNumbers => _skipper is null ? [] : _skipper.SkippedNumbers;
 
     /// <summary>Updates the ECN counts and the ACK policy after a packet's frames have been processed.</summary>
     public void OnPacketReceived(
         TimeSpan now, ulong packetNumber, int size, bool ackEliciting, Ecn ecn = Quic.Ecn.NotEct)
     {
-        var marks = ReceivedMarks;
-        ReceivedMarks = ecn switch
+        var counts = ReceivedEcnCounts;
+        ReceivedEcnCounts = ecn switch
         {
-            Quic.Ecn.Ect0 => marks with { Ect0 = marks.Ect0 + 1 },
-            Quic.Ecn.Ect1 => marks with { Ect1 = marks.Ect1 + 1 },
-            Quic.Ecn.Ce => marks with { CongestionExperienced = marks.CongestionExperienced + 1 },
-            _ => marks,
+            Quic.Ecn.Ect0 => counts with { Ect0 = counts.Ect0 + 1 },
+            Quic.Ecn.Ect1 => counts with { Ect1 = counts.Ect1 + 1 },
+            Quic.Ecn.Ce => counts with { CongestionExperienced = counts.CongestionExperienced + 1 },
+            _ => counts,
         };
         Acks.OnPacketReceived(now, packetNumber, size, ackEliciting, ecn == Quic.Ecn.Ce);
     }
@@ -93,13 +93,13 @@ internal sealed class PacketSpace
     /// <summary>Returns <see cref="NextPacketNumber"/> and advances it.</summary>
     internal ulong TakePacketNumber(bool ackEliciting)
     {
-        var taken = NextPacketNumber;
-        NextPacketNumber = _skipper is null ? taken + 1 : _skipper.NextUsable(taken + 1);
-        _ackOnlyInARow = ackEliciting ? 0 : _ackOnlyInARow + 1;
-        return taken;
+        var packetNumber = NextPacketNumber;
+        NextPacketNumber = _skipper is null ? packetNumber + 1 : _skipper.AdvancePastSkipped(packetNumber + 1);
+        _consecutiveAckOnlyCount = ackEliciting ? 0 : _consecutiveAckOnlyCount + 1;
+        return packetNumber;
     }
 
     /// <summary>Whether a range contains a number that was never sent.</summary>
-    internal bool CoversUnsent(ulong smallest, ulong largest) =>
+    internal bool ContainsUnsent(ulong smallest, ulong largest) =>
         largest >= NextPacketNumber || (_skipper is not null && _skipper.ContainsSkipped(smallest, largest));
 }

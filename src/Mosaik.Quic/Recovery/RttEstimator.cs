@@ -9,17 +9,17 @@ namespace Mosaik.Quic.Recovery;
 internal sealed class RttEstimator
 {
     /// <summary>The estimate before the first sample (RFC 9002 §6.2.2).</summary>
-    public static readonly TimeSpan Initial = TimeSpan.FromMilliseconds(333);
+    public static readonly TimeSpan InitialRtt = TimeSpan.FromMilliseconds(333);
 
     /// <summary>The assumed precision of timers (RFC 9002 §6.1.2).</summary>
     public static readonly TimeSpan Granularity = TimeSpan.FromMilliseconds(1);
 
     /// <summary>Creates an estimator with no samples.</summary>
-    /// <param name="initial">The round-trip time assumed until the first sample; <see cref="Initial"/> if not
+    /// <param name="initialRtt">The round-trip time assumed until the first sample; <see cref="InitialRtt"/> if not
     /// given.</param>
-    public RttEstimator(TimeSpan? initial = null)
+    public RttEstimator(TimeSpan? initialRtt = null)
     {
-        Smoothed = initial ?? Initial;
+        Smoothed = initialRtt ?? InitialRtt;
         Variation = Smoothed / 2;
     }
 
@@ -29,7 +29,7 @@ internal sealed class RttEstimator
     public TimeSpan Latest { get; private set; }
 
     /// <summary>
-    /// The smallest sample since the path was created or <see cref="RestartMinimum"/> was called. Zero before the first sample.
+    /// The smallest sample since the path was created or <see cref="ResetMinimum"/> was called. Zero before the first sample.
     /// </summary>
     public TimeSpan Min { get; private set; }
 
@@ -67,14 +67,14 @@ internal sealed class RttEstimator
         }
         if (Latest < Min)
             Min = Latest;
-        var adjusted = Latest - Min >= ackDelay ? Latest - ackDelay : Latest;
-        var deviation = (Smoothed - adjusted).Duration();
+        var adjustedRtt = Latest - Min >= ackDelay ? Latest - ackDelay : Latest;
+        var deviation = (Smoothed - adjustedRtt).Duration();
         Variation = TimeSpan.FromTicks((Variation.Ticks * 3 + deviation.Ticks) / 4);
-        Smoothed = TimeSpan.FromTicks((Smoothed.Ticks * 7 + adjusted.Ticks) / 8);
+        Smoothed = TimeSpan.FromTicks((Smoothed.Ticks * 7 + adjustedRtt.Ticks) / 8);
     }
 
     /// <summary>Resets the minimum, which may be outdated after persistent congestion (RFC 9002 §5.2).</summary>
-    public void RestartMinimum() => Min = Latest;
+    public void ResetMinimum() => Min = Latest;
 
     private static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
 }

@@ -50,12 +50,12 @@ internal struct SentFrameList
     }
 
     /// <summary>Moves the frames to an empty list and leaves this list empty. Copies only the used slots.</summary>
-    public void MoveTo(ref SentFrameList other)
+    public void MoveTo(ref SentFrameList destination)
     {
         if (_overflow is null)
-            ((ReadOnlySpan<SentFrame>)_inline)[.._count].CopyTo(other._inline);
-        other._overflow = _overflow;
-        other._count = _count;
+            ((ReadOnlySpan<SentFrame>)_inline)[.._count].CopyTo(destination._inline);
+        destination._overflow = _overflow;
+        destination._count = _count;
         _overflow = null;
         _count = 0;
     }
@@ -73,11 +73,11 @@ internal struct SentFrameList
 
     private void Grow()
     {
-        var larger = SentFramePool.Rent(Math.Max(SentFramePool.ArrayLength, _count * 2));
-        AsSpan().CopyTo(larger);
+        var newArray = SentFramePool.Rent(Math.Max(SentFramePool.ArrayLength, _count * 2));
+        AsSpan().CopyTo(newArray);
         if (_overflow is not null)
             SentFramePool.Return(_overflow);
-        _overflow = larger;
+        _overflow = newArray;
     }
 
     [InlineArray(InlineCapacity)]

@@ -32,14 +32,14 @@ internal struct SentPacket
 
     public SentPacketState State;
 
-    public bool AckEliciting;
+    public bool IsAckEliciting;
 
     /// <summary>Whether the packet is an MTU probe, whose loss does not indicate congestion (RFC 9000 §14.4).</summary>
     public readonly bool IsMtuProbe => Frames.Count == 1 && Frames[0].Kind == SentFrameKind.MtuProbe;
 
     /// <summary>Whether the packet was marked as ECN-capable.</summary>
-    public bool IsMarked;
+    public bool IsEcnMarked;
 
     /// <summary>Whether the packet counts toward bytes in flight: it is ack-eliciting or padded.</summary>
-    public bool InFlight;
+    public bool IsInFlight;
 }

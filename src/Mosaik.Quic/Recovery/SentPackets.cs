@@ -5,8 +5,8 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>The sent packets of one space that are neither acknowledged nor lost.</summary>
 /// <remarks>
-/// <para>Packets are stored in a ring buffer that is indexed by packet number, from the oldest outstanding packet (<see cref="First"/>) to
-/// <see cref="End"/>. A packet is <em>resolved</em> when it is acknowledged or declared lost. A packet that is resolved out of order
+/// <para>Packets are stored in a ring buffer that is indexed by packet number, from the oldest outstanding packet (<see cref="FirstNumber"/>) to
+/// <see cref="EndNumber"/>. A packet is <em>resolved</em> when it is acknowledged or declared lost. A packet that is resolved out of order
 /// remains as a tombstone until all earlier packets are resolved. Loss detection soon resolves those earlier packets, so there are few
 /// tombstones, and the cost of an ACK range is proportional to the number of newly acknowledged packets. The ring doubles when full, and
 /// <see cref="Trim"/> releases its memory.</para> <para>If the ring is full and its oldest packet is ACK-only, that packet is evicted
@@ -20,11 +20,11 @@ internal sealed class SentPackets
 
     private SentPacket[] _ring = [];
 
-    /// <summary>The oldest outstanding number, or <see cref="End"/>.</summary>
-    public ulong First { get; private set; }
+    /// <summary>The oldest outstanding number, or <see cref="EndNumber"/>.</summary>
+    public ulong FirstNumber { get; private set; }
 
     /// <summary>One more than the newest number recorded.</summary>
-    public ulong End { get; private set; }
+    public ulong EndNumber { get; private set; }
 
     public int Count { get; private set; }
 
@@ -37,25 +37,25 @@ internal sealed class SentPackets
     public int AckOnlyCount => Count - AckElicitingCount;
 
     /// <summary>
-    /// Whether the last <see cref="Resolve"/> call advanced <see cref="First"/> past an already acknowledged packet. Such a packet ends a
+    /// Whether the last <see cref="Resolve"/> call advanced <see cref="FirstNumber"/> past an already acknowledged packet. Such a packet ends a
     /// run of consecutive losses in persistent congestion detection (RFC 9002 §7.6.2).
     /// </summary>
     public bool SkippedAcknowledgedPacket { get; private set; }
 
-    /// <summary>The record of a number in [<see cref="First"/>, <see cref="End"/>).</summary>
+    /// <summary>The record of a number in [<see cref="FirstNumber"/>, <see cref="EndNumber"/>).</summary>
     public ref SentPacket this[ulong packetNumber]
     {
         get
         {
-            if (packetNumber < First || packetNumber >= End)
+            if (packetNumber < FirstNumber || packetNumber >= EndNumber)
                 throw new ArgumentOutOfRangeException(nameof(packetNumber));
-            return ref Slot(packetNumber);
+            return ref GetSlot(packetNumber);
         }
     }
 
     /// <summary>Whether the packet was sent and is neither acknowledged nor lost.</summary>
     public bool IsOutstanding(ulong packetNumber) =>
-        packetNumber >= First && packetNumber < End && Slot(packetNumber).State == SentPacketState.Outstanding;
+        packetNumber >= FirstNumber && packetNumber < EndNumber && GetSlot(packetNumber).State == SentPacketState.Outstanding;
 
     /// <summary>Records a packet and moves <paramref name="frames"/> into the record. Skipped numbers are marked as not sent.</summary>
     public void Add(
@@ -67,29 +67,29 @@ internal sealed class SentPackets
         CongestionController? congestion,
         ref SentFrameList frames)
     {
-        if (packetNumber < End)
+        if (packetNumber < EndNumber)
             throw new ArgumentOutOfRangeException(nameof(packetNumber), "A packet number must not be reused.");
         if (Count == 0)
-            First = packetNumber;
-        while (packetNumber - First >= (ulong)_ring.Length)
+            FirstNumber = packetNumber;
+        while (packetNumber - FirstNumber >= (ulong)_ring.Length)
         {
             GrowOrEvict();
             if (Count == 0)
-                First = packetNumber;
+                FirstNumber = packetNumber;
         }
-        for (var skipped = Math.Max(End, First); skipped < packetNumber; skipped++)
-            Slot(skipped).State = SentPacketState.NotSent;
+        for (var skipped = Math.Max(EndNumber, FirstNumber); skipped < packetNumber; skipped++)
+            GetSlot(skipped).State = SentPacketState.NotSent;
 
-        ref var slot = ref Slot(packetNumber);
+        ref var slot = ref GetSlot(packetNumber);
         slot.TimeSent = timeSent;
         slot.Size = size;
-        slot.AckEliciting = ackEliciting;
-        slot.InFlight = inFlight;
-        slot.IsMarked = false;
+        slot.IsAckEliciting = ackEliciting;
+        slot.IsInFlight = inFlight;
+        slot.IsEcnMarked = false;
         slot.Congestion = congestion;
         slot.State = SentPacketState.Outstanding;
         frames.MoveTo(ref slot.Frames);
-        End = packetNumber + 1;
+        EndNumber = packetNumber + 1;
         Count++;
         if (ackEliciting)
             AckElicitingCount++;
@@ -104,22 +104,22 @@ internal sealed class SentPackets
         slot.State = outcome;
         slot.Frames.Release();
         Count--;
-        if (slot.AckEliciting)
+        if (slot.IsAckEliciting)
             AckElicitingCount--;
         SkippedAcknowledgedPacket = false;
-        if (packetNumber == First)
+        if (packetNumber == FirstNumber)
             SkipResolved();
     }
 
     public void Clear()
     {
-        for (var n = First; n < End; n++)
+        for (var n = FirstNumber; n < EndNumber; n++)
         {
-            ref var slot = ref Slot(n);
+            ref var slot = ref GetSlot(n);
             if (slot.State == SentPacketState.Outstanding)
                 slot.Frames.Release();
         }
-        First = End;
+        FirstNumber = EndNumber;
         Count = 0;
         AckElicitingCount = 0;
         _ring = [];
@@ -132,13 +132,13 @@ internal sealed class SentPackets
             _ring = [];
     }
 
-    private ref SentPacket Slot(ulong packetNumber) => ref _ring[packetNumber & ((ulong)_ring.Length - 1)];
+    private ref SentPacket GetSlot(ulong packetNumber) => ref _ring[packetNumber & ((ulong)_ring.Length - 1)];
 
     private void SkipResolved()
     {
-        for (First++; First < End; First++)
+        for (FirstNumber++; FirstNumber < EndNumber; FirstNumber++)
         {
-            var state = Slot(First).State;
+            var state = GetSlot(FirstNumber).State;
             if (state == SentPacketState.Outstanding)
                 return;
             SkippedAcknowledgedPacket |= state == SentPacketState.Acknowledged;
@@ -147,15 +147,15 @@ internal sealed class SentPackets
 
     private void GrowOrEvict()
     {
-        if (Count > 0 && !Slot(First).InFlight)
+        if (Count > 0 && !GetSlot(FirstNumber).IsInFlight)
         {
-            Resolve(First, SentPacketState.Lost);
+            Resolve(FirstNumber, SentPacketState.Lost);
             return;
         }
         var capacity = Math.Max(InitialCapacity, checked(_ring.Length * 2));
-        var larger = new SentPacket[BitOperations.RoundUpToPowerOf2((uint)capacity)];
-        for (var n = First; n < End; n++)
-            larger[n & ((ulong)larger.Length - 1)] = Slot(n);
-        _ring = larger;
+        var newRing = new SentPacket[BitOperations.RoundUpToPowerOf2((uint)capacity)];
+        for (var n = FirstNumber; n < EndNumber; n++)
+            newRing[n & ((ulong)newRing.Length - 1)] = GetSlot(n);
+        _ring = newRing;
     }
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Quic.Streams;
 /// </summary>
 /// <remarks>
 /// ArrayPool.Shared retains only a few dozen arrays per size, so with a hundred busy streams it would allocate for every packet. This pool
-/// retains up to <see cref="MaxRetainedBytes"/> and leaves the rest to the GC. Tests use <see cref="Outstanding"/> to detect leaks and
+/// retains up to <see cref="MaxRetainedBytes"/> and leaves the rest to the GC. Tests use <see cref="RentedCount"/> to detect leaks and
 /// double returns.
 /// </remarks>
 internal sealed class BlockPool
@@ -19,29 +19,29 @@ internal sealed class BlockPool
 
     public const int MaxRetainedBytes = 16 * 1024 * 1024;
 
-    private readonly Stack<byte[]>[] _free;
+    private readonly Stack<byte[]>[] _freeBlocks;
     private int _retainedBytes;
 
     public BlockPool()
     {
-        _free = new Stack<byte[]>[BitOperations.Log2(MaxBlockSize) - BitOperations.Log2(MinBlockSize) + 1];
-        for (var i = 0; i < _free.Length; i++)
-            _free[i] = new Stack<byte[]>();
+        _freeBlocks = new Stack<byte[]>[BitOperations.Log2(MaxBlockSize) - BitOperations.Log2(MinBlockSize) + 1];
+        for (var i = 0; i < _freeBlocks.Length; i++)
+            _freeBlocks[i] = new Stack<byte[]>();
     }
 
     /// <summary>Arrays that were rented and not returned.</summary>
-    public int Outstanding { get; private set; }
+    public int RentedCount { get; private set; }
 
     /// <summary>Whether to overwrite returned arrays, so that simulations detect use after return.</summary>
-    public bool Poison { get; init; }
+    public bool PoisonOnReturn { get; init; }
 
     /// <summary>Rents an array of at least <paramref name="length"/> bytes. The length must not exceed 32 KiB.</summary>
     public byte[] Rent(int length)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(length, MaxBlockSize);
-        Outstanding++;
-        var index = IndexOf(length);
-        if (!_free[index].TryPop(out var block))
+        RentedCount++;
+        var index = GetBucketIndex(length);
+        if (!_freeBlocks[index].TryPop(out var block))
             return GC.AllocateUninitializedArray<byte>(MinBlockSize << index);
         _retainedBytes -= block.Length;
         return block;
@@ -50,15 +50,15 @@ internal sealed class BlockPool
     /// <summary>Returns an array to the pool. The caller must not use it again.</summary>
     public void Return(byte[] block)
     {
-        Outstanding--;
-        if (Poison)
+        RentedCount--;
+        if (PoisonOnReturn)
             block.AsSpan().Fill(0xdb);
         if (_retainedBytes + block.Length > MaxRetainedBytes)
             return;
         _retainedBytes += block.Length;
-        _free[IndexOf(block.Length)].Push(block);
+        _freeBlocks[GetBucketIndex(block.Length)].Push(block);
     }
 
-    private static int IndexOf(int length) =>
+    private static int GetBucketIndex(int length) =>
         BitOperations.Log2(BitOperations.RoundUpToPowerOf2((uint)Math.Max(length, MinBlockSize))) - BitOperations.Log2(MinBlockSize);
 }

@@ -14,9 +14,9 @@ namespace Mosaik.Quic.Streams;
 /// </remarks>
 internal sealed class ByteQueue(BlockPool pool)
 {
-    public const int SmallestBlock = 1024;
+    public const int MinBlockSize = 1024;
 
-    public const int LargestBlock = BlockPool.MaxBlockSize;
+    public const int MaxBlockSize = BlockPool.MaxBlockSize;
 
     private Block[] _blocks = [];
     private int _head;
@@ -31,18 +31,18 @@ internal sealed class ByteQueue(BlockPool pool)
     public int Length => (int)(End - Start);
 
     /// <summary>The memory held, unused parts of blocks included.</summary>
-    public int MemoryHeld { get; private set; }
+    public int AllocatedBytes { get; private set; }
 
     /// <summary>The readable bytes of the first block.</summary>
-    public ReadOnlySpan<byte> First
+    public ReadOnlySpan<byte> FirstSpan
     {
         get
         {
             if (_count == 0)
                 return default;
-            ref var block = ref BlockAt(0);
-            var skip = (int)(Start - block.Offset);
-            return block.Buffer.AsSpan(skip, block.Used - skip);
+            ref var block = ref GetBlock(0);
+            var offsetInBlock = (int)(Start - block.Offset);
+            return block.Buffer.AsSpan(offsetInBlock, block.Used - offsetInBlock);
         }
     }
 
@@ -52,10 +52,10 @@ internal sealed class ByteQueue(BlockPool pool)
         End += (ulong)data.Length;
         while (!data.IsEmpty)
         {
-            if (_count == 0 || BlockAt(_count - 1).Free == 0)
-                AddBlock(Math.Clamp(Math.Max(MemoryHeld, data.Length), SmallestBlock, LargestBlock), End - (ulong)data.Length);
-            ref var block = ref BlockAt(_count - 1);
-            var length = Math.Min(block.Free, data.Length);
+            if (_count == 0 || GetBlock(_count - 1).FreeBytes == 0)
+                AddBlock(Math.Clamp(Math.Max(AllocatedBytes, data.Length), MinBlockSize, MaxBlockSize), End - (ulong)data.Length);
+            ref var block = ref GetBlock(_count - 1);
+            var length = Math.Min(block.FreeBytes, data.Length);
             data[..length].CopyTo(block.Buffer.AsSpan(block.Used));
             block.Used += length;
             data = data[length..];
@@ -65,12 +65,12 @@ internal sealed class ByteQueue(BlockPool pool)
     /// <summary>Copies bytes starting at <paramref name="offset"/>. The queue must contain the whole range.</summary>
     public void CopyTo(ulong offset, Span<byte> destination)
     {
-        for (var index = IndexOf(offset); !destination.IsEmpty; index++)
+        for (var index = FindBlockIndex(offset); !destination.IsEmpty; index++)
         {
-            ref var block = ref BlockAt(index);
-            var skip = (int)(offset - block.Offset);
-            var length = Math.Min(block.Used - skip, destination.Length);
-            block.Buffer.AsSpan(skip, length).CopyTo(destination);
+            ref var block = ref GetBlock(index);
+            var offsetInBlock = (int)(offset - block.Offset);
+            var length = Math.Min(block.Used - offsetInBlock, destination.Length);
+            block.Buffer.AsSpan(offsetInBlock, length).CopyTo(destination);
             destination = destination[length..];
             offset += (ulong)length;
         }
@@ -83,20 +83,20 @@ internal sealed class ByteQueue(BlockPool pool)
         if (length == 0)
             return 0;
         CopyTo(Start, destination[..length]);
-        DropTo(Start + (ulong)length);
+        DiscardBefore(Start + (ulong)length);
         return length;
     }
 
     /// <summary>Drops everything before <paramref name="offset"/>.</summary>
-    public void DropTo(ulong offset)
+    public void DiscardBefore(ulong offset)
     {
         Start = offset;
         while (_count > 0)
         {
-            ref var block = ref BlockAt(0);
+            ref var block = ref GetBlock(0);
             if (block.End > offset)
                 break;
-            MemoryHeld -= block.Buffer.Length;
+            AllocatedBytes -= block.Buffer.Length;
             pool.Return(block.Buffer);
             block.Buffer = null!;   // the slot is now unused
             _head = (_head + 1) & (_blocks.Length - 1);
@@ -105,7 +105,7 @@ internal sealed class ByteQueue(BlockPool pool)
     }
 
     /// <summary>Drops all bytes. Offsets continue from <see cref="End"/>.</summary>
-    public void Clear() => DropTo(End);
+    public void Clear() => DiscardBefore(End);
 
     private void AddBlock(int size, ulong offset) =>
         Push(new Block { Buffer = pool.Rent(size), Offset = offset });
@@ -114,33 +114,33 @@ internal sealed class ByteQueue(BlockPool pool)
     {
         if (_count == _blocks.Length)
         {
-            var larger = new Block[Math.Max(2, _blocks.Length * 2)];
+            var newArray = new Block[Math.Max(2, _blocks.Length * 2)];
             for (var i = 0; i < _count; i++)
-                larger[i] = BlockAt(i);
-            _blocks = larger;
+                newArray[i] = GetBlock(i);
+            _blocks = newArray;
             _head = 0;
         }
         _blocks[(_head + _count++) & (_blocks.Length - 1)] = block;
-        MemoryHeld += block.Buffer.Length;
+        AllocatedBytes += block.Buffer.Length;
     }
 
-    private ref Block BlockAt(int index) => ref _blocks[(_head + index) & (_blocks.Length - 1)];
+    private ref Block GetBlock(int index) => ref _blocks[(_head + index) & (_blocks.Length - 1)];
 
     /// <summary>
     /// Finds the block that contains an offset. Checks the first and last blocks, which are the common cases, before a binary search.
     /// </summary>
-    private int IndexOf(ulong offset)
+    private int FindBlockIndex(ulong offset)
     {
         var low = 0;
         var high = _count - 1;
-        if (offset < BlockAt(0).End)
+        if (offset < GetBlock(0).End)
             return 0;
-        if (offset >= BlockAt(high).Offset)
+        if (offset >= GetBlock(high).Offset)
             return high;
         while (low < high)
         {
             var middle = (low + high + 1) >> 1;
-            if (BlockAt(middle).Offset <= offset)
+            if (GetBlock(middle).Offset <= offset)
                 low = middle;
             else
                 high = middle - 1;
@@ -155,7 +155,7 @@ internal sealed class ByteQueue(BlockPool pool)
         public ulong Offset;
         public int Used;
 
-        public readonly int Free => Buffer.Length - Used;
+        public readonly int FreeBytes => Buffer.Length - Used;
 
         public readonly ulong End => Offset + (ulong)Used;
     }

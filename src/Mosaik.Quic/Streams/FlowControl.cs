@@ -4,20 +4,20 @@ namespace Mosaik.Quic.Streams;
 
 /// <summary>
 /// Send-side flow control for a connection or a stream (RFC 9000 §4.1). The peer raises <see cref="Limit"/>, and new data raises
-/// <see cref="Used"/>. Retransmissions use no credit.
+/// <see cref="UsedBytes"/>. Retransmissions use no credit.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct SendCredit
 {
-    private ulong _reportedBlocked;
-    private bool _reported;
+    private ulong _reportedBlockedLimit;
+    private bool _hasReportedBlocked;
 
     /// <summary>The peer's limit: a stream offset, or for a connection the sum of all stream offsets.</summary>
     public ulong Limit { get; private set; }
 
-    public ulong Used { get; private set; }
+    public ulong UsedBytes { get; private set; }
 
-    public readonly ulong Available => Limit - Used;
+    public readonly ulong AvailableBytes => Limit - UsedBytes;
 
     /// <summary>Raises the limit. Returns false if the new limit is not higher, which happens when frames are reordered.</summary>
     public bool TryRaise(ulong limit)
@@ -28,7 +28,7 @@ internal struct SendCredit
         return true;
     }
 
-    public void Use(int count) => Used += (ulong)count;
+    public void Use(int count) => UsedBytes += (ulong)count;
 
     /// <summary>
     /// Returns true if sending is blocked and a DATA_BLOCKED or STREAM_DATA_BLOCKED frame should be sent. Returns true only once per limit
@@ -36,17 +36,17 @@ internal struct SendCredit
     /// </summary>
     public bool TryReportBlocked()
     {
-        if (Available > 0 || (_reported && _reportedBlocked == Limit))
+        if (AvailableBytes > 0 || (_hasReportedBlocked && _reportedBlockedLimit == Limit))
             return false;
-        _reported = true;
-        _reportedBlocked = Limit;
+        _hasReportedBlocked = true;
+        _reportedBlockedLimit = Limit;
         return true;
     }
 }
 
 /// <summary>The current time and the path's minimum RTT, which is zero until measured.</summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct PathClock(TimeSpan Now, TimeSpan RoundTrip);
+internal readonly record struct PathTiming(TimeSpan Now, TimeSpan MinRtt);
 
 /// <summary>
 /// Receive-side flow control for a connection or a stream. The window slides as the application reads. A new limit is announced each time
@@ -64,8 +64,8 @@ internal struct ReceiveCredit
     /// </summary>
     private const double RoundTripsPerWindow = 4;
 
-    private TimeSpan? _measuredSince;
-    private ulong _consumedBefore;
+    private TimeSpan? _measurementStart;
+    private ulong _consumedAtMeasurementStart;
 
     /// <summary>Creates the credit with <paramref name="window"/> as the initial limit.</summary>
     public ReceiveCredit(ulong window)
@@ -80,41 +80,41 @@ internal struct ReceiveCredit
     public ulong Limit { get; private set; }
 
     /// <summary>The highest offset received. For a connection, the sum of the highest offsets of all streams.</summary>
-    public ulong Received { get; private set; }
+    public ulong ReceivedBytes { get; private set; }
 
     /// <summary>The bytes that were read by the application or discarded.</summary>
-    public ulong Consumed { get; private set; }
+    public ulong ConsumedBytes { get; private set; }
 
     /// <summary>Records received bytes. Returns false if they exceed the limit (FLOW_CONTROL_ERROR).</summary>
     public bool TryReceive(ulong count)
     {
-        if (count > Limit - Received)
+        if (count > Limit - ReceivedBytes)
             return false;
-        Received += count;
+        ReceivedBytes += count;
         return true;
     }
 
-    public void Consume(ulong count) => Consumed += count;
+    public void Consume(ulong count) => ConsumedBytes += count;
 
     /// <summary>Whether the limit can advance enough to justify a frame.</summary>
     public readonly bool IsUpdateDue => Limit < Wire.VarInt.MaxValue && NextLimit - Limit >= Math.Max(1, Window / UpdateFraction);
 
     /// <summary>The limit that an update announces.</summary>
-    public readonly ulong NextLimit => Math.Max(Limit, Math.Min(Consumed + Window, Wire.VarInt.MaxValue));
+    public readonly ulong NextLimit => Math.Max(Limit, Math.Min(ConsumedBytes + Window, Wire.VarInt.MaxValue));
 
     /// <summary>Advances the limit to <see cref="NextLimit"/> and returns it.</summary>
-    public ulong Announce() => Limit = NextLimit;
+    public ulong AdvanceLimit() => Limit = NextLimit;
 
     /// <summary>
     /// Whether the window is too small for the read rate, measured over at least one round trip. Call before announcing a limit.
     /// </summary>
-    public bool ShouldGrow(in PathClock clock)
+    public bool ShouldGrow(in PathTiming timing)
     {
-        var elapsed = clock.Now - _measuredSince;
-        if (elapsed < clock.RoundTrip)
+        var elapsed = timing.Now - _measurementStart;
+        if (elapsed < timing.MinRtt)
             return false;
-        var consumed = Consumed - _consumedBefore;
-        (_measuredSince, _consumedBefore) = (clock.Now, Consumed);
-        return consumed * RoundTripsPerWindow * clock.RoundTrip.Ticks > (double)Window * elapsed?.Ticks;
+        var consumed = ConsumedBytes - _consumedAtMeasurementStart;
+        (_measurementStart, _consumedAtMeasurementStart) = (timing.Now, ConsumedBytes);
+        return consumed * RoundTripsPerWindow * timing.MinRtt.Ticks > (double)Window * elapsed?.Ticks;
     }
 }

@@ -28,7 +28,7 @@ internal sealed class RangeSet
     {
         if (start >= end)
             return;
-        var first = FirstEndingAtOrAfter(start);   // the first range that touches or follows
+        var first = FindFirstEndingAtOrAfter(start);   // the first range that touches or follows
         var last = first;
         while (last < Count && this[last].Start <= end)
         {
@@ -44,7 +44,7 @@ internal sealed class RangeSet
     {
         if (start >= end || Count == 0)
             return;
-        var index = FirstEndingAtOrAfter(start + 1);
+        var index = FindFirstEndingAtOrAfter(start + 1);
         while (index < Count && this[index].Start < end)
         {
             var range = this[index];
@@ -74,7 +74,7 @@ internal sealed class RangeSet
     }
 
     /// <summary>The position of the first range whose end is at least <paramref name="offset"/>.</summary>
-    public int FirstEndingAtOrAfter(ulong offset)
+    public int FindFirstEndingAtOrAfter(ulong offset)
     {
         var low = 0;
         var high = Count;
@@ -104,19 +104,19 @@ internal sealed class RangeSet
             _head = 0;
     }
 
-    /// <summary>Replaces <paramref name="removed"/> ranges (possibly zero) with one range.</summary>
-    private void Replace(int index, int removed, ByteRange range)
+    /// <summary>Replaces <paramref name="removedCount"/> ranges (possibly zero) with one range.</summary>
+    private void Replace(int index, int removedCount, ByteRange range)
     {
-        if (removed == 0)
+        if (removedCount == 0)
         {
             EnsureCapacity();
             Array.Copy(_ranges, _head + index, _ranges, _head + index + 1, Count - index);
             Count++;
         }
-        else if (removed > 1)
+        else if (removedCount > 1)
         {
-            Array.Copy(_ranges, _head + index + removed, _ranges, _head + index + 1, Count - index - removed);
-            Count -= removed - 1;
+            Array.Copy(_ranges, _head + index + removedCount, _ranges, _head + index + 1, Count - index - removedCount);
+            Count -= removedCount - 1;
         }
         _ranges[_head + index] = range;
     }

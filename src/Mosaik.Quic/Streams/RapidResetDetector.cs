@@ -6,16 +6,16 @@ namespace Mosaik.Quic.Streams;
 [StructLayout(LayoutKind.Auto)]
 internal struct RapidResetDetector
 {
-    private const ulong MaxPerSecond = 200;
+    private const ulong MaxResetsPerSecond = 200;
 
-    private TimeSpan _secondStart;
-    private ulong _resetsBefore;
+    private TimeSpan _windowStart;
+    private ulong _countAtWindowStart;
 
-    /// <summary>Call after each reset with <see cref="StreamSet.EarlyResets"/>. Returns true if the rate limit is exceeded.</summary>
-    public bool IsTooFast(TimeSpan now, ulong earlyResets)
+    /// <summary>Call after each reset with <see cref="StreamSet.EarlyResetCount"/>. Returns true if the rate limit is exceeded.</summary>
+    public bool CheckRateExceeded(TimeSpan now, ulong earlyResetCount)
     {
-        if (now - _secondStart >= TimeSpan.FromSeconds(1))
-            (_secondStart, _resetsBefore) = (now, earlyResets);
-        return earlyResets - _resetsBefore > MaxPerSecond;
+        if (now - _windowStart >= TimeSpan.FromSeconds(1))
+            (_windowStart, _countAtWindowStart) = (now, earlyResetCount);
+        return earlyResetCount - _countAtWindowStart > MaxResetsPerSecond;
     }
 }

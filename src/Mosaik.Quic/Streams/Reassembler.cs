@@ -23,95 +23,95 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>
     /// Larger windows allow one range per this many bytes (about one packet), because a congested link may drop every second packet.
     /// </summary>
-    private const ulong WindowPerRange = 1280;
+    private const ulong WindowBytesPerRange = 1280;
 
     /// <summary>
     /// The upper limit on ranges, regardless of the window size. It bounds the cost of an insertion, which shifts all later fragments.
     /// </summary>
     private const ulong AbsoluteMaxRanges = 16 * 1024;
 
-    private const int MaxFragmentSize = ByteQueue.LargestBlock;
-    private const int ToleratedSlack = 16 * 1024;   // excess memory that does not justify a merge
+    private const int MaxFragmentSize = ByteQueue.MaxBlockSize;
+    private const int MaxSlackBytes = 16 * 1024;   // excess memory that does not justify a merge
 
-    private readonly ByteQueue _ready = new(pool);
+    private readonly ByteQueue _inOrderBytes = new(pool);
     private Fragment[] _fragments = [];
     private int _head;
     private int _count;
     private int _fragmentMemory;
     private int _fragmentPayload;
-    private int _allowedRanges = RangesFor(window);
-    private int _mergeAt = MergeThreshold;
+    private int _rangeLimit = GetRangeLimit(window);
+    private int _currentMergeThreshold = MergeThreshold;
 
     /// <summary>The offset of the next byte to read.</summary>
-    public ulong ReadOffset => _ready.Start;
+    public ulong ReadOffset => _inOrderBytes.Start;
 
     /// <summary>The offset just past the last readable byte.</summary>
-    public ulong ReadyEnd => _ready.End;
+    public ulong ReadableEnd => _inOrderBytes.End;
 
-    public int Readable => _ready.Length;
+    public int ReadableBytes => _inOrderBytes.Length;
 
     /// <summary>The first contiguous block of readable bytes.</summary>
-    public ReadOnlySpan<byte> First => _ready.First;
+    public ReadOnlySpan<byte> FirstSpan => _inOrderBytes.FirstSpan;
 
-    public int Ranges { get; private set; }
+    public int RangeCount { get; private set; }
 
     public int OutOfOrderBytes => _fragmentPayload;
 
     /// <summary>The size of all buffers, in bytes.</summary>
-    public int MemoryHeld => _ready.MemoryHeld + _fragmentMemory;
+    public int AllocatedBytes => _inOrderBytes.AllocatedBytes + _fragmentMemory;
 
     /// <summary>Stores the bytes that are not already present. Returns false if there are too many ranges.</summary>
     public bool TryInsert(ulong offset, ReadOnlySpan<byte> data)
     {
         var end = offset + (ulong)data.Length;
-        if (end <= ReadyEnd)
+        if (end <= ReadableEnd)
             return true;
-        if (offset < ReadyEnd)
+        if (offset < ReadableEnd)
         {
-            data = data[(int)(ReadyEnd - offset)..];
-            offset = ReadyEnd;
+            data = data[(int)(ReadableEnd - offset)..];
+            offset = ReadableEnd;
         }
-        if (_count == 0 && offset == ReadyEnd)
+        if (_count == 0 && offset == ReadableEnd)
         {
-            _ready.Append(data);
+            _inOrderBytes.Append(data);
             return true;
         }
-        return offset == ReadyEnd ? InsertInOrder(offset, data) : InsertOutOfOrder(offset, data);
+        return offset == ReadableEnd ? InsertInOrder(offset, data) : InsertOutOfOrder(offset, data);
     }
 
     /// <summary>Raises the range limit to match a larger window.</summary>
-    public void OnWindowGrown(ulong largerWindow) => _allowedRanges = RangesFor(largerWindow);
+    public void OnWindowGrown(ulong largerWindow) => _rangeLimit = GetRangeLimit(largerWindow);
 
     /// <summary>Moves readable bytes to <paramref name="destination"/> and returns their count.</summary>
-    public int Read(Span<byte> destination) => _ready.Read(destination);
+    public int Read(Span<byte> destination) => _inOrderBytes.Read(destination);
 
-    /// <summary>Discards bytes that the caller has read through <see cref="First"/>.</summary>
-    public void Advance(int count) => _ready.DropTo(_ready.Start + (ulong)Math.Min(count, Readable));
+    /// <summary>Discards bytes that the caller has read through <see cref="FirstSpan"/>.</summary>
+    public void Advance(int count) => _inOrderBytes.DiscardBefore(_inOrderBytes.Start + (ulong)Math.Min(count, ReadableBytes));
 
     public void Clear()
     {
-        _ready.Clear();
+        _inOrderBytes.Clear();
         for (var i = 0; i < _count; i++)
-            pool.Return(At(i).Buffer);
+            pool.Return(GetFragment(i).Buffer);
         _head = 0;
         _count = 0;
         _fragments = [];
         _fragmentMemory = 0;
         _fragmentPayload = 0;
-        Ranges = 0;
+        RangeCount = 0;
     }
 
-    private static int RangesFor(ulong window) => (int)Math.Clamp(window / WindowPerRange, MaxRanges, AbsoluteMaxRanges);
+    private static int GetRangeLimit(ulong window) => (int)Math.Clamp(window / WindowBytesPerRange, MaxRanges, AbsoluteMaxRanges);
 
     private bool InsertInOrder(ulong offset, ReadOnlySpan<byte> data)
     {
         while (!data.IsEmpty)
         {
-            var gap = _count == 0 ? data.Length : (int)Math.Min(At(0).Offset - offset, (ulong)data.Length);
-            _ready.Append(data[..gap]);
+            var gap = _count == 0 ? data.Length : (int)Math.Min(GetFragment(0).Offset - offset, (ulong)data.Length);
+            _inOrderBytes.Append(data[..gap]);
             data = data[gap..];
             MoveReadyFragments();
-            var duplicateBytes = (int)Math.Min(ReadyEnd - offset - (ulong)gap, (ulong)data.Length);
+            var duplicateBytes = (int)Math.Min(ReadableEnd - offset - (ulong)gap, (ulong)data.Length);
             data = data[duplicateBytes..];
             offset += (ulong)(gap + duplicateBytes);
         }
@@ -121,15 +121,15 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>Moves the fragments that are now in order to the queue.</summary>
     private void MoveReadyFragments()
     {
-        if (_count == 0 || At(0).Offset != ReadyEnd)
+        if (_count == 0 || GetFragment(0).Offset != ReadableEnd)
             return;
-        Ranges--;   // adjacent fragments form one range
-        while (_count > 0 && At(0).Offset == ReadyEnd)
+        RangeCount--;   // adjacent fragments form one range
+        while (_count > 0 && GetFragment(0).Offset == ReadableEnd)
         {
-            ref var fragment = ref At(0);
+            ref var fragment = ref GetFragment(0);
             _fragmentMemory -= fragment.Buffer.Length;
             _fragmentPayload -= fragment.Length;
-            _ready.Append(fragment.Buffer.AsSpan(0, fragment.Length));
+            _inOrderBytes.Append(fragment.Buffer.AsSpan(0, fragment.Length));
             pool.Return(fragment.Buffer);
             fragment.Buffer = null!;   // the slot is now unused
             _head++;
@@ -138,50 +138,50 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         if (_count > 0)
             return;
         _head = 0;
-        _mergeAt = MergeThreshold;
+        _currentMergeThreshold = MergeThreshold;
     }
 
     private bool InsertOutOfOrder(ulong offset, ReadOnlySpan<byte> data)
     {
-        var index = FirstEndingAfter(offset);
+        var index = FindFirstEndingAfter(offset);
         while (!data.IsEmpty)
         {
-            if (index < _count && At(index).Offset <= offset)
+            if (index < _count && GetFragment(index).Offset <= offset)
             {
-                var duplicateBytes = (int)Math.Min(At(index).End - offset, (ulong)data.Length);
+                var duplicateBytes = (int)Math.Min(GetFragment(index).End - offset, (ulong)data.Length);
                 data = data[duplicateBytes..];
                 offset += (ulong)duplicateBytes;
                 index++;
                 continue;
             }
-            var gap = index < _count ? (int)Math.Min(At(index).Offset - offset, (ulong)data.Length) : data.Length;
-            index = Fill(index, offset, data[..gap]);
+            var gap = index < _count ? (int)Math.Min(GetFragment(index).Offset - offset, (ulong)data.Length) : data.Length;
+            index = FillGap(index, offset, data[..gap]);
             data = data[gap..];
             offset += (ulong)gap;
         }
-        if (_count - Ranges >= _mergeAt || _fragmentMemory > 2 * _fragmentPayload + ToleratedSlack)
+        if (_count - RangeCount >= _currentMergeThreshold || _fragmentMemory > 2 * _fragmentPayload + MaxSlackBytes)
             MergeFragments();
-        return Ranges <= _allowedRanges;
+        return RangeCount <= _rangeLimit;
     }
 
     /// <summary>
     /// Stores new bytes in the gap before fragment <paramref name="index"/>. Returns the index of the fragment that follows them.
     /// </summary>
-    private int Fill(int index, ulong offset, ReadOnlySpan<byte> data)
+    private int FillGap(int index, ulong offset, ReadOnlySpan<byte> data)
     {
-        var touchesLeft = index > 0 && At(index - 1).End == offset;
-        var touchesRight = index < _count && At(index).Offset == offset + (ulong)data.Length;
-        Ranges += 1 - (touchesLeft ? 1 : 0) - (touchesRight ? 1 : 0);
+        var touchesLeft = index > 0 && GetFragment(index - 1).End == offset;
+        var touchesRight = index < _count && GetFragment(index).Offset == offset + (ulong)data.Length;
+        RangeCount += 1 - (touchesLeft ? 1 : 0) - (touchesRight ? 1 : 0);
         _fragmentPayload += data.Length;
         if (touchesLeft)
-            data = data[Extend(ref At(index - 1), data)..];
+            data = data[Extend(ref GetFragment(index - 1), data)..];
         while (!data.IsEmpty)
         {
             var length = Math.Min(data.Length, MaxFragmentSize);
             var buffer = pool.Rent(length);
             data[..length].CopyTo(buffer);
-            var at = touchesLeft ? At(index - 1).End : offset;
-            InsertFragment(index++, new Fragment { Offset = at, Length = length, Buffer = buffer });
+            var fragmentOffset = touchesLeft ? GetFragment(index - 1).End : offset;
+            InsertFragment(index++, new Fragment { Offset = fragmentOffset, Length = length, Buffer = buffer });
             _fragmentMemory += buffer.Length;
             data = data[length..];
             touchesLeft = true;
@@ -192,14 +192,14 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>Appends to a fragment, doubling its array up to the maximum size. Returns the bytes appended.</summary>
     private int Extend(ref Fragment fragment, ReadOnlySpan<byte> data)
     {
-        var wanted = Math.Min(fragment.Length + data.Length, MaxFragmentSize);
-        if (wanted > fragment.Buffer.Length)
+        var desiredLength = Math.Min(fragment.Length + data.Length, MaxFragmentSize);
+        if (desiredLength > fragment.Buffer.Length)
         {
-            var larger = pool.Rent(Math.Min(Math.Max(wanted, fragment.Length * 2), MaxFragmentSize));
-            fragment.Buffer.AsSpan(0, fragment.Length).CopyTo(larger);
-            _fragmentMemory += larger.Length - fragment.Buffer.Length;
+            var newArray = pool.Rent(Math.Min(Math.Max(desiredLength, fragment.Length * 2), MaxFragmentSize));
+            fragment.Buffer.AsSpan(0, fragment.Length).CopyTo(newArray);
+            _fragmentMemory += newArray.Length - fragment.Buffer.Length;
             pool.Return(fragment.Buffer);
-            fragment.Buffer = larger;
+            fragment.Buffer = newArray;
         }
         var length = Math.Min(data.Length, Math.Max(0, fragment.Buffer.Length - fragment.Length));
         data[..length].CopyTo(fragment.Buffer.AsSpan(fragment.Length));
@@ -214,31 +214,31 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         for (var source = 0; source < _count;)
         {
             var next = source + 1;
-            var length = At(source).Length;
-            while (next < _count && At(next).Offset == At(next - 1).End && length + At(next).Length <= MaxFragmentSize)
-                length += At(next++).Length;
-            var joined = At(source);
-            if (next > source + 1 || joined.Buffer.Length > Math.Max(16, 2 * length))
-                joined = Join(source, next, length);
+            var length = GetFragment(source).Length;
+            while (next < _count && GetFragment(next).Offset == GetFragment(next - 1).End && length + GetFragment(next).Length <= MaxFragmentSize)
+                length += GetFragment(next++).Length;
+            var mergedFragment = GetFragment(source);
+            if (next > source + 1 || mergedFragment.Buffer.Length > Math.Max(16, 2 * length))
+                mergedFragment = Join(source, next, length);
             source = next;
-            At(target++) = joined;
+            GetFragment(target++) = mergedFragment;
         }
         for (var i = target; i < _count; i++)
-            At(i).Buffer = null!;   // the slot is now unused
+            GetFragment(i).Buffer = null!;   // the slot is now unused
         _count = target;
         // Fragments of the maximum size cannot be merged. Raise the threshold by their number, so that they do not trigger a merge on every
         // insertion.
-        _mergeAt = _count - Ranges + MergeThreshold;
+        _currentMergeThreshold = _count - RangeCount + MergeThreshold;
     }
 
     private Fragment Join(int from, int to, int length)
     {
         var buffer = pool.Rent(length);
-        var offset = At(from).Offset;
+        var offset = GetFragment(from).Offset;
         _fragmentMemory += buffer.Length;
         for (int i = from, position = 0; i < to; i++)
         {
-            ref var fragment = ref At(i);
+            ref var fragment = ref GetFragment(i);
             fragment.Buffer.AsSpan(0, fragment.Length).CopyTo(buffer.AsSpan(position));
             position += fragment.Length;
             _fragmentMemory -= fragment.Buffer.Length;
@@ -251,16 +251,16 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// Returns the index of the first fragment that ends after <paramref name="offset"/>. In the common case that there is none, returns
     /// the fragment count.
     /// </summary>
-    private int FirstEndingAfter(ulong offset)
+    private int FindFirstEndingAfter(ulong offset)
     {
-        if (_count == 0 || At(_count - 1).End <= offset)
+        if (_count == 0 || GetFragment(_count - 1).End <= offset)
             return _count;
         var low = 0;
         var high = _count;
         while (low < high)
         {
             var middle = (low + high) >> 1;
-            if (At(middle).End > offset)
+            if (GetFragment(middle).End > offset)
                 high = middle;
             else
                 low = middle + 1;
@@ -282,7 +282,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         _count++;
     }
 
-    private ref Fragment At(int index) => ref _fragments[_head + index];
+    private ref Fragment GetFragment(int index) => ref _fragments[_head + index];
 
     [StructLayout(LayoutKind.Auto)]
     private struct Fragment

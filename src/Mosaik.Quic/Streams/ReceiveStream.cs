@@ -25,8 +25,8 @@ internal enum ReceiveState : byte
 /// </summary>
 internal sealed class ReceiveStream(ulong window, BlockPool pool)
 {
-    private readonly Reassembler _reassembler = new(pool, Math.Min(window, StreamLimits.LargestWindow));
-    private ReceiveCredit _credit = new(Math.Min(window, StreamLimits.LargestWindow));
+    private readonly Reassembler _reassembler = new(pool, Math.Min(window, StreamLimits.MaxWindow));
+    private ReceiveCredit _credit = new(Math.Min(window, StreamLimits.MaxWindow));
     private ulong _finalSize;
     private ulong _resetCode;
 
@@ -41,86 +41,86 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     public ulong StopCode { get; private set; }
 
     /// <summary>Whether a Readable event was raised and the available data has not been fully read since.</summary>
-    public bool ReadableRaised { get; set; }
+    public bool HasRaisedReadable { get; set; }
 
     /// <summary>The bytes that auto-tuning has added to the window.</summary>
-    public ulong Growth { get; private set; }
+    public ulong WindowGrowth { get; private set; }
 
     /// <summary>The limit last announced.</summary>
     public ulong Limit => _credit.Limit;
 
-    public ulong BytesRead => _credit.Consumed;
+    public ulong BytesRead => _credit.ConsumedBytes;
 
     /// <summary>True when a MAX_STREAM_DATA frame is due.</summary>
     public bool IsUpdateDue => State == ReceiveState.Receive && !IsStopped && _credit.IsUpdateDue;
 
-    public bool WantsCredit => State == ReceiveState.Receive && !IsStopped;
+    public bool NeedsCredit => State == ReceiveState.Receive && !IsStopped;
 
     /// <summary>Whether data or the end of the stream can be read.</summary>
-    public bool IsReadable => _reassembler.Readable > 0
+    public bool IsReadable => _reassembler.ReadableBytes > 0
         || (State == ReceiveState.SizeKnown && _reassembler.ReadOffset == _finalSize);
 
     /// <summary>The size of all buffers, in bytes.</summary>
-    public int MemoryHeld => _reassembler.MemoryHeld;
+    public int AllocatedBytes => _reassembler.AllocatedBytes;
 
     /// <summary>Handles a STREAM frame and charges new bytes to the stream and connection windows.</summary>
     /// <param name="offset">The stream offset of the data.</param>
     /// <param name="data">The data.</param>
     /// <param name="fin">Whether the stream ends after the data.</param>
-    /// <param name="connection">The connection-level flow control state.</param>
-    /// <param name="progress">True when more can be read than before.</param>
+    /// <param name="connectionCredit">The connection-level flow control state.</param>
+    /// <param name="hasNewData">True when more can be read than before.</param>
     public QuicError? OnStream(
-        ulong offset, ReadOnlySpan<byte> data, bool fin, ref ReceiveCredit connection, out bool progress)
+        ulong offset, ReadOnlySpan<byte> data, bool fin, ref ReceiveCredit connectionCredit, out bool hasNewData)
     {
-        progress = false;
+        hasNewData = false;
         var end = offset + (ulong)data.Length;
-        if (CheckSize(end, isFinal: fin, ref connection) is { } error)
+        if (ValidateAndRecordSize(end, isFinal: fin, ref connectionCredit) is { } error)
             return error;
         if (State == ReceiveState.SizeKnown && IsStopped)
             State = ReceiveState.DataRead;
         if (IsStopped || State is not (ReceiveState.Receive or ReceiveState.SizeKnown))
         {
-            Drop(ref connection);
+            DiscardUnread(ref connectionCredit);
             return null;
         }
         var wasReadable = IsReadable && !fin;
-        var readyEnd = _reassembler.ReadyEnd;
+        var readyEnd = _reassembler.ReadableEnd;
         if (!_reassembler.TryInsert(offset, data))
             return QuicError.ProtocolViolation;   // too many disjoint ranges
-        progress = _reassembler.ReadyEnd > readyEnd || (!wasReadable && IsReadable);
+        hasNewData = _reassembler.ReadableEnd > readyEnd || (!wasReadable && IsReadable);
         return null;
     }
 
     /// <summary>Handles RESET_STREAM.</summary>
     /// <param name="code">The application error code.</param>
     /// <param name="finalSize">The final size.</param>
-    /// <param name="connection">The connection-level flow control state.</param>
-    /// <param name="aborted">Whether the reset took effect; false if all data or an earlier reset had already arrived.</param>
-    public QuicError? OnReset(ulong code, ulong finalSize, ref ReceiveCredit connection, out bool aborted)
+    /// <param name="connectionCredit">The connection-level flow control state.</param>
+    /// <param name="isAborted">Whether the reset took effect; false if all data or an earlier reset had already arrived.</param>
+    public QuicError? OnReset(ulong code, ulong finalSize, ref ReceiveCredit connectionCredit, out bool isAborted)
     {
-        aborted = false;
-        var complete = State == ReceiveState.SizeKnown && _reassembler.ReadyEnd == _finalSize;
-        if (CheckSize(finalSize, isFinal: true, ref connection) is { } error)
+        isAborted = false;
+        var isComplete = State == ReceiveState.SizeKnown && _reassembler.ReadableEnd == _finalSize;
+        if (ValidateAndRecordSize(finalSize, isFinal: true, ref connectionCredit) is { } error)
             return error;
-        if (complete || State is not (ReceiveState.Receive or ReceiveState.SizeKnown))
+        if (isComplete || State is not (ReceiveState.Receive or ReceiveState.SizeKnown))
             return null;
         State = IsStopped ? ReceiveState.ResetRead : ReceiveState.ResetReceived;
         _resetCode = code;
-        aborted = true;
+        isAborted = true;
         return null;
     }
 
     /// <summary>Reads bytes and releases their credit. Sets <paramref name="fin"/> at the end of the stream.</summary>
-    public int Read(Span<byte> destination, ref ReceiveCredit connection, out bool fin)
+    public int Read(Span<byte> destination, ref ReceiveCredit connectionCredit, out bool fin)
     {
         var count = _reassembler.Read(destination);
         _credit.Consume((ulong)count);
-        connection.Consume((ulong)count);
+        connectionCredit.Consume((ulong)count);
         fin = State == ReceiveState.SizeKnown && _reassembler.ReadOffset == _finalSize;
         if (fin)
             State = ReceiveState.DataRead;
-        if (_reassembler.Readable == 0)
-            ReadableRaised = false;
+        if (_reassembler.ReadableBytes == 0)
+            HasRaisedReadable = false;
         return count;
     }
 
@@ -132,7 +132,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     }
 
     /// <summary>Stops reading, discards buffered data and releases its credit. Returns true if STOP_SENDING must be sent.</summary>
-    public bool Stop(ulong code, ref ReceiveCredit connection)
+    public bool Stop(ulong code, ref ReceiveCredit connectionCredit)
     {
         IsStopped = true;
         StopCode = code;
@@ -142,49 +142,49 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
             ReceiveState.ResetReceived => ReceiveState.ResetRead,
             _ => State,
         };
-        Drop(ref connection);
+        DiscardUnread(ref connectionCredit);
         return State == ReceiveState.Receive;
     }
 
     /// <summary>
-    /// Doubles the window if it is too small for the read rate, subject to <paramref name="largestWindow"/> and
+    /// Doubles the window if it is too small for the read rate, subject to <paramref name="maxWindow"/> and
     /// <paramref name="maxGrowth"/>. Returns the increase.
     /// </summary>
-    public ulong Grow(in PathClock clock, ulong largestWindow, ulong maxGrowth)
+    public ulong GrowWindow(in PathTiming timing, ulong maxWindow, ulong maxGrowth)
     {
-        if (_credit.Window >= largestWindow || !_credit.ShouldGrow(clock))
+        if (_credit.Window >= maxWindow || !_credit.ShouldGrow(timing))
             return 0;
-        var growth = Math.Min(Math.Min(_credit.Window, largestWindow - _credit.Window), maxGrowth);
+        var growth = Math.Min(Math.Min(_credit.Window, maxWindow - _credit.Window), maxGrowth);
         _credit.Window += growth;
-        Growth += growth;
+        WindowGrowth += growth;
         _reassembler.OnWindowGrown(_credit.Window);
         return growth;
     }
 
-    public ulong AnnounceLimit() => _credit.Announce();
+    public ulong AnnounceLimit() => _credit.AdvanceLimit();
 
     /// <summary>Discards all unread data and releases its buffers and connection credit.</summary>
-    public void Drop(ref ReceiveCredit connection)
+    public void DiscardUnread(ref ReceiveCredit connectionCredit)
     {
-        var unread = _credit.Received - _credit.Consumed;
-        _credit.Consume(unread);
-        connection.Consume(unread);
+        var unreadBytes = _credit.ReceivedBytes - _credit.ConsumedBytes;
+        _credit.Consume(unreadBytes);
+        connectionCredit.Consume(unreadBytes);
         _reassembler.Clear();
     }
 
     /// <summary>Validates an end offset against the final size and both windows, and records it.</summary>
-    private QuicError? CheckSize(ulong end, bool isFinal, ref ReceiveCredit connection)
+    private QuicError? ValidateAndRecordSize(ulong end, bool isFinal, ref ReceiveCredit connectionCredit)
     {
-        var known = State != ReceiveState.Receive;
-        if (known ? end > _finalSize || (isFinal && end != _finalSize) : isFinal && end < _credit.Received)
+        var isSizeKnown = State != ReceiveState.Receive;
+        if (isSizeKnown ? end > _finalSize || (isFinal && end != _finalSize) : isFinal && end < _credit.ReceivedBytes)
             return QuicError.FinalSizeError;
-        if (end > _credit.Received)
+        if (end > _credit.ReceivedBytes)
         {
-            var growth = end - _credit.Received;
-            if (!_credit.TryReceive(growth) || !connection.TryReceive(growth))
+            var growth = end - _credit.ReceivedBytes;
+            if (!_credit.TryReceive(growth) || !connectionCredit.TryReceive(growth))
                 return QuicError.FlowControlError;
         }
-        if (isFinal && !known)
+        if (isFinal && !isSizeKnown)
         {
             _finalSize = end;
             State = ReceiveState.SizeKnown;

@@ -4,15 +4,15 @@ namespace Mosaik.Quic.Streams;
 /// <remarks>
 /// <para>Each byte is acknowledged, in flight, lost or unsent. Two range sets track the bytes that were lost and the bytes that were
 /// acknowledged out of order. All other bytes between <see cref="AcknowledgedEnd"/> and <see cref="SentEnd"/> are in flight. Without loss
-/// or reordering both sets stay empty, and an ACK only advances an offset.</para> <para>To build a frame, call <see cref="TryGetNext"/>,
+/// or reordering both sets stay empty, and an ACK only advances an offset.</para> <para>To build a frame, call <see cref="TryGetNextRange"/>,
 /// <see cref="CopyTo"/> and <see cref="MarkSent"/>. <see cref="OnAcknowledged"/> and <see cref="OnLost"/> may be called in any order and
 /// repeatedly. A late ACK for bytes that were declared lost cancels their retransmission.</para>
 /// </remarks>
 internal sealed class SendBuffer(BlockPool pool)
 {
     private readonly ByteQueue _bytes = new(pool);
-    private readonly RangeSet _acknowledged = new();
-    private readonly RangeSet _lost = new();
+    private readonly RangeSet _acknowledgedRanges = new();
+    private readonly RangeSet _lostRanges = new();
 
     /// <summary>The offset before which all bytes are acknowledged.</summary>
     public ulong AcknowledgedEnd { get; private set; }
@@ -23,25 +23,25 @@ internal sealed class SendBuffer(BlockPool pool)
     /// <summary>The offset just past the last byte sent, which equals the flow control credit used.</summary>
     public ulong SentEnd { get; private set; }
 
-    public int Unsent => (int)(WrittenEnd - SentEnd);
+    public int UnsentBytes => (int)(WrittenEnd - SentEnd);
 
     /// <summary>The buffered bytes, from the first unacknowledged byte onward.</summary>
-    public int Unacknowledged => _bytes.Length;
+    public int UnacknowledgedBytes => _bytes.Length;
 
-    public bool HasLost => _lost.Count > 0;
+    public bool HasLostData => _lostRanges.Count > 0;
 
     /// <summary>The size of all buffers, in bytes.</summary>
-    public int MemoryHeld => _bytes.MemoryHeld;
+    public int AllocatedBytes => _bytes.AllocatedBytes;
 
     /// <summary>Appends a copy of the data.</summary>
     public void Write(ReadOnlySpan<byte> data) => _bytes.Append(data);
 
     /// <summary>Gets the next range to send: the lowest lost range, or else new bytes below <paramref name="limit"/>.</summary>
-    public bool TryGetNext(ulong limit, out ByteRange range)
+    public bool TryGetNextRange(ulong limit, out ByteRange range)
     {
-        if (_lost.Count > 0)
+        if (_lostRanges.Count > 0)
         {
-            range = _lost[0];
+            range = _lostRanges[0];
             return true;
         }
         range = new ByteRange(SentEnd, Math.Min(WrittenEnd, limit));
@@ -55,19 +55,19 @@ internal sealed class SendBuffer(BlockPool pool)
     }
 
     /// <summary>
-    /// Marks all or the first part of the range from <see cref="TryGetNext"/> as sent. Returns the number of new bytes, excluding
+    /// Marks all or the first part of the range from <see cref="TryGetNextRange"/> as sent. Returns the number of new bytes, excluding
     /// retransmissions.
     /// </summary>
     public int MarkSent(ulong offset, int length)
     {
         var end = offset + (ulong)length;
-        if (_lost.Count > 0)
-            _lost.Remove(offset, end);
+        if (_lostRanges.Count > 0)
+            _lostRanges.Remove(offset, end);
         if (end <= SentEnd)
             return 0;
-        var added = (int)(end - SentEnd);
+        var newBytes = (int)(end - SentEnd);
         SentEnd = end;
-        return added;
+        return newBytes;
     }
 
     /// <summary>Marks a range as acknowledged. Returns the bytes released from the buffer.</summary>
@@ -77,22 +77,22 @@ internal sealed class SendBuffer(BlockPool pool)
         var end = Math.Min(offset + (ulong)length, SentEnd);
         if (start >= end)
             return 0;
-        if (_lost.Count > 0)
-            _lost.Remove(start, end);
+        if (_lostRanges.Count > 0)
+            _lostRanges.Remove(start, end);
         if (start > _bytes.Start)
         {
-            _acknowledged.Add(start, end);
+            _acknowledgedRanges.Add(start, end);
             return 0;
         }
-        while (_acknowledged.Count > 0 && _acknowledged[0].Start <= end)
+        while (_acknowledgedRanges.Count > 0 && _acknowledgedRanges[0].Start <= end)
         {
-            end = Math.Max(end, _acknowledged[0].End);
-            _acknowledged.RemoveFirst();
+            end = Math.Max(end, _acknowledgedRanges[0].End);
+            _acknowledgedRanges.RemoveFirst();
         }
-        var released = (int)(end - _bytes.Start);
-        _bytes.DropTo(end);
+        var releasedBytes = (int)(end - _bytes.Start);
+        _bytes.DiscardBefore(end);
         AcknowledgedEnd = end;
-        return released;
+        return releasedBytes;
     }
 
     /// <summary>Queues the unacknowledged parts of a lost range for retransmission.</summary>
@@ -102,18 +102,18 @@ internal sealed class SendBuffer(BlockPool pool)
         var end = Math.Min(offset + (ulong)length, SentEnd);
         if (start >= end)
             return;
-        _lost.Add(start, end);
-        for (var i = _acknowledged.FirstEndingAtOrAfter(start); i < _acknowledged.Count && _acknowledged[i].Start < end; i++)
-            _lost.Remove(_acknowledged[i].Start, _acknowledged[i].End);
+        _lostRanges.Add(start, end);
+        for (var i = _acknowledgedRanges.FindFirstEndingAtOrAfter(start); i < _acknowledgedRanges.Count && _acknowledgedRanges[i].Start < end; i++)
+            _lostRanges.Remove(_acknowledgedRanges[i].Start, _acknowledgedRanges[i].End);
     }
 
     /// <summary>Discards all data after a reset and returns the bytes released. <see cref="SentEnd"/> is unchanged.</summary>
     public int Clear()
     {
-        var released = _bytes.Length;
+        var releasedBytes = _bytes.Length;
         _bytes.Clear();
-        _acknowledged.Clear();
-        _lost.Clear();
-        return released;
+        _acknowledgedRanges.Clear();
+        _lostRanges.Clear();
+        return releasedBytes;
     }
 }

@@ -53,34 +53,34 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>The peer's flow control limit.</summary>
     public ulong Limit => _credit.Limit;
 
-    public int Unsent => _buffer.Unsent;
+    public int UnsentBytes => _buffer.UnsentBytes;
 
-    public int Unacknowledged => _buffer.Unacknowledged;
+    public int UnacknowledgedBytes => _buffer.UnacknowledgedBytes;
 
     /// <inheritdoc cref="SendBuffer.AcknowledgedEnd"/>
     public ulong AcknowledgedEnd => _buffer.AcknowledgedEnd;
 
     /// <summary>Whether the application is waiting for buffer space.</summary>
-    public bool WantsWritable { get; set; }
+    public bool IsWriterWaiting { get; set; }
 
     /// <summary>Whether the application is waiting for all data to be acknowledged.</summary>
-    public bool WantsAcknowledged { get; set; }
+    public bool HasAckWaiter { get; set; }
 
     /// <summary>Whether all written data is acknowledged, including the FIN if the stream is finished.</summary>
-    public bool IsAllAcknowledged => _buffer.Unacknowledged == 0 && _fin is FinState.None or FinState.Acknowledged;
+    public bool IsAllAcknowledged => _buffer.UnacknowledgedBytes == 0 && _fin is FinState.None or FinState.Acknowledged;
 
     /// <summary>Whether there is a retransmission or a FIN without data to send. Neither needs flow control credit.</summary>
     public bool HasRetransmissionOrFin => State is SendState.Send or SendState.DataSent
-        && (_buffer.HasLost || (_fin == FinState.Pending && _buffer.Unsent == 0));
+        && (_buffer.HasLostData || (_fin == FinState.Pending && _buffer.UnsentBytes == 0));
 
     /// <summary>Whether there is unsent data and the stream has credit for it.</summary>
-    public bool HasNewData => State is SendState.Send or SendState.DataSent && _buffer.Unsent > 0 && _credit.Available > 0;
+    public bool HasNewData => State is SendState.Send or SendState.DataSent && _buffer.UnsentBytes > 0 && _credit.AvailableBytes > 0;
 
     /// <summary>Whether there is unsent data but the stream has no credit.</summary>
-    public bool IsBlocked => State is SendState.Send or SendState.DataSent && _buffer.Unsent > 0 && _credit.Available == 0;
+    public bool IsBlocked => State is SendState.Send or SendState.DataSent && _buffer.UnsentBytes > 0 && _credit.AvailableBytes == 0;
 
     /// <summary>The size of all buffers, in bytes.</summary>
-    public int MemoryHeld => _buffer.MemoryHeld;
+    public int AllocatedBytes => _buffer.AllocatedBytes;
 
     /// <summary>Appends a copy of the data.</summary>
     public void Write(ReadOnlySpan<byte> data) => _buffer.Write(data);
@@ -122,17 +122,17 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
         newBytes = 0;
         var connectionLimit = connectionCredit > VarInt.MaxValue - _buffer.SentEnd
             ? VarInt.MaxValue : _buffer.SentEnd + connectionCredit;
-        if (!_buffer.TryGetNext(Math.Min(_credit.Limit, connectionLimit), out var range))
+        if (!_buffer.TryGetNextRange(Math.Min(_credit.Limit, connectionLimit), out var range))
         {
-            if (_fin != FinState.Pending || _buffer.Unsent > 0)
+            if (_fin != FinState.Pending || _buffer.UnsentBytes > 0)
                 return false;
             range = new ByteRange(_buffer.WrittenEnd, _buffer.WrittenEnd);
         }
-        var wanted = (int)Math.Min(range.Length, int.MaxValue);
-        var length = FrameWriter.MaxDataLength(
-            writer.Remaining, FrameWriter.StreamHeaderLength(id, range.Start, 0, withLength: false), wanted);
-        if (length < 0 || (length < wanted && length < StreamLimits.SmallestFragment && writer.Written > 0)
-            || (length == 0 && wanted > 0))
+        var desiredLength = (int)Math.Min(range.Length, int.MaxValue);
+        var length = FrameWriter.GetMaxDataLength(
+            writer.RemainingBytes, FrameWriter.GetStreamHeaderLength(id, range.Start, 0, withLength: false), desiredLength);
+        if (length < 0 || (length < desiredLength && length < StreamLimits.MinFragmentSize && writer.BytesWritten > 0)
+            || (length == 0 && desiredLength > 0))
         {
             return false;
         }
@@ -153,12 +153,12 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     {
         if (State is not (SendState.Send or SendState.DataSent))
             return 0;
-        var released = _buffer.OnAcknowledged(frame.Offset, frame.Length);
+        var releasedBytes = _buffer.OnAcknowledged(frame.Offset, frame.Length);
         if (frame.Fin)
             _fin = FinState.Acknowledged;
-        if (_fin == FinState.Acknowledged && _buffer.Unacknowledged == 0)
+        if (_fin == FinState.Acknowledged && _buffer.UnacknowledgedBytes == 0)
             State = SendState.DataReceived;
-        return released;
+        return releasedBytes;
     }
 
     /// <summary>Queues a lost STREAM frame for retransmission.</summary>

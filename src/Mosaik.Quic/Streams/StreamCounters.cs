@@ -1,12 +1,12 @@
 namespace Mosaik.Quic.Streams;
 
 /// <summary>Counts locally opened streams of one type (bidirectional or unidirectional) against the peer's limit.</summary>
-internal sealed class LocalStreams
+internal sealed class LocalStreamCounter
 {
-    private ulong? _reportedBlocked;
+    private ulong? _reportedBlockedLimit;
 
     /// <summary>The number of streams opened, which is also the next stream's index.</summary>
-    public ulong Opened { get; private set; }
+    public ulong OpenedCount { get; private set; }
 
     /// <summary>The peer's cumulative stream limit.</summary>
     public ulong Limit { get; private set; }
@@ -14,33 +14,33 @@ internal sealed class LocalStreams
     /// <summary>Whether <see cref="TryOpen"/> has failed since the limit was last raised.</summary>
     public bool HasBlockedOpen { get; private set; }
 
-    public bool BlockedPending { get; set; }
+    public bool IsBlockedFramePending { get; set; }
 
     /// <summary>Allocates the next index. At the limit, returns false and queues STREAMS_BLOCKED once.</summary>
     public bool TryOpen(out ulong index)
     {
-        index = Opened;
-        if (Opened < Limit)
+        index = OpenedCount;
+        if (OpenedCount < Limit)
         {
-            Opened++;
+            OpenedCount++;
             return true;
         }
         HasBlockedOpen = true;
-        if (_reportedBlocked != Limit)
+        if (_reportedBlockedLimit != Limit)
         {
-            _reportedBlocked = Limit;
-            BlockedPending = true;
+            _reportedBlockedLimit = Limit;
+            IsBlockedFramePending = true;
         }
         return false;
     }
 
     /// <summary>Handles MAX_STREAMS. Returns true if a caller that failed to open a stream can now retry.</summary>
-    public bool Raise(ulong limit)
+    public bool RaiseLimit(ulong limit)
     {
         if (limit <= Limit)
             return false;
         Limit = limit;
-        BlockedPending = false;
+        IsBlockedFramePending = false;
         var wasBlocked = HasBlockedOpen;
         HasBlockedOpen = false;
         return wasBlocked;
@@ -52,44 +52,44 @@ internal sealed class LocalStreams
 /// and fully read. MAX_STREAMS is sent each time one eighth of the allowed streams have finished. If the peer has reached its limit, the
 /// frame is sent as soon as any stream finishes, because the other streams may stay open indefinitely.
 /// </summary>
-internal sealed class RemoteStreams
+internal sealed class RemoteStreamCounter
 {
-    private ulong _window;
+    private ulong _maxConcurrent;
 
-    /// <summary>Allows <paramref name="window"/> concurrent streams.</summary>
-    public RemoteStreams(ulong window)
+    /// <summary>Allows <paramref name="maxConcurrent"/> concurrent streams.</summary>
+    public RemoteStreamCounter(ulong maxConcurrent)
     {
-        _window = window;
-        Limit = window;
+        _maxConcurrent = maxConcurrent;
+        Limit = maxConcurrent;
     }
 
     /// <summary>The number of streams that the peer has opened, explicitly or implicitly.</summary>
-    public ulong Opened { get; set; }
+    public ulong OpenedCount { get; set; }
 
     /// <summary>The limit last announced.</summary>
     public ulong Limit { get; private set; }
 
     /// <summary>The number of streams that are finished and consumed.</summary>
-    public ulong Finished { get; set; }
+    public ulong FinishedCount { get; set; }
 
     /// <summary>Forces an update because the last MAX_STREAMS was lost or the peer sent STREAMS_BLOCKED.</summary>
-    public bool UpdateWanted { get; set; }
+    public bool IsUpdateForced { get; set; }
 
     /// <summary>The limit to send in the next MAX_STREAMS frame.</summary>
-    public ulong NextLimit => Math.Min(Finished + _window, Wire.FrameReader.MaxStreamCount);
+    public ulong NextLimit => Math.Min(FinishedCount + _maxConcurrent, Wire.FrameReader.MaxStreamCount);
 
     /// <summary>True when MAX_STREAMS is due.</summary>
-    public bool IsUpdateDue => UpdateWanted
-        || NextLimit - Limit >= Math.Max(1, _window / StreamLimits.StreamUpdateFraction)
-        || (Opened == Limit && NextLimit > Limit);
+    public bool IsUpdateDue => IsUpdateForced
+        || NextLimit - Limit >= Math.Max(1, _maxConcurrent / StreamLimits.StreamUpdateFraction)
+        || (OpenedCount == Limit && NextLimit > Limit);
 
     /// <summary>Raises the number of concurrent streams. Never lowers it.</summary>
-    public void Widen(ulong window) => _window = Math.Max(_window, window);
+    public void RaiseMaxConcurrent(ulong maxConcurrent) => _maxConcurrent = Math.Max(_maxConcurrent, maxConcurrent);
 
     /// <summary>Records that <see cref="NextLimit"/> was sent.</summary>
-    public void Announce()
+    public void OnLimitSent()
     {
         Limit = NextLimit;
-        UpdateWanted = false;
+        IsUpdateForced = false;
     }
 }

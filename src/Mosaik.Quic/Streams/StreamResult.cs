@@ -20,10 +20,10 @@ internal enum StreamStatus : byte
     /// <summary>
     /// This direction was already closed: by a local call, by an earlier read that reached the end, or by the stream's removal.
     /// </summary>
-    Ended,
+    AlreadyClosed,
 
     /// <summary>The write failed because the connection is closed.</summary>
-    ConnectionEnded,
+    ConnectionClosed,
 }
 
 /// <summary>The status and byte count of a read or a write.</summary>

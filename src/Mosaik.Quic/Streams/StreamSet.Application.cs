@@ -3,85 +3,85 @@ namespace Mosaik.Quic.Streams;
 /// <content>Stream operations called by the application.</content>
 internal sealed partial class StreamSet
 {
-    private readonly LinkedList<StreamState> _memoryWaiters = new();
+    private readonly LinkedList<StreamState> _blockedWriters = new();
 
     /// <summary>Copies as many bytes as the send buffer limits allow.</summary>
     public StreamResult Write(ulong id, ReadOnlySpan<byte> data)
     {
-        if (!TryFind(id, out var stream) || stream.Send is not { } send)
-            return new StreamResult(StreamStatus.Ended);
-        if (send.State != SendState.Send)
-            return send.IsStoppedByPeer ? new StreamResult(StreamStatus.Aborted, Code: send.ResetCode) : new StreamResult(StreamStatus.Ended);
-        var memory = Math.Max(0, _unacknowledgedLimit - _unacknowledged);
-        var accepted = Math.Min(Math.Min(data.Length, memory), Math.Max(0, _unsentLimit - send.Unsent));
-        if (accepted > 0)
+        if (!TryFind(id, out var stream) || stream.Send is not { } sendStream)
+            return new StreamResult(StreamStatus.AlreadyClosed);
+        if (sendStream.State != SendState.Send)
+            return sendStream.IsStoppedByPeer ? new StreamResult(StreamStatus.Aborted, Code: sendStream.ResetCode) : new StreamResult(StreamStatus.AlreadyClosed);
+        var freeBytes = Math.Max(0, _unacknowledgedLimit - _unacknowledgedBytes);
+        var acceptedBytes = Math.Min(Math.Min(data.Length, freeBytes), Math.Max(0, _unsentLimit - sendStream.UnsentBytes));
+        if (acceptedBytes > 0)
         {
-            send.Write(data[..accepted]);
-            _unacknowledged += accepted;
+            sendStream.Write(data[..acceptedBytes]);
+            _unacknowledgedBytes += acceptedBytes;
             Schedule(stream);
         }
-        if (accepted < data.Length)
+        if (acceptedBytes < data.Length)
         {
-            send.WantsWritable = true;
+            sendStream.IsWriterWaiting = true;
             RaiseWritable(stream);
         }
-        return new StreamResult(StreamStatus.Open, accepted);
+        return new StreamResult(StreamStatus.Open, acceptedBytes);
     }
 
     /// <summary>Raises the peer's limit of concurrent streams of one type. Never lowers it.</summary>
-    public void Allow(bool bidirectional, ulong count)
+    public void RaiseStreamLimit(bool bidirectional, ulong count)
     {
-        _remoteStreams[KindIndex(bidirectional)].Widen(count);
+        _remoteStreams[GetTypeIndex(bidirectional)].RaiseMaxConcurrent(count);
         _connectionFramesMayBeDue = true;
     }
 
     /// <summary>Closes the sending half with a FIN after the written data.</summary>
     public void Finish(ulong id)
     {
-        if (!TryFind(id, out var stream) || stream.Send is not { State: SendState.Send } send)
+        if (!TryFind(id, out var stream) || stream.Send is not { State: SendState.Send } sendStream)
             return;
-        send.Finish();
-        StopWaitingToWrite(stream, send);
+        sendStream.Finish();
+        StopWaitingToWrite(stream, sendStream);
         Schedule(stream);
     }
 
     /// <summary>Aborts the sending half with RESET_STREAM and discards unacknowledged data.</summary>
     public void Reset(ulong id, ulong code)
     {
-        if (TryFind(id, out var stream) && stream.Send is { State: SendState.Send or SendState.DataSent } send)
-            Reset(stream, send, code);
+        if (TryFind(id, out var stream) && stream.Send is { State: SendState.Send or SendState.DataSent } sendStream)
+            Reset(stream, sendStream, code);
     }
 
     /// <summary>Sends STOP_SENDING and discards buffered and future data, as if the application had read it.</summary>
     public void StopSending(ulong id, ulong code)
     {
-        if (!TryFind(id, out var stream) || stream.Receive is not { IsStopped: false, IsTerminal: false } receive)
+        if (!TryFind(id, out var stream) || stream.Receive is not { IsStopped: false, IsTerminal: false } receiveStream)
             return;
-        ClearControl(stream, StreamControl.MaxStreamData);
+        CancelControlFrame(stream, StreamControl.MaxStreamData);
         _connectionFramesMayBeDue = true;
-        if (receive.Stop(code, ref _receiveCredit))
-            AddControl(stream, StreamControl.StopSending);
+        if (receiveStream.Stop(code, ref _receiveCredit))
+            QueueControlFrame(stream, StreamControl.StopSending);
         RemoveIfTerminal(stream);
     }
 
     /// <summary>Reads the available bytes and releases their credit. The end of the stream or a reset is reported only once.</summary>
     public StreamResult Read(ulong id, Span<byte> destination)
     {
-        if (!TryFind(id, out var stream) || stream.Receive is not { IsStopped: false, IsTerminal: false } receive)
-            return new StreamResult(StreamStatus.Ended);
-        if (receive.State == ReceiveState.ResetReceived)
+        if (!TryFind(id, out var stream) || stream.Receive is not { IsStopped: false, IsTerminal: false } receiveStream)
+            return new StreamResult(StreamStatus.AlreadyClosed);
+        if (receiveStream.State == ReceiveState.ResetReceived)
         {
-            var code = receive.AcceptReset();
+            var code = receiveStream.AcceptReset();
             RemoveIfTerminal(stream);
             return new StreamResult(StreamStatus.Aborted, Code: code);
         }
-        var count = receive.Read(destination, ref _receiveCredit, out var fin);
+        var count = receiveStream.Read(destination, ref _receiveCredit, out var fin);
         _connectionFramesMayBeDue |= count > 0;
-        if (receive.IsUpdateDue)
-            AddControl(stream, StreamControl.MaxStreamData);
+        if (receiveStream.IsUpdateDue)
+            QueueControlFrame(stream, StreamControl.MaxStreamData);
         if (fin)
         {
-            ClearControl(stream, StreamControl.MaxStreamData);
+            CancelControlFrame(stream, StreamControl.MaxStreamData);
             RemoveIfTerminal(stream);
         }
         return new StreamResult(fin ? StreamStatus.Finished : StreamStatus.Open, count);
@@ -93,45 +93,45 @@ internal sealed partial class StreamSet
     /// </summary>
     public bool NotifyWhenAcknowledged(ulong id)
     {
-        if (!TryFind(id, out var stream) || stream.Send is not { } send || send.IsAllAcknowledged)
+        if (!TryFind(id, out var stream) || stream.Send is not { } sendStream || sendStream.IsAllAcknowledged)
             return true;
-        send.WantsAcknowledged = true;
+        sendStream.HasAckWaiter = true;
         return false;
     }
 
     /// <summary>The sending half of a stream; null if it has none or was removed.</summary>
-    public SendStream? SendingHalf(ulong id) => TryFind(id, out var stream) ? stream.Send : null;
+    public SendStream? FindSendStream(ulong id) => TryFind(id, out var stream) ? stream.Send : null;
 
-    private void Reset(StreamState stream, SendStream send, ulong code)
+    private void Reset(StreamState stream, SendStream sendStream, ulong code)
     {
-        _unacknowledged -= send.Reset(code);
-        StopWaitingToWrite(stream, send);
-        send.WantsAcknowledged = false;
-        ClearControl(stream, StreamControl.StreamDataBlocked);
-        AddControl(stream, StreamControl.ResetStream);
+        _unacknowledgedBytes -= sendStream.Reset(code);
+        StopWaitingToWrite(stream, sendStream);
+        sendStream.HasAckWaiter = false;
+        CancelControlFrame(stream, StreamControl.StreamDataBlocked);
+        QueueControlFrame(stream, StreamControl.ResetStream);
         Schedule(stream);
-        ReleaseMemoryWaiters();
+        WakeBlockedWriters();
     }
 
-    private static void StopWaitingToWrite(StreamState stream, SendStream send)
+    private static void StopWaitingToWrite(StreamState stream, SendStream sendStream)
     {
-        send.WantsWritable = false;
-        Unlink(stream.MemoryNode);
+        sendStream.IsWriterWaiting = false;
+        Unlink(stream.BlockedWriterNode);
     }
 
     /// <summary>Wakes a blocked writer, or queues it if the connection's send buffer is still too full.</summary>
     private void RaiseWritable(StreamState stream)
     {
-        var send = stream.Send!;   // only sending streams have writers
-        if (!send.WantsWritable || send.Unsent > _unsentLimit / 2)
+        var sendStream = stream.Send!;   // only sending streams have writers
+        if (!sendStream.IsWriterWaiting || sendStream.UnsentBytes > _unsentLimit / 2)
             return;
-        if (_unacknowledged > _unacknowledgedResume)
+        if (_unacknowledgedBytes > _writeResumeThreshold)
         {
-            Link(_memoryWaiters, stream.MemoryNode);
+            Link(_blockedWriters, stream.BlockedWriterNode);
             return;
         }
-        send.WantsWritable = false;
-        Unlink(stream.MemoryNode);
+        sendStream.IsWriterWaiting = false;
+        Unlink(stream.BlockedWriterNode);
         _events.Enqueue(new StreamEvent(StreamEventKind.Writable, stream.Id));
     }
 
@@ -139,11 +139,11 @@ internal sealed partial class StreamSet
     /// Wakes all writers that wait for buffer space. If only one writer were woken and it did not write, the others could wait
     /// indefinitely.
     /// </summary>
-    private void ReleaseMemoryWaiters()
+    private void WakeBlockedWriters()
     {
-        while (_unacknowledged <= _unacknowledgedResume && _memoryWaiters.First is { } node)
+        while (_unacknowledgedBytes <= _writeResumeThreshold && _blockedWriters.First is { } node)
         {
-            _memoryWaiters.Remove(node);
+            _blockedWriters.Remove(node);
             RaiseWritable(node.Value);
         }
     }

@@ -5,22 +5,22 @@ internal sealed partial class StreamSet
 {
     public QuicError? OnStream(ulong id, ulong offset, ReadOnlySpan<byte> data, bool fin)
     {
-        if (FindForFrame(id, isForReceivingHalf: true, out var stream) is { } error)
+        if (FindOrOpenStream(id, isForReceivingHalf: true, out var stream) is { } error)
             return error;
-        if (stream?.Receive is not { } receive)
+        if (stream?.Receive is not { } receiveStream)
             return null;
         // Discarded data releases its connection credit immediately.
-        _connectionFramesMayBeDue |= !receive.WantsCredit || fin;
-        if (receive.OnStream(offset, data, fin, ref _receiveCredit, out var progress) is { } violation)
+        _connectionFramesMayBeDue |= !receiveStream.NeedsCredit || fin;
+        if (receiveStream.OnStream(offset, data, fin, ref _receiveCredit, out var hasNewData) is { } violation)
             return violation;
-        if (progress && !receive.ReadableRaised)
+        if (hasNewData && !receiveStream.HasRaisedReadable)
         {
-            receive.ReadableRaised = true;
+            receiveStream.HasRaisedReadable = true;
             _events.Enqueue(new StreamEvent(StreamEventKind.Readable, stream.Id));
         }
         if (fin)
         {
-            ClearControl(stream, StreamControl.MaxStreamData | StreamControl.StopSending);
+            CancelControlFrame(stream, StreamControl.MaxStreamData | StreamControl.StopSending);
             RemoveIfTerminal(stream);
         }
         return null;
@@ -28,20 +28,20 @@ internal sealed partial class StreamSet
 
     public QuicError? OnResetStream(ulong id, ulong code, ulong finalSize)
     {
-        if (FindForFrame(id, isForReceivingHalf: true, out var stream) is { } error)
+        if (FindOrOpenStream(id, isForReceivingHalf: true, out var stream) is { } error)
             return error;
-        if (stream?.Receive is not { } receive)
+        if (stream?.Receive is not { } receiveStream)
             return null;
-        if (receive.OnReset(code, finalSize, ref _receiveCredit, out var aborted) is { } violation)
+        if (receiveStream.OnReset(code, finalSize, ref _receiveCredit, out var isAborted) is { } violation)
             return violation;
-        if (!aborted)
+        if (!isAborted)
             return null;
-        if (!IsLocal(stream.Id) && receive.BytesRead == 0)
-            EarlyResets++;
-        receive.Drop(ref _receiveCredit);
+        if (!IsLocal(stream.Id) && receiveStream.BytesRead == 0)
+            EarlyResetCount++;
+        receiveStream.DiscardUnread(ref _receiveCredit);
         _connectionFramesMayBeDue = true;
-        ClearControl(stream, StreamControl.MaxStreamData | StreamControl.StopSending);
-        if (receive.State == ReceiveState.ResetReceived)
+        CancelControlFrame(stream, StreamControl.MaxStreamData | StreamControl.StopSending);
+        if (receiveStream.State == ReceiveState.ResetReceived)
             _events.Enqueue(new StreamEvent(StreamEventKind.ResetReceived, stream.Id, code));
         RemoveIfTerminal(stream);
         return null;
@@ -50,13 +50,13 @@ internal sealed partial class StreamSet
     /// <summary>Responds to STOP_SENDING with RESET_STREAM and the same code (RFC 9000 §3.5).</summary>
     public QuicError? OnStopSending(ulong id, ulong code)
     {
-        if (FindForFrame(id, isForReceivingHalf: false, out var stream) is { } error)
+        if (FindOrOpenStream(id, isForReceivingHalf: false, out var stream) is { } error)
             return error;
-        if (stream?.Send is not { State: SendState.Send or SendState.DataSent } send)
+        if (stream?.Send is not { State: SendState.Send or SendState.DataSent } sendStream)
             return null;
         _events.Enqueue(new StreamEvent(StreamEventKind.SendStopped, stream.Id, code));
-        send.IsStoppedByPeer = true;
-        Reset(stream, send, code);
+        sendStream.IsStoppedByPeer = true;
+        Reset(stream, sendStream, code);
         return null;
     }
 
@@ -69,11 +69,11 @@ internal sealed partial class StreamSet
 
     public QuicError? OnMaxStreamData(ulong id, ulong limit)
     {
-        if (FindForFrame(id, isForReceivingHalf: false, out var stream) is { } error)
+        if (FindOrOpenStream(id, isForReceivingHalf: false, out var stream) is { } error)
             return error;
-        if (stream?.Send is { } send && send.TryRaiseLimit(limit))
+        if (stream?.Send is { } sendStream && sendStream.TryRaiseLimit(limit))
         {
-            ClearControl(stream, StreamControl.StreamDataBlocked);
+            CancelControlFrame(stream, StreamControl.StreamDataBlocked);
             Schedule(stream);
         }
         return null;
@@ -83,7 +83,7 @@ internal sealed partial class StreamSet
     {
         if (limit > Wire.FrameReader.MaxStreamCount)
             return QuicError.FrameEncodingError;
-        if (_localStreams[KindIndex(bidirectional)].Raise(limit))
+        if (_localStreams[GetTypeIndex(bidirectional)].RaiseLimit(limit))
             RaiseStreamsAvailable(bidirectional);
         return null;
     }
@@ -94,22 +94,22 @@ internal sealed partial class StreamSet
     public QuicError? OnDataBlocked(ulong limit)
     {
         if (limit == _receiveCredit.Limit)
-            TimesPeerWasBlocked++;
+            PeerBlockedCount++;
         return null;
     }
 
     /// <summary>Handles STREAM_DATA_BLOCKED. Its only effect is to implicitly open the stream if the stream id is new.</summary>
-    public QuicError? OnStreamDataBlocked(ulong id) => FindForFrame(id, isForReceivingHalf: true, out _);
+    public QuicError? OnStreamDataBlocked(ulong id) => FindOrOpenStream(id, isForReceivingHalf: true, out _);
 
     /// <summary>Responds to STREAMS_BLOCKED with an immediate MAX_STREAMS if the limit can be raised.</summary>
     public QuicError? OnStreamsBlocked(bool bidirectional, ulong limit)
     {
         if (limit > Wire.FrameReader.MaxStreamCount)
             return QuicError.FrameEncodingError;
-        var kind = _remoteStreams[KindIndex(bidirectional)];
-        if (kind.NextLimit > kind.Limit)
+        var counter = _remoteStreams[GetTypeIndex(bidirectional)];
+        if (counter.NextLimit > counter.Limit)
         {
-            kind.UpdateWanted = true;
+            counter.IsUpdateForced = true;
             _connectionFramesMayBeDue = true;
         }
         return null;

@@ -16,30 +16,30 @@ internal sealed partial class StreamSet
     private bool _connectionFramesMayBeDue = true;
 
     /// <summary>Whether <see cref="WriteFrames"/> has any frames to write.</summary>
-    public bool HasPendingFrames => _controlStreams.Count > 0 || _retransmitStreams.Count > 0 || (_newDataStreams.Count > 0 && _sendCredit.Available > 0)
+    public bool HasPendingFrames => _controlStreams.Count > 0 || _retransmitStreams.Count > 0 || (_newDataStreams.Count > 0 && _sendCredit.AvailableBytes > 0)
         || (_connectionFramesMayBeDue && AreConnectionFramesDue());
 
     /// <summary>Checks all connection-level frames, and clears the dirty flag if none is due.</summary>
     private bool AreConnectionFramesDue() => _connectionFramesMayBeDue = _dataBlockedPending || IsMaxDataDue
         || _remoteStreams[0].IsUpdateDue || _remoteStreams[1].IsUpdateDue
-        || _localStreams[0].BlockedPending || _localStreams[1].BlockedPending;
+        || _localStreams[0].IsBlockedFramePending || _localStreams[1].IsBlockedFramePending;
 
-    private bool IsMaxDataDue => _maxDataLost || (!WindowsFrozen && _receiveCredit.IsUpdateDue);
+    private bool IsMaxDataDue => _maxDataLost || (!IsWithholdingCredit && _receiveCredit.IsUpdateDue);
 
     /// <summary>
     /// Writes and records the frames that fit: control frames, retransmissions, then new data in round-robin order. Receive windows grow
-    /// only if <paramref name="clock"/> is given.
+    /// only if <paramref name="timing"/> is given.
     /// </summary>
-    public void WriteFrames(ref FrameWriter writer, ref SentFrameList sent, PathClock clock = default)
+    public void WriteFrames(ref FrameWriter writer, ref SentFrameList sentFrames, PathTiming timing = default)
     {
         if (_connectionFramesMayBeDue && AreConnectionFramesDue())
-            WriteConnectionFrames(ref writer, ref sent, clock);
-        while (_controlStreams.First is { } node && TryWriteControl(node.Value, ref writer, ref sent, clock))
+            WriteConnectionFrames(ref writer, ref sentFrames, timing);
+        while (_controlStreams.First is { } node && TryWriteControlFrames(node.Value, ref writer, ref sentFrames, timing))
             Unlink(node);
-        while (_retransmitStreams.First is { } node && TryWriteStream(node.Value, ref writer, ref sent))
+        while (_retransmitStreams.First is { } node && TryWriteStream(node.Value, ref writer, ref sentFrames))
         {
         }
-        while (_sendCredit.Available > 0 && _newDataStreams.First is { } node && TryWriteStream(node.Value, ref writer, ref sent))
+        while (_sendCredit.AvailableBytes > 0 && _newDataStreams.First is { } node && TryWriteStream(node.Value, ref writer, ref sentFrames))
         {
         }
         ReportBlocked();
@@ -49,29 +49,29 @@ internal sealed partial class StreamSet
     public void OnAcknowledged(in SentFrame frame)
     {
         if (frame.Kind is not (SentFrameKind.Stream or SentFrameKind.ResetStream)
-            || !TryFind(frame.Id, out var stream) || stream.Send is not { } send)
+            || !TryFind(frame.Id, out var stream) || stream.Send is not { } sendStream)
         {
             return;
         }
         if (frame.Kind == SentFrameKind.ResetStream)
         {
-            send.OnResetAcknowledged();
-            ClearControl(stream, StreamControl.ResetStream);
+            sendStream.OnResetAcknowledged();
+            CancelControlFrame(stream, StreamControl.ResetStream);
             RemoveIfTerminal(stream);
             return;
         }
-        var released = send.OnAcknowledged(frame);
-        _unacknowledged -= released;
+        var releasedBytes = sendStream.OnAcknowledged(frame);
+        _unacknowledgedBytes -= releasedBytes;
         if (stream.RetransmitNode.List is not null)
             Schedule(stream);   // a late ACK may cancel a pending retransmission
-        if (send.WantsAcknowledged && send.IsAllAcknowledged)
+        if (sendStream.HasAckWaiter && sendStream.IsAllAcknowledged)
         {
-            send.WantsAcknowledged = false;
+            sendStream.HasAckWaiter = false;
             _events.Enqueue(new StreamEvent(StreamEventKind.AllAcknowledged, stream.Id));
         }
-        if (released > 0 && _memoryWaiters.Count > 0)
-            ReleaseMemoryWaiters();
-        if (send.State == SendState.DataReceived)
+        if (releasedBytes > 0 && _blockedWriters.Count > 0)
+            WakeBlockedWriters();
+        if (sendStream.State == SendState.DataReceived)
             RemoveIfTerminal(stream);
     }
 
@@ -88,13 +88,13 @@ internal sealed partial class StreamSet
                 _maxDataLost |= frame.Offset == _receiveCredit.Limit;
                 return;
             case SentFrameKind.DataBlocked:
-                _dataBlockedPending |= frame.Offset == _sendCredit.Limit && _newDataStreams.Count > 0 && _sendCredit.Available == 0;
+                _dataBlockedPending |= frame.Offset == _sendCredit.Limit && _newDataStreams.Count > 0 && _sendCredit.AvailableBytes == 0;
                 return;
             case SentFrameKind.MaxStreams:
-                _remoteStreams[frame.Id].UpdateWanted |= frame.Offset == _remoteStreams[frame.Id].Limit;
+                _remoteStreams[frame.Id].IsUpdateForced |= frame.Offset == _remoteStreams[frame.Id].Limit;
                 return;
             case SentFrameKind.StreamsBlocked:
-                _localStreams[frame.Id].BlockedPending |=
+                _localStreams[frame.Id].IsBlockedFramePending |=
                     frame.Offset == _localStreams[frame.Id].Limit && _localStreams[frame.Id].HasBlockedOpen;
                 return;
         }
@@ -102,129 +102,129 @@ internal sealed partial class StreamSet
             return;
         switch (frame.Kind)
         {
-            case SentFrameKind.Stream when stream.Send is { } send:
-                send.OnLost(frame);
+            case SentFrameKind.Stream when stream.Send is { } sendStream:
+                sendStream.OnLost(frame);
                 Schedule(stream);
                 break;
             case SentFrameKind.ResetStream when stream.Send is { State: SendState.ResetSent }:
-                AddControl(stream, StreamControl.ResetStream);
+                QueueControlFrame(stream, StreamControl.ResetStream);
                 break;
             case SentFrameKind.StopSending when stream.Receive is { State: ReceiveState.Receive, IsStopped: true }:
-                AddControl(stream, StreamControl.StopSending);
+                QueueControlFrame(stream, StreamControl.StopSending);
                 break;
-            case SentFrameKind.MaxStreamData when stream.Receive is { WantsCredit: true } receive
-                && receive.Limit == frame.Offset:
-                AddControl(stream, StreamControl.MaxStreamData);
+            case SentFrameKind.MaxStreamData when stream.Receive is { NeedsCredit: true } receiveStream
+                && receiveStream.Limit == frame.Offset:
+                QueueControlFrame(stream, StreamControl.MaxStreamData);
                 break;
-            case SentFrameKind.StreamDataBlocked when stream.Send is { IsBlocked: true } send && send.Limit == frame.Offset:
-                AddControl(stream, StreamControl.StreamDataBlocked);
+            case SentFrameKind.StreamDataBlocked when stream.Send is { IsBlocked: true } sendStream && sendStream.Limit == frame.Offset:
+                QueueControlFrame(stream, StreamControl.StreamDataBlocked);
                 break;
         }
     }
 
-    private void WriteConnectionFrames(ref FrameWriter writer, ref SentFrameList sent, PathClock clock)
+    private void WriteConnectionFrames(ref FrameWriter writer, ref SentFrameList sentFrames, PathTiming timing)
     {
         if (IsMaxDataDue)
         {
-            if (!WindowsFrozen && _receiveCredit.ShouldGrow(clock))
-                _receiveCredit.Window = Math.Min(2 * _receiveCredit.Window, _largestConnectionWindow);
-            var limit = WindowsFrozen ? _receiveCredit.Limit : _receiveCredit.NextLimit;
+            if (!IsWithholdingCredit && _receiveCredit.ShouldGrow(timing))
+                _receiveCredit.Window = Math.Min(2 * _receiveCredit.Window, _maxConnectionWindow);
+            var limit = IsWithholdingCredit ? _receiveCredit.Limit : _receiveCredit.NextLimit;
             if (writer.TryWriteMaxData(limit))
             {
-                if (!WindowsFrozen)
-                    _receiveCredit.Announce();
+                if (!IsWithholdingCredit)
+                    _receiveCredit.AdvanceLimit();
                 _maxDataLost = false;
-                sent.Add(new SentFrame(SentFrameKind.MaxData, 0, limit));
+                sentFrames.Add(new SentFrame(SentFrameKind.MaxData, 0, limit));
             }
         }
         if (_dataBlockedPending && writer.TryWriteDataBlocked(_sendCredit.Limit))
         {
             _dataBlockedPending = false;
-            sent.Add(new SentFrame(SentFrameKind.DataBlocked, 0, _sendCredit.Limit));
+            sentFrames.Add(new SentFrame(SentFrameKind.DataBlocked, 0, _sendCredit.Limit));
         }
-        for (var kind = 0; kind < 2; kind++)
+        for (var typeIndex = 0; typeIndex < 2; typeIndex++)
         {
-            var bidirectional = kind == 0;
-            var remote = _remoteStreams[kind];
+            var bidirectional = typeIndex == 0;
+            var remote = _remoteStreams[typeIndex];
             if (remote.IsUpdateDue && writer.TryWriteMaxStreams(bidirectional, remote.NextLimit))
             {
-                remote.Announce();
-                sent.Add(new SentFrame(SentFrameKind.MaxStreams, (ulong)kind, remote.Limit));
+                remote.OnLimitSent();
+                sentFrames.Add(new SentFrame(SentFrameKind.MaxStreams, (ulong)typeIndex, remote.Limit));
             }
-            var local = _localStreams[kind];
-            if (local.BlockedPending && writer.TryWriteStreamsBlocked(bidirectional, local.Limit))
+            var local = _localStreams[typeIndex];
+            if (local.IsBlockedFramePending && writer.TryWriteStreamsBlocked(bidirectional, local.Limit))
             {
-                local.BlockedPending = false;
-                sent.Add(new SentFrame(SentFrameKind.StreamsBlocked, (ulong)kind, local.Limit));
+                local.IsBlockedFramePending = false;
+                sentFrames.Add(new SentFrame(SentFrameKind.StreamsBlocked, (ulong)typeIndex, local.Limit));
             }
         }
     }
 
     /// <summary>Writes a stream's pending control frames. Returns false if they do not all fit.</summary>
-    private bool TryWriteControl(StreamState stream, ref FrameWriter writer, ref SentFrameList sent, PathClock clock)
+    private bool TryWriteControlFrames(StreamState stream, ref FrameWriter writer, ref SentFrameList sentFrames, PathTiming timing)
     {
         ulong id = stream.Id;
-        if ((stream.Control & StreamControl.ResetStream) != StreamControl.None)
+        if ((stream.PendingControlFrames & StreamControl.ResetStream) != StreamControl.None)
         {
-            var send = stream.Send!;   // only sending halves are reset
-            if (!writer.TryWriteResetStream(id, send.ResetCode, send.FinalSize))
+            var sendStream = stream.Send!;   // only sending halves are reset
+            if (!writer.TryWriteResetStream(id, sendStream.ResetCode, sendStream.FinalSize))
                 return false;
-            stream.Control &= ~StreamControl.ResetStream;
-            sent.Add(new SentFrame(SentFrameKind.ResetStream, id, send.ResetCode));
+            stream.PendingControlFrames &= ~StreamControl.ResetStream;
+            sentFrames.Add(new SentFrame(SentFrameKind.ResetStream, id, sendStream.ResetCode));
         }
-        if ((stream.Control & StreamControl.StopSending) != StreamControl.None)
+        if ((stream.PendingControlFrames & StreamControl.StopSending) != StreamControl.None)
         {
             var code = stream.Receive!.StopCode;   // only receiving halves are stopped
             if (!writer.TryWriteStopSending(id, code))
                 return false;
-            stream.Control &= ~StreamControl.StopSending;
-            sent.Add(new SentFrame(SentFrameKind.StopSending, id, code));
+            stream.PendingControlFrames &= ~StreamControl.StopSending;
+            sentFrames.Add(new SentFrame(SentFrameKind.StopSending, id, code));
         }
-        if ((stream.Control & StreamControl.MaxStreamData) != StreamControl.None)
+        if ((stream.PendingControlFrames & StreamControl.MaxStreamData) != StreamControl.None)
         {
             // Check for the largest possible frame first, so that the limit is not raised unless the frame fits.
-            if (writer.Remaining < 1 + 2 * 8)
+            if (writer.RemainingBytes < 1 + 2 * 8)
                 return false;
-            stream.Control &= ~StreamControl.MaxStreamData;
-            var receive = stream.Receive!;   // only receiving halves grant credit
-            if (!WindowsFrozen)
-                Grow(receive, clock);
-            var limit = receive.AnnounceLimit();
+            stream.PendingControlFrames &= ~StreamControl.MaxStreamData;
+            var receiveStream = stream.Receive!;   // only receiving halves grant credit
+            if (!IsWithholdingCredit)
+                GrowWindows(receiveStream, timing);
+            var limit = receiveStream.AnnounceLimit();
             writer.TryWriteMaxStreamData(id, limit);
-            sent.Add(new SentFrame(SentFrameKind.MaxStreamData, id, limit));
+            sentFrames.Add(new SentFrame(SentFrameKind.MaxStreamData, id, limit));
         }
-        if ((stream.Control & StreamControl.StreamDataBlocked) != StreamControl.None)
+        if ((stream.PendingControlFrames & StreamControl.StreamDataBlocked) != StreamControl.None)
         {
             var limit = stream.Send!.Limit;   // only sending halves are blocked
             if (!writer.TryWriteStreamDataBlocked(id, limit))
                 return false;
-            stream.Control &= ~StreamControl.StreamDataBlocked;
-            sent.Add(new SentFrame(SentFrameKind.StreamDataBlocked, id, limit));
+            stream.PendingControlFrames &= ~StreamControl.StreamDataBlocked;
+            sentFrames.Add(new SentFrame(SentFrameKind.StreamDataBlocked, id, limit));
         }
         return true;
     }
 
-    private void Grow(ReceiveStream receive, in PathClock clock)
+    private void GrowWindows(ReceiveStream receiveStream, in PathTiming timing)
     {
-        _growthBudget -= receive.Grow(clock, _largestStreamWindow, _growthBudget);
-        _receiveCredit.Window = Math.Max(_receiveCredit.Window, _largestConnectionWindow - _growthBudget);
+        _growthBudget -= receiveStream.GrowWindow(timing, _maxStreamWindow, _growthBudget);
+        _receiveCredit.Window = Math.Max(_receiveCredit.Window, _maxConnectionWindow - _growthBudget);
         _connectionFramesMayBeDue = true;
     }
 
     /// <summary>
     /// Writes one STREAM frame and reschedules the stream. A stream that sent new data moves to the end of the round-robin list.
     /// </summary>
-    private bool TryWriteStream(StreamState stream, ref FrameWriter writer, ref SentFrameList sent)
+    private bool TryWriteStream(StreamState stream, ref FrameWriter writer, ref SentFrameList sentFrames)
     {
-        var send = stream.Send!;   // only sending streams are in the lists
-        if (!send.TryWriteFrame(ref writer, stream.Id, _sendCredit.Available, out var record, out var newBytes))
+        var sendStream = stream.Send!;   // only sending streams are in the lists
+        if (!sendStream.TryWriteFrame(ref writer, stream.Id, _sendCredit.AvailableBytes, out var record, out var newBytes))
             return false;
         _sendCredit.Use(newBytes);
-        sent.Add(record);
+        sentFrames.Add(record);
         if (newBytes > 0)
             Unlink(stream.NewDataNode);
         Schedule(stream);
-        if (newBytes > 0 && send.WantsWritable)
+        if (newBytes > 0 && sendStream.IsWriterWaiting)
             RaiseWritable(stream);
         return true;
     }
@@ -234,12 +234,12 @@ internal sealed partial class StreamSet
     /// </summary>
     private void Schedule(StreamState stream)
     {
-        var send = stream.Send!;   // only called for sending streams
-        if (send.HasRetransmissionOrFin)
+        var sendStream = stream.Send!;   // only called for sending streams
+        if (sendStream.HasRetransmissionOrFin)
             Link(_retransmitStreams, stream.RetransmitNode);
         else
             Unlink(stream.RetransmitNode);
-        if (send.HasNewData)
+        if (sendStream.HasNewData)
         {
             Link(_newDataStreams, stream.NewDataNode);
             ReportBlocked();
@@ -247,8 +247,8 @@ internal sealed partial class StreamSet
         else
         {
             Unlink(stream.NewDataNode);
-            if (send.TryReportBlocked())
-                AddControl(stream, StreamControl.StreamDataBlocked);
+            if (sendStream.TryReportBlocked())
+                QueueControlFrame(stream, StreamControl.StreamDataBlocked);
         }
     }
 
@@ -262,16 +262,16 @@ internal sealed partial class StreamSet
             _dataBlockedPending = _connectionFramesMayBeDue = true;
     }
 
-    private void AddControl(StreamState stream, StreamControl control)
+    private void QueueControlFrame(StreamState stream, StreamControl control)
     {
-        stream.Control |= control;
+        stream.PendingControlFrames |= control;
         Link(_controlStreams, stream.ControlNode);
     }
 
-    private static void ClearControl(StreamState stream, StreamControl control)
+    private static void CancelControlFrame(StreamState stream, StreamControl control)
     {
-        stream.Control &= ~control;
-        if (stream.Control == StreamControl.None)
+        stream.PendingControlFrames &= ~control;
+        if (stream.PendingControlFrames == StreamControl.None)
             Unlink(stream.ControlNode);
     }
 

@@ -19,96 +19,96 @@ namespace Mosaik.Quic.Streams;
 /// <em>consumed</em>: the application has read the end of the stream or the reset, or has called <see cref="StopSending"/>. To abandon a
 /// stream, call StopSending and either Finish or Reset. Frames for removed streams are ignored.</para> <para>A receive window doubles when
 /// it limits throughput. The connection window is at least its initial size plus the total growth of all stream windows, so a stalled
-/// stream with a large window cannot starve other streams. The connection window does not advance while <see cref="WindowsFrozen"/> is
+/// stream with a large window cannot starve other streams. The connection window does not advance while <see cref="IsWithholdingCredit"/> is
 /// set.</para>
 /// </remarks>
 internal sealed partial class StreamSet : IDisposable
 {
     private readonly bool _isServer;
-    private readonly TransportParameters _local;
+    private readonly TransportParameters _localParameters;
     private readonly BlockPool _pool;
     private readonly int _unsentLimit;
     private readonly int _unacknowledgedLimit;
-    private readonly int _unacknowledgedResume;
-    private readonly ulong _largestStreamWindow;
-    private readonly ulong _largestConnectionWindow;
+    private readonly int _writeResumeThreshold;
+    private readonly ulong _maxStreamWindow;
+    private readonly ulong _maxConnectionWindow;
     private readonly Dictionary<ulong, StreamState> _streams = [];
     private readonly Queue<StreamEvent> _events = new();
-    private readonly LocalStreams[] _localStreams = [new(), new()];   // indexed by GetTypeIndex
-    private readonly RemoteStreams[] _remoteStreams;
-    private TransportParameters? _peer;
+    private readonly LocalStreamCounter[] _localStreams = [new(), new()];   // indexed by GetTypeIndex
+    private readonly RemoteStreamCounter[] _remoteStreams;
+    private TransportParameters? _peerParameters;
     private SendCredit _sendCredit;
     private ReceiveCredit _receiveCredit;
     private ulong _growthBudget;      // the total by which stream windows may still grow
-    private StreamState? _lastFound;
-    private int _unacknowledged;
-    private bool _windowsFrozen;
+    private StreamState? _cachedStream;
+    private int _unacknowledgedBytes;
+    private bool _isWithholdingCredit;
 
     /// <summary>Creates an empty set. No stream can be opened and no data sent before <see cref="ApplyPeerParameters"/> is called.</summary>
     /// <param name="isServer">Whether this side is the server.</param>
     /// <param name="local">Our transport parameters, with the limits granted to the peer.</param>
     /// <param name="pool">The endpoint's pool; null creates a private pool.</param>
-    /// <param name="unsentPerStream">The limit on unsent bytes per stream.</param>
-    /// <param name="unacknowledged">The limit on unacknowledged bytes across all streams.</param>
-    /// <param name="largestStreamWindow">The maximum receive window of a stream.</param>
-    /// <param name="largestConnectionWindow">The maximum receive window of the connection, including the growth of its streams.</param>
+    /// <param name="maxUnsentPerStream">The limit on unsent bytes per stream.</param>
+    /// <param name="maxUnacknowledged">The limit on unacknowledged bytes across all streams.</param>
+    /// <param name="maxStreamWindow">The maximum receive window of a stream.</param>
+    /// <param name="maxConnectionWindow">The maximum receive window of the connection, including the growth of its streams.</param>
     public StreamSet(
         bool isServer, TransportParameters local, BlockPool? pool = null,
-        int unsentPerStream = StreamLimits.UnsentPerStream, int unacknowledged = StreamLimits.UnacknowledgedPerConnection,
-        ulong largestStreamWindow = 0, ulong largestConnectionWindow = 0)
+        int maxUnsentPerStream = StreamLimits.MaxUnsentBytesPerStream, int maxUnacknowledged = StreamLimits.MaxUnacknowledgedBytes,
+        ulong maxStreamWindow = 0, ulong maxConnectionWindow = 0)
     {
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(unsentPerStream);
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(unacknowledged);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(maxUnsentPerStream);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(maxUnacknowledged);
         _pool = pool ?? new BlockPool();
-        _unsentLimit = unsentPerStream;
-        _unacknowledgedLimit = unacknowledged;
+        _unsentLimit = maxUnsentPerStream;
+        _unacknowledgedLimit = maxUnacknowledged;
         // Blocked writers resume when the free buffer space reaches the per-stream limit or half the total limit, whichever is smaller.
-        _unacknowledgedResume = Math.Max(unacknowledged / 2, unacknowledged - unsentPerStream);
+        _writeResumeThreshold = Math.Max(maxUnacknowledged / 2, maxUnacknowledged - maxUnsentPerStream);
         _isServer = isServer;
-        _local = local;
-        _receiveCredit = new ReceiveCredit(Math.Min(local.InitialMaxData, StreamLimits.LargestWindow));
-        _largestStreamWindow = Math.Min(largestStreamWindow, StreamLimits.LargestWindow);
-        _largestConnectionWindow = Math.Clamp(largestConnectionWindow, _receiveCredit.Window, StreamLimits.LargestWindow);
-        _growthBudget = _largestConnectionWindow - _receiveCredit.Window;
+        _localParameters = local;
+        _receiveCredit = new ReceiveCredit(Math.Min(local.InitialMaxData, StreamLimits.MaxWindow));
+        _maxStreamWindow = Math.Min(maxStreamWindow, StreamLimits.MaxWindow);
+        _maxConnectionWindow = Math.Clamp(maxConnectionWindow, _receiveCredit.Window, StreamLimits.MaxWindow);
+        _growthBudget = _maxConnectionWindow - _receiveCredit.Window;
         _remoteStreams = [new(local.InitialMaxStreamsBidi), new(local.InitialMaxStreamsUni)];
     }
 
     /// <summary>The total of received, unread bytes in all streams. Gaps before out-of-order data are included.</summary>
-    public ulong BufferedReceiveBytes => _receiveCredit.Received - _receiveCredit.Consumed;
+    public ulong BufferedReceiveBytes => _receiveCredit.ReceivedBytes - _receiveCredit.ConsumedBytes;
 
     /// <summary>The total of written, unacknowledged bytes in all streams.</summary>
-    public ulong UnacknowledgedBytes => (ulong)_unacknowledged;
+    public ulong UnacknowledgedBytes => (ulong)_unacknowledgedBytes;
 
     /// <summary>Whether to stop raising the MAX_DATA limit. The endpoint sets this property while it buffers too much unread data.</summary>
-    public bool WindowsFrozen
+    public bool IsWithholdingCredit
     {
-        get => _windowsFrozen;
+        get => _isWithholdingCredit;
         set
         {
-            if (_windowsFrozen == value)
+            if (_isWithholdingCredit == value)
                 return;
-            _windowsFrozen = value;
+            _isWithholdingCredit = value;
             _connectionFramesMayBeDue = true;
         }
     }
 
     /// <summary>The number of incoming streams that the peer reset before the application read any data.</summary>
-    public ulong EarlyResets { get; private set; }
+    public ulong EarlyResetCount { get; private set; }
 
     /// <summary>How often connection flow control blocked the peer, which indicates a slow reader.</summary>
-    public ulong TimesPeerWasBlocked { get; private set; }
+    public ulong PeerBlockedCount { get; private set; }
 
     /// <summary>The number of streams that have not been removed yet.</summary>
     public int Count => _streams.Count;
 
     /// <summary>The total size of all stream buffers, in bytes. Iterates over all streams, so use it only for tests and diagnostics.</summary>
-    public long MemoryHeld
+    public long AllocatedBytes
     {
         get
         {
             long sum = 0;
             foreach (var stream in _streams.Values)
-                sum += (stream.Send?.MemoryHeld ?? 0) + (stream.Receive?.MemoryHeld ?? 0);
+                sum += (stream.Send?.AllocatedBytes ?? 0) + (stream.Receive?.AllocatedBytes ?? 0);
             return sum;
         }
     }
@@ -116,11 +116,11 @@ internal sealed partial class StreamSet : IDisposable
     /// <summary>Applies the limits from the peer's transport parameters. Called once.</summary>
     public void ApplyPeerParameters(TransportParameters peer)
     {
-        _peer = peer;
+        _peerParameters = peer;
         _sendCredit.TryRaise(peer.InitialMaxData);
         foreach (var bidirectional in (ReadOnlySpan<bool>)[true, false])
         {
-            if (_localStreams[KindIndex(bidirectional)].Raise(
+            if (_localStreams[GetTypeIndex(bidirectional)].RaiseLimit(
                 bidirectional ? peer.InitialMaxStreamsBidi : peer.InitialMaxStreamsUni))
             {
                 RaiseStreamsAvailable(bidirectional);
@@ -135,7 +135,7 @@ internal sealed partial class StreamSet : IDisposable
     public bool TryOpen(bool bidirectional, out StreamId id)
     {
         _connectionFramesMayBeDue = true;
-        var opened = _localStreams[KindIndex(bidirectional)].TryOpen(out var index);
+        var opened = _localStreams[GetTypeIndex(bidirectional)].TryOpen(out var index);
         id = opened ? StreamId.Create(index, _isServer, bidirectional) : default;
         if (opened)
             Add(id);
@@ -145,11 +145,11 @@ internal sealed partial class StreamSet : IDisposable
     public bool TryPollEvent(out StreamEvent streamEvent) => _events.TryDequeue(out streamEvent);
 
     /// <summary>Releases all send buffers. Nothing can be sent afterwards.</summary>
-    public void ReleaseSending()
+    public void ReleaseSendBuffers()
     {
         foreach (var stream in _streams.Values)
             stream.Send?.Release();
-        _unacknowledged = 0;
+        _unacknowledgedBytes = 0;
     }
 
     /// <summary>Returns all buffers to the pool.</summary>
@@ -158,40 +158,40 @@ internal sealed partial class StreamSet : IDisposable
         foreach (var stream in _streams.Values)
         {
             stream.Send?.Release();
-            stream.Receive?.Drop(ref _receiveCredit);
+            stream.Receive?.DiscardUnread(ref _receiveCredit);
         }
         _streams.Clear();
-        _lastFound = null;
+        _cachedStream = null;
         _controlStreams.Clear();
         _retransmitStreams.Clear();
         _newDataStreams.Clear();
-        _memoryWaiters.Clear();
-        _unacknowledged = 0;
+        _blockedWriters.Clear();
+        _unacknowledgedBytes = 0;
     }
 
     [Conditional("CHECKED")]
     public void CheckInvariants()
     {
         Invariant.Holds(
-            _receiveCredit.Consumed <= _receiveCredit.Received && _receiveCredit.Received <= _receiveCredit.Limit,
+            _receiveCredit.ConsumedBytes <= _receiveCredit.ReceivedBytes && _receiveCredit.ReceivedBytes <= _receiveCredit.Limit,
             "consumed bytes <= received bytes <= the receive limit");
-        Invariant.Holds(_receiveCredit.Limit - _receiveCredit.Consumed <= _largestConnectionWindow, "credit stays within the largest window");
-        Invariant.Holds(_sendCredit.Used <= _sendCredit.Limit, "nothing is sent without credit");
-        Invariant.Holds(_unacknowledged >= 0 && _unacknowledged <= _unacknowledgedLimit, "unacknowledged bytes are within the limit");
+        Invariant.Holds(_receiveCredit.Limit - _receiveCredit.ConsumedBytes <= _maxConnectionWindow, "credit stays within the largest window");
+        Invariant.Holds(_sendCredit.UsedBytes <= _sendCredit.Limit, "nothing is sent without credit");
+        Invariant.Holds(_unacknowledgedBytes >= 0 && _unacknowledgedBytes <= _unacknowledgedLimit, "unacknowledged bytes are within the limit");
     }
 
-    private static int KindIndex(bool bidirectional) => bidirectional ? 0 : 1;
+    private static int GetTypeIndex(bool bidirectional) => bidirectional ? 0 : 1;
 
     private bool IsLocal(StreamId id) => id.IsServerInitiated == _isServer;
 
     private bool TryFind(ulong id, [NotNullWhen(true)] out StreamState? stream)
     {
-        stream = _lastFound;
+        stream = _cachedStream;
         if (stream is not null && stream.Id == id)
             return true;
         if (!_streams.TryGetValue(id, out stream))
             return false;
-        _lastFound = stream;
+        _cachedStream = stream;
         return true;
     }
 
@@ -199,7 +199,7 @@ internal sealed partial class StreamSet : IDisposable
     /// Finds the stream that a frame refers to. A new incoming stream is opened implicitly, along with all lower-numbered streams of the
     /// same type (RFC 9000 §3.2). If the stream was already removed, returns no error and sets <paramref name="stream"/> to null.
     /// </summary>
-    private QuicError? FindForFrame(ulong value, bool isForReceivingHalf, out StreamState? stream)
+    private QuicError? FindOrOpenStream(ulong value, bool isForReceivingHalf, out StreamState? stream)
     {
         if (TryFind(value, out stream))
             return HalfExists(stream.Id, isForReceivingHalf) ? null : QuicError.StreamStateError;
@@ -207,14 +207,14 @@ internal sealed partial class StreamSet : IDisposable
         if (!HalfExists(id, isForReceivingHalf))
             return QuicError.StreamStateError;
         if (IsLocal(id))
-            return id.Index >= _localStreams[KindIndex(id.IsBidirectional)].Opened ? QuicError.StreamStateError : null;
-        var kind = _remoteStreams[KindIndex(id.IsBidirectional)];
-        if (id.Index >= kind.Limit)
+            return id.Index >= _localStreams[GetTypeIndex(id.IsBidirectional)].OpenedCount ? QuicError.StreamStateError : null;
+        var counter = _remoteStreams[GetTypeIndex(id.IsBidirectional)];
+        if (id.Index >= counter.Limit)
             return QuicError.StreamLimitError;
         _connectionFramesMayBeDue = true;
-        while (kind.Opened <= id.Index)
+        while (counter.OpenedCount <= id.Index)
         {
-            stream = Add(StreamId.Create(kind.Opened++, id.IsServerInitiated, id.IsBidirectional));
+            stream = Add(StreamId.Create(counter.OpenedCount++, id.IsServerInitiated, id.IsBidirectional));
             _events.Enqueue(new StreamEvent(StreamEventKind.Opened, stream.Id));
         }
         return null;
@@ -230,14 +230,14 @@ internal sealed partial class StreamSet : IDisposable
         ReceiveStream? receive = null;
         if (bidirectional || local)
         {
-            var limit = !bidirectional ? _peer?.InitialMaxStreamDataUni ?? 0
-                : local ? _peer?.InitialMaxStreamDataBidiRemote ?? 0 : _peer?.InitialMaxStreamDataBidiLocal ?? 0;
+            var limit = !bidirectional ? _peerParameters?.InitialMaxStreamDataUni ?? 0
+                : local ? _peerParameters?.InitialMaxStreamDataBidiRemote ?? 0 : _peerParameters?.InitialMaxStreamDataBidiLocal ?? 0;
             send = new SendStream(limit, _pool);
         }
         if (bidirectional || !local)
         {
-            receive = new ReceiveStream(!bidirectional ? _local.InitialMaxStreamDataUni
-                : local ? _local.InitialMaxStreamDataBidiLocal : _local.InitialMaxStreamDataBidiRemote, _pool);
+            receive = new ReceiveStream(!bidirectional ? _localParameters.InitialMaxStreamDataUni
+                : local ? _localParameters.InitialMaxStreamDataBidiLocal : _localParameters.InitialMaxStreamDataBidiRemote, _pool);
         }
         var stream = new StreamState(id, send, receive);
         _streams.Add(id, stream);
@@ -251,17 +251,17 @@ internal sealed partial class StreamSet : IDisposable
             return;
         _connectionFramesMayBeDue = true;
         stream.Send?.Release();
-        stream.Receive?.Drop(ref _receiveCredit);
-        _growthBudget += stream.Receive?.Growth ?? 0;
-        stream.Control = StreamControl.None;
+        stream.Receive?.DiscardUnread(ref _receiveCredit);
+        _growthBudget += stream.Receive?.WindowGrowth ?? 0;
+        stream.PendingControlFrames = StreamControl.None;
         Unlink(stream.ControlNode);
         Unlink(stream.RetransmitNode);
         Unlink(stream.NewDataNode);
-        Unlink(stream.MemoryNode);
-        if (_lastFound == stream)
-            _lastFound = null;
+        Unlink(stream.BlockedWriterNode);
+        if (_cachedStream == stream)
+            _cachedStream = null;
         if (!IsLocal(stream.Id))
-            _remoteStreams[KindIndex(stream.Id.IsBidirectional)].Finished++;
+            _remoteStreams[GetTypeIndex(stream.Id.IsBidirectional)].FinishedCount++;
         _events.Enqueue(new StreamEvent(StreamEventKind.Finished, stream.Id));
     }
 

@@ -25,7 +25,7 @@ internal sealed class StreamState
         ControlNode = new LinkedListNode<StreamState>(this);
         RetransmitNode = new LinkedListNode<StreamState>(this);
         NewDataNode = new LinkedListNode<StreamState>(this);
-        MemoryNode = new LinkedListNode<StreamState>(this);
+        BlockedWriterNode = new LinkedListNode<StreamState>(this);
     }
 
     public StreamId Id { get; }
@@ -36,7 +36,7 @@ internal sealed class StreamState
     /// <summary>The receiving half; null for an outgoing unidirectional stream.</summary>
     public ReceiveStream? Receive { get; }
 
-    public StreamControl Control { get; set; }
+    public StreamControl PendingControlFrames { get; set; }
 
     /// <summary>The node in the list of streams with pending control frames.</summary>
     public LinkedListNode<StreamState> ControlNode { get; }
@@ -48,7 +48,7 @@ internal sealed class StreamState
     public LinkedListNode<StreamState> NewDataNode { get; }
 
     /// <summary>The node in the list of writers that wait for connection buffer space.</summary>
-    public LinkedListNode<StreamState> MemoryNode { get; }
+    public LinkedListNode<StreamState> BlockedWriterNode { get; }
 
     public bool IsTerminal => Send is not { IsTerminal: false } && Receive is not { IsTerminal: false };
 }

@@ -27,9 +27,9 @@ internal sealed class CertifiedKey
     public IReadOnlyList<byte[]> Chain { get; }
 
     /// <summary>Wraps a certificate that has a private key. Returns null if the key type is unsupported.</summary>
-    public static CertifiedKey? From(X509Certificate2 certificate, IEnumerable<X509Certificate2> authorities) =>
-        SchemeOf(certificate) is { } scheme
-            ? new CertifiedKey(certificate, scheme, [certificate.RawData, .. authorities.Select(static each => each.RawData)])
+    public static CertifiedKey? FromCertificate(X509Certificate2 certificate, IEnumerable<X509Certificate2> authorities) =>
+        GetScheme(certificate) is { } scheme
+            ? new CertifiedKey(certificate, scheme, [certificate.RawData, .. authorities.Select(static authority => authority.RawData)])
             : null;
 
     /// <summary>Verifies a signature with a certificate's public key. Returns false for a malformed certificate.</summary>
@@ -37,13 +37,13 @@ internal sealed class CertifiedKey
     {
         try
         {
-            using var loaded = X509CertificateLoader.LoadCertificate(certificate);
-            if (SchemeOf(loaded) != scheme)
+            using var parsedCertificate = X509CertificateLoader.LoadCertificate(certificate);
+            if (GetScheme(parsedCertificate) != scheme)
                 return false;
-            using var rsa = loaded.GetRSAPublicKey();
-            using var ecdsa = loaded.GetECDsaPublicKey();
-            return rsa?.VerifyData(data, signature, HashOf(scheme), RSASignaturePadding.Pss)
-                ?? ecdsa!.VerifyData(data, signature, HashOf(scheme), DSASignatureFormat.Rfc3279DerSequence);   // not RSA, so ECDSA
+            using var rsa = parsedCertificate.GetRSAPublicKey();
+            using var ecdsa = parsedCertificate.GetECDsaPublicKey();
+            return rsa?.VerifyData(data, signature, GetHashAlgorithm(scheme), RSASignaturePadding.Pss)
+                ?? ecdsa!.VerifyData(data, signature, GetHashAlgorithm(scheme), DSASignatureFormat.Rfc3279DerSequence);   // not RSA, so ECDSA
         }
         catch (Exception e) when (e is CryptographicException or PlatformNotSupportedException)
         {
@@ -56,13 +56,13 @@ internal sealed class CertifiedKey
     {
         using var rsa = _certificate.GetRSAPrivateKey();
         using var ecdsa = _certificate.GetECDsaPrivateKey();
-        return rsa?.SignData(data, HashOf(Scheme), RSASignaturePadding.Pss)
-            ?? ecdsa!.SignData(data, HashOf(Scheme), DSASignatureFormat.Rfc3279DerSequence);    // not RSA, so ECDSA
+        return rsa?.SignData(data, GetHashAlgorithm(Scheme), RSASignaturePadding.Pss)
+            ?? ecdsa!.SignData(data, GetHashAlgorithm(Scheme), DSASignatureFormat.Rfc3279DerSequence);    // not RSA, so ECDSA
     }
 
-    private static HashAlgorithmName HashOf(ushort scheme) => scheme == P384 ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;
+    private static HashAlgorithmName GetHashAlgorithm(ushort scheme) => scheme == P384 ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;
 
-    private static ushort? SchemeOf(X509Certificate2 certificate)
+    private static ushort? GetScheme(X509Certificate2 certificate)
     {
         using var rsa = certificate.GetRSAPublicKey();
         using var ecdsa = certificate.GetECDsaPublicKey();

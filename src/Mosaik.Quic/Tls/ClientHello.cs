@@ -50,33 +50,33 @@ internal ref struct ClientHello
     /// pre_shared_key and early_data (RFC 8446 §4.1.2). Both extension blocks must already be validated.
     /// </summary>
     internal readonly bool IsValidSecondHello(ClientHello second) =>
-        FixedFields.SequenceEqual(second.FixedFields) && SameExtensions(Extensions, second.Extensions);
+        FixedFields.SequenceEqual(second.FixedFields) && HaveSameExtensions(Extensions, second.Extensions);
 
     /// <summary>Reads a vector of 16-bit values with a two-byte length prefix. Returns false if it is malformed or empty.</summary>
-    internal static bool TryReadNumbers(ReadOnlySpan<byte> extension, out ReadOnlySpan<byte> numbers)
+    internal static bool TryReadUInt16List(ReadOnlySpan<byte> extension, out ReadOnlySpan<byte> values)
     {
         var reader = new TlsReader(extension);
-        return reader.TryReadVector16(out numbers) && reader.IsEmpty && numbers.Length >= 2 && numbers.Length % 2 == 0;
+        return reader.TryReadVector16(out values) && reader.IsEmpty && values.Length >= 2 && values.Length % 2 == 0;
     }
 
-    internal static bool Contains(ReadOnlySpan<byte> numbers, ushort wanted)
+    internal static bool Contains(ReadOnlySpan<byte> values, ushort target)
     {
-        for (var i = 0; i < numbers.Length; i += 2)
+        for (var i = 0; i < values.Length; i += 2)
         {
-            if (numbers[i] == wanted >> 8 && numbers[i + 1] == (byte)wanted)
+            if (values[i] == target >> 8 && values[i + 1] == (byte)target)
                 return true;
         }
         return false;
     }
 
     /// <summary>
-    /// Searches a key_share extension for the group <paramref name="wanted"/>. <paramref name="share"/> is that group's key share, or empty
+    /// Searches a key_share extension for the group <paramref name="target"/>. <paramref name="share"/> is that group's key share, or empty
     /// if there is none. <paramref name="occurrences"/> counts the group's entries, and <paramref name="count"/> counts all entries.
     /// Returns false if the extension is malformed.
     /// </summary>
-    internal static bool TryReadShare(
+    internal static bool TryReadKeyShare(
         ReadOnlySpan<byte> extension,
-        NamedGroup wanted,
+        NamedGroup target,
         out ReadOnlySpan<byte> share,
         out int occurrences,
         out int count)
@@ -93,7 +93,7 @@ internal ref struct ClientHello
             if (!reader.TryReadUInt16(out var group) || !reader.TryReadVector16(out var key) || key.IsEmpty)
                 return false;
             count++;
-            if (group != (ushort)wanted)
+            if (group != (ushort)target)
                 continue;
             share = key;
             occurrences++;
@@ -102,26 +102,26 @@ internal ref struct ClientHello
     }
 
     // Extensions may appear in any order and a malicious hello may have thousands, so sort them and compare in one pass.
-    private static bool SameExtensions(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other)
+    private static bool HaveSameExtensions(ReadOnlySpan<byte> firstBlock, ReadOnlySpan<byte> secondBlock)
     {
-        var (left, right) = (Sort(one), Sort(other));
+        var (left, right) = (GetSortedImmutableExtensions(firstBlock), GetSortedImmutableExtensions(secondBlock));
         if (left.Count != right.Count)
             return false;
         for (var i = 0; i < left.Count; i++)
         {
             var (a, b) = (left[i], right[i]);
-            if (a.Type != b.Type || !one.Slice(a.Start, a.Length).SequenceEqual(other.Slice(b.Start, b.Length)))
+            if (a.Type != b.Type || !firstBlock.Slice(a.Start, a.Length).SequenceEqual(secondBlock.Slice(b.Start, b.Length)))
                 return false;
         }
         return true;
     }
 
-    private static List<(ushort Type, int Start, int Length)> Sort(ReadOnlySpan<byte> block)
+    private static List<(ushort Type, int Start, int Length)> GetSortedImmutableExtensions(ReadOnlySpan<byte> block)
     {
         var list = new List<(ushort Type, int Start, int Length)>();
         var start = 0;
         var extensions = new TlsExtensions(block);
-        while (extensions.TryNext(out var type, out var data))
+        while (extensions.TryReadNext(out var type, out var data))
         {
             start += 2 * sizeof(ushort);
             if (type is not (ExtensionType.KeyShare or ExtensionType.Cookie or ExtensionType.PreSharedKey

@@ -14,21 +14,21 @@ internal static class RawPublicKey
     ];
 
     /// <summary>Extracts the public key. Returns false unless the encoding matches exactly.</summary>
-    internal static bool TryParse(ReadOnlySpan<byte> structure, out ReadOnlySpan<byte> publicKey)
+    internal static bool TryParse(ReadOnlySpan<byte> keyInfo, out ReadOnlySpan<byte> publicKey)
     {
-        if (structure.Length != Length || !structure.StartsWith(Prefix))
+        if (keyInfo.Length != Length || !keyInfo.StartsWith(Prefix))
         {
             publicKey = default;
             return false;
         }
-        publicKey = structure[^Ed25519Strict.PublicKeyLength..];
+        publicKey = keyInfo[^Ed25519Strict.PublicKeyLength..];
         return true;
     }
 
     /// <summary>Writes the SubjectPublicKeyInfo of a key.</summary>
     internal static void Write(TlsWriter writer, ReadOnlySpan<byte> publicKey)
     {
-        writer.Bytes(Prefix);
-        writer.Bytes(publicKey);
+        writer.WriteBytes(Prefix);
+        writer.WriteBytes(publicKey);
     }
 }

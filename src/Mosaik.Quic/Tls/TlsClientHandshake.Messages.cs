@@ -19,12 +19,12 @@ internal sealed partial class TlsClientHandshake
         {
             return Fail(TlsAlert.DecodeError, "malformed ServerHello");
         }
-        if (TlsExtensions.Check(extensions) is { } alert)
+        if (TlsExtensions.Validate(extensions) is { } alert)
             return Fail(alert, "malformed or repeated extensions in ServerHello");
         var suite = (CipherSuite)suiteNumber;
         if (version != TlsConstants.LegacyVersion || !sessionId.IsEmpty || compression != 0)
             return Fail(TlsAlert.IllegalParameter, "ServerHello with a version, session id or compression not offered");
-        if (!_settings.CipherSuites.Contains(suite) || (_retrySuite is { } earlier && earlier != suite))
+        if (!_settings.CipherSuites.Contains(suite) || (_retrySuite is { } retrySuite && retrySuite != suite))
             return Fail(TlsAlert.IllegalParameter, "ServerHello with a cipher suite not offered");
         var isRetry = random.SequenceEqual(TlsConstants.HelloRetryRandom);
         if (isRetry && _retrySuite is not null)
@@ -35,21 +35,21 @@ internal sealed partial class TlsClientHandshake
             return HandleRetry(message, suite, keyShare, cookie);
 
         CipherSuite = suite;
-        if (!Transcript.IsSelected)
-            Transcript.Select(suite);
+        if (!Transcript.IsHashSelected)
+            Transcript.SelectHash(suite);
         Transcript.Append(message);
         reader = new TlsReader(keyShare);
         if (!reader.TryReadUInt16(out var group) || !reader.TryReadVector16(out var share) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed key share");
         // Created by Start.
         var exchange = _exchange!;
-        if (group != (ushort)exchange.Group || !TryEnterHandshake(exchange, share))
+        if (group != (ushort)exchange.Group || !TryDeriveHandshakeSecrets(exchange, share))
             return Fail(TlsAlert.IllegalParameter, "an unusable key share");
         exchange.Dispose();
         _exchange = null;
         // Set by TryDeriveHandshakeSecrets.
-        InstallReadKeys(EncryptionLevel.Handshake, Schedule!.ServerHandshakeTraffic);
-        InstallWriteKeys(EncryptionLevel.Handshake, Schedule.ClientHandshakeTraffic);
+        InstallReadKeys(EncryptionLevel.Handshake, KeySchedule!.ServerHandshakeTraffic);
+        InstallWriteKeys(EncryptionLevel.Handshake, KeySchedule.ClientHandshakeTraffic);
         ReadLevel = EncryptionLevel.Handshake;
         _state = State.EncryptedExtensions;
         return true;
@@ -65,7 +65,7 @@ internal sealed partial class TlsClientHandshake
         cookie = default;
         var hasVersion = false;
         var extensions = new TlsExtensions(block);
-        while (extensions.TryNext(out var type, out var data))
+        while (extensions.TryReadNext(out var type, out var data))
         {
             switch (type)
             {
@@ -127,13 +127,13 @@ internal sealed partial class TlsClientHandshake
             if (group == exchange.Group || !_settings.Groups.Contains(group))
                 return Fail(TlsAlert.IllegalParameter, "HelloRetryRequest for a group not offered or already shared");
             exchange.Dispose();
-            _exchange = exchange = CreateExchange(group);
+            _exchange = exchange = CreateKeyExchange(group);
         }
         if (!cookie.IsEmpty)
             _cookie = cookie.ToArray();
         _retrySuite = suite;
-        Transcript.Select(suite);
-        Transcript.ReplaceByMessageHash();
+        Transcript.SelectHash(suite);
+        Transcript.ReplaceWithMessageHash();
         Transcript.Append(message);
         var hello = WriteClientHello(exchange);
         Transcript.Append(hello.Span);
@@ -146,12 +146,12 @@ internal sealed partial class TlsClientHandshake
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
         if (!reader.TryReadVector16(out var block) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed EncryptedExtensions");
-        if (TlsExtensions.Check(block) is { } alert)
+        if (TlsExtensions.Validate(block) is { } alert)
             return Fail(alert, "malformed or repeated extensions in EncryptedExtensions");
         var hasParameters = false;
-        var certificateTypes = 0;
+        var certificateTypeCount = 0;
         var extensions = new TlsExtensions(block);
-        while (extensions.TryNext(out var type, out var data))
+        while (extensions.TryReadNext(out var type, out var data))
         {
             switch (type)
             {
@@ -165,12 +165,12 @@ internal sealed partial class TlsClientHandshake
                     if (!TryReadAlpn(data))
                         return false;
                     break;
-                case ExtensionType.ClientCertificateType or ExtensionType.ServerCertificateType when HasRawKeys:
+                case ExtensionType.ClientCertificateType or ExtensionType.ServerCertificateType when UsesRawPublicKeys:
                     if (data.Length != 1)
                         return Fail(TlsAlert.DecodeError, "malformed certificate type");
                     if (data[0] != TlsConstants.RawPublicKeyType)
                         return Fail(TlsAlert.UnsupportedCertificate, "a certificate type that is not RawPublicKey");
-                    certificateTypes++;
+                    certificateTypeCount++;
                     break;
                 case ExtensionType.QuicTransportParameters:
                     _peerParameters = data.ToArray();
@@ -180,14 +180,14 @@ internal sealed partial class TlsClientHandshake
                     return FailOnExtension(type, "EncryptedExtensions");
             }
         }
-        if (certificateTypes != CertificateTypeExtensions.Length)
+        if (certificateTypeCount != CertificateTypeExtensions.Length)
             return Fail(TlsAlert.UnsupportedCertificate, "EncryptedExtensions without both certificate types");
         if (Alpn is null)
             return Fail(TlsAlert.NoApplicationProtocol, "the server chose no application protocol");
         if (!hasParameters)
             return Fail(TlsAlert.MissingExtension, "EncryptedExtensions without transport parameters");
         Transcript.Append(message);
-        _state = HasRawKeys ? State.CertificateRequest : State.Certificate;
+        _state = UsesRawPublicKeys ? State.CertificateRequest : State.Certificate;
         return true;
     }
 
@@ -214,16 +214,16 @@ internal sealed partial class TlsClientHandshake
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
         if (!reader.TryReadVector8(out var context) || !reader.TryReadVector16(out var block) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed CertificateRequest");
-        if (TlsExtensions.Check(block) is { } alert)
+        if (TlsExtensions.Validate(block) is { } alert)
             return Fail(alert, "malformed or repeated extensions in CertificateRequest");
         if (!context.IsEmpty)
             return Fail(TlsAlert.IllegalParameter, "CertificateRequest with a context during the handshake");
         // Every other extension is ignored: some servers add status_request.
         if (!TlsExtensions.TryFind(block, ExtensionType.SignatureAlgorithms, out var schemes))
             return Fail(TlsAlert.MissingExtension, "CertificateRequest without signature_algorithms");
-        if (!ClientHello.TryReadNumbers(schemes, out var numbers))
+        if (!ClientHello.TryReadUInt16List(schemes, out var schemeList))
             return Fail(TlsAlert.DecodeError, "malformed signature_algorithms");
-        if (!ClientHello.Contains(numbers, TlsConstants.Ed25519Scheme))
+        if (!ClientHello.Contains(schemeList, TlsConstants.Ed25519Scheme))
             return Fail(TlsAlert.HandshakeFailure, "the server does not accept Ed25519 signatures");
         Transcript.Append(message);
         _state = State.Certificate;
@@ -233,7 +233,7 @@ internal sealed partial class TlsClientHandshake
     private bool HandleServerCertificate(ReadOnlySpan<byte> message)
     {
         _state = State.CertificateVerify;
-        if (!HasRawKeys)
+        if (!UsesRawPublicKeys)
             return HandleX509Certificate(message);
         // RFC 8446 §4.4.2.4: an empty Certificate message from the server causes a decode_error alert.
         if (!HandleCertificate(message, TlsAlert.DecodeError, out var key))
@@ -251,7 +251,7 @@ internal sealed partial class TlsClientHandshake
 
     private bool HandleServerCertificateVerify(ReadOnlySpan<byte> message)
     {
-        if (!(HasRawKeys ? HandleCertificateVerify(message, isServer: true) : HandleX509CertificateVerify(message)))
+        if (!(UsesRawPublicKeys ? HandleCertificateVerify(message, isServer: true) : HandleX509CertificateVerify(message)))
             return false;
         _state = State.Finished;
         return true;
@@ -260,17 +260,17 @@ internal sealed partial class TlsClientHandshake
     private bool HandleServerFinished(ReadOnlySpan<byte> message)
     {
         // Created while handling ServerHello.
-        var schedule = Schedule!;
+        var schedule = KeySchedule!;
         if (!HandleFinished(message, schedule.ServerHandshakeTraffic))
             return false;
-        EnterApplication(schedule);
+        DeriveApplicationSecrets(schedule);
         var writer = new TlsWriter(256);
-        if (HasRawKeys)
-            WriteAuthentication(writer, asServer: false, schedule.ClientHandshakeTraffic);
+        if (UsesRawPublicKeys)
+            WriteAuthentication(writer, isServer: false, schedule.ClientHandshakeTraffic);
         else
             WriteFinished(writer, schedule.ClientHandshakeTraffic);
         ReportTransportParameters(_peerParameters);
-        SendCrypto(EncryptionLevel.Handshake, writer.Memory);
+        SendCrypto(EncryptionLevel.Handshake, writer.WrittenMemory);
         InstallWriteKeys(EncryptionLevel.OneRtt, schedule.ClientApplicationTraffic);
         InstallReadKeys(EncryptionLevel.OneRtt, schedule.ServerApplicationTraffic);
         _state = State.Complete;

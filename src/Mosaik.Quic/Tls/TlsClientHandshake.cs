@@ -46,19 +46,19 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
             throw new InvalidOperationException("The handshake has already been started.");
         _state = State.ServerHello;
         _settings.Random.Fill(ClientRandom);
-        _exchange = CreateExchange(_settings.Groups[0]);
+        _exchange = CreateKeyExchange(_settings.Groups[0]);
         var hello = WriteClientHello(_exchange);
         Transcript.AppendBeforeSelection(hello);
         SendCrypto(EncryptionLevel.Initial, hello);
     }
 
     /// <inheritdoc/>
-    private protected override void DisposeRole() => _exchange?.Dispose();
+    private protected override void DisposeCore() => _exchange?.Dispose();
 
     /// <inheritdoc/>
-    private protected override bool Expects(HandshakeType type, out bool skip)
+    private protected override bool ValidateMessageType(HandshakeType type, out bool skipBody)
     {
-        skip = false;
+        skipBody = false;
         switch (_state)
         {
             case State.ServerHello when type == HandshakeType.ServerHello:
@@ -70,7 +70,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
                 return true;
             case State.Complete when type == HandshakeType.NewSessionTicket:
                 // Session resumption is not supported.
-                skip = true;
+                skipBody = true;
                 return true;
             case State.Complete when type == HandshakeType.CertificateRequest:
                 return Fail(QuicError.ProtocolViolation, "authentication after the handshake");
@@ -82,7 +82,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
     }
 
     /// <inheritdoc/>
-    private protected override bool Handle(HandshakeType type, ReadOnlySpan<byte> message) => _state switch
+    private protected override bool HandleMessage(HandshakeType type, ReadOnlySpan<byte> message) => _state switch
     {
         State.ServerHello => HandleServerHello(message),
         State.EncryptedExtensions => HandleEncryptedExtensions(message),
@@ -97,23 +97,23 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
     {
         var writer = new TlsWriter(512);
         var message = writer.BeginMessage(HandshakeType.ClientHello);
-        writer.UInt16(TlsConstants.LegacyVersion);
-        writer.Bytes(ClientRandom);
-        writer.Byte(0);
-        var suites = writer.Begin(2);
+        writer.WriteUInt16(TlsConstants.LegacyVersion);
+        writer.WriteBytes(ClientRandom);
+        writer.WriteByte(0);
+        var suites = writer.BeginVector(2);
         foreach (var suite in _settings.CipherSuites)
-            writer.UInt16((ushort)suite);
+            writer.WriteUInt16((ushort)suite);
         writer.End(suites);
-        writer.Byte(1);
-        writer.Byte(0);
-        var extensions = writer.Begin(2);
+        writer.WriteByte(1);
+        writer.WriteByte(0);
+        var extensions = writer.BeginVector(2);
         WriteServerName(writer);
         WriteNegotiation(writer);
         WriteKeyShare(writer, exchange);
-        writer.Extension(ExtensionType.QuicTransportParameters, _settings.TransportParameters.Span);
+        writer.WriteExtension(ExtensionType.QuicTransportParameters, _settings.TransportParameters.Span);
         writer.End(extensions);
         writer.End(message);
-        return writer.Memory;
+        return writer.WrittenMemory;
     }
 
     private void WriteServerName(TlsWriter writer)
@@ -121,9 +121,9 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         if (_settings.ServerName is not { } name)
             return;
         var extension = writer.BeginExtension(ExtensionType.ServerName);
-        var list = writer.Begin(2);
-        writer.Byte(0);
-        writer.Vector(2, Encoding.UTF8.GetBytes(name));
+        var list = writer.BeginVector(2);
+        writer.WriteByte(0);
+        writer.WriteVector(2, Encoding.UTF8.GetBytes(name));
         writer.End(list);
         writer.End(extension);
     }
@@ -131,32 +131,32 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
     private void WriteNegotiation(TlsWriter writer)
     {
         var extension = writer.BeginExtension(ExtensionType.SupportedGroups);
-        var list = writer.Begin(2);
+        var list = writer.BeginVector(2);
         foreach (var group in _settings.Groups)
-            writer.UInt16((ushort)group);
+            writer.WriteUInt16((ushort)group);
         writer.End(list);
         writer.End(extension);
 
         extension = writer.BeginExtension(ExtensionType.SignatureAlgorithms);
-        list = writer.Begin(2);
-        foreach (var scheme in HasRawKeys ? [TlsConstants.Ed25519Scheme] : CertifiedKey.Schemes)
-            writer.UInt16(scheme);
+        list = writer.BeginVector(2);
+        foreach (var scheme in UsesRawPublicKeys ? [TlsConstants.Ed25519Scheme] : CertifiedKey.Schemes)
+            writer.WriteUInt16(scheme);
         writer.End(list);
         writer.End(extension);
 
         extension = writer.BeginExtension(ExtensionType.Alpn);
-        list = writer.Begin(2);
+        list = writer.BeginVector(2);
         foreach (var name in _alpn)
-            writer.Vector(1, name);
+            writer.WriteVector(1, name);
         writer.End(list);
         writer.End(extension);
 
         foreach (var type in CertificateTypeExtensions)
-            writer.Extension(type, [1, TlsConstants.RawPublicKeyType]);
+            writer.WriteExtension(type, [1, TlsConstants.RawPublicKeyType]);
 
         extension = writer.BeginExtension(ExtensionType.SupportedVersions);
-        writer.Byte(2);
-        writer.UInt16(TlsConstants.Tls13);
+        writer.WriteByte(2);
+        writer.WriteUInt16(TlsConstants.Tls13);
         writer.End(extension);
     }
 
@@ -165,13 +165,13 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         if (_cookie is not null)
         {
             var cookie = writer.BeginExtension(ExtensionType.Cookie);
-            writer.Vector(2, _cookie);
+            writer.WriteVector(2, _cookie);
             writer.End(cookie);
         }
         var extension = writer.BeginExtension(ExtensionType.KeyShare);
-        var list = writer.Begin(2);
-        writer.UInt16((ushort)exchange.Group);
-        writer.Vector(2, exchange.PublicShare);
+        var list = writer.BeginVector(2);
+        writer.WriteUInt16((ushort)exchange.Group);
+        writer.WriteVector(2, exchange.PublicShare);
         writer.End(list);
         writer.End(extension);
     }

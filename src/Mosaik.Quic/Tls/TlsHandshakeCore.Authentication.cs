@@ -36,45 +36,45 @@ internal abstract partial class TlsHandshakeCore
 
     /// <summary>
     /// Writes our Certificate, CertificateVerify and Finished messages and adds them to the transcript. Uses the X.509 chain of
-    /// <paramref name="certified"/> if given, and otherwise the raw public key.
+    /// <paramref name="certifiedKey"/> if given, and otherwise the raw public key.
     /// </summary>
-    private protected void WriteAuthentication(TlsWriter writer, bool asServer, ReadOnlySpan<byte> trafficSecret, CertifiedKey? certified = null)
+    private protected void WriteAuthentication(TlsWriter writer, bool isServer, ReadOnlySpan<byte> trafficSecret, CertifiedKey? certifiedKey = null)
     {
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Certificate);
-        writer.Byte(0);
-        var list = writer.Begin(3);
-        for (var i = 0; i < (certified?.Chain.Count ?? 1); i++)
+        writer.WriteByte(0);
+        var list = writer.BeginVector(3);
+        for (var i = 0; i < (certifiedKey?.Chain.Count ?? 1); i++)
         {
-            var entry = writer.Begin(3);
-            if (certified is null)
+            var entry = writer.BeginVector(3);
+            if (certifiedKey is null)
                 RawPublicKey.Write(writer, _settings.Identity.PublicKey.Span);
             else
-                writer.Bytes(certified.Chain[i]);
+                writer.WriteBytes(certifiedKey.Chain[i]);
             writer.End(entry);
-            writer.UInt16(0);
+            writer.WriteUInt16(0);
         }
         writer.End(list);
         writer.End(message);
-        Transcript.Append(writer.WrittenFrom(start));
+        Transcript.Append(writer.GetWrittenSpan(start));
 
         start = writer.Length;
-        var signed = CurrentSignatureInput(asServer, stackalloc byte[MaxSignatureInputLength]);
+        var signatureInput = BuildCurrentSignatureInput(isServer, stackalloc byte[MaxSignatureInputLength]);
         message = writer.BeginMessage(HandshakeType.CertificateVerify);
-        writer.UInt16(certified?.Scheme ?? TlsConstants.Ed25519Scheme);
-        var signature = writer.Begin(2);
-        if (certified is null)
-            _settings.Identity.Sign(signed, writer.Reserve(Ed25519Strict.SignatureLength));
+        writer.WriteUInt16(certifiedKey?.Scheme ?? TlsConstants.Ed25519Scheme);
+        var signature = writer.BeginVector(2);
+        if (certifiedKey is null)
+            _settings.Identity.Sign(signatureInput, writer.Reserve(Ed25519Strict.SignatureLength));
         else
-            writer.Bytes(certified.Sign(signed));
+            writer.WriteBytes(certifiedKey.Sign(signatureInput));
         writer.End(signature);
         writer.End(message);
-        Transcript.Append(writer.WrittenFrom(start));
+        Transcript.Append(writer.GetWrittenSpan(start));
         WriteFinished(writer, trafficSecret);
     }
 
-    private ReadOnlySpan<byte> CurrentSignatureInput(bool byServer, Span<byte> destination) =>
-        destination[..BuildSignatureInput(byServer, Transcript.Current(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
+    private ReadOnlySpan<byte> BuildCurrentSignatureInput(bool isServer, Span<byte> destination) =>
+        destination[..BuildSignatureInput(isServer, Transcript.GetCurrentHash(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
 
     /// <summary>Writes the Finished message and adds it to the transcript.</summary>
     private protected void WriteFinished(TlsWriter writer, ReadOnlySpan<byte> trafficSecret)
@@ -83,15 +83,15 @@ internal abstract partial class TlsHandshakeCore
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Finished);
         // The key schedule exists since ServerHello. Application secrets may be derived only after the server's Finished message.
-        Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), writer.Reserve(Transcript.HashLength));
+        KeySchedule!.ComputeFinished(trafficSecret, Transcript.GetCurrentHash(hash), writer.Reserve(Transcript.HashLength));
         writer.End(message);
-        Transcript.Append(writer.WrittenFrom(start));
+        Transcript.Append(writer.GetWrittenSpan(start));
     }
 
     /// <summary>Reads the peer's key from a Certificate message, which must have exactly one entry and no extensions.</summary>
     private protected bool HandleCertificate(
         ReadOnlySpan<byte> message,
-        TlsAlert whenEmpty,
+        TlsAlert alertIfEmpty,
         out ReadOnlySpan<byte> peerKey)
     {
         peerKey = default;
@@ -101,21 +101,21 @@ internal abstract partial class TlsHandshakeCore
         if (!context.IsEmpty)
             return Fail(TlsAlert.IllegalParameter, "Certificate with a request context");
         if (list.IsEmpty)
-            return Fail(whenEmpty, "the peer sent no certificate");
+            return Fail(alertIfEmpty, "the peer sent no certificate");
         reader = new TlsReader(list);
-        if (!reader.TryReadVector24(out var structure)
+        if (!reader.TryReadVector24(out var keyInfo)
             || !reader.TryReadVector16(out var extensions)
-            || structure.IsEmpty)
+            || keyInfo.IsEmpty)
         {
             return Fail(TlsAlert.DecodeError, "malformed certificate entry");
         }
         if (!reader.IsEmpty)
             return Fail(TlsAlert.BadCertificate, "more than one certificate entry");
-        if (TlsExtensions.Check(extensions) is { } alert)
+        if (TlsExtensions.Validate(extensions) is { } alert)
             return Fail(alert, "malformed extensions of a certificate entry");
         if (!extensions.IsEmpty)
             return Fail(TlsAlert.UnsupportedExtension, "a certificate entry with extensions");
-        if (!RawPublicKey.TryParse(structure, out peerKey))
+        if (!RawPublicKey.TryParse(keyInfo, out peerKey))
             return Fail(TlsAlert.BadCertificate, "the certificate is not an Ed25519 raw public key");
         peerKey.CopyTo(_peerKey);
         Transcript.Append(message);
@@ -130,8 +130,8 @@ internal abstract partial class TlsHandshakeCore
             return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
         if (scheme != TlsConstants.Ed25519Scheme)
             return Fail(TlsAlert.IllegalParameter, "CertificateVerify with a scheme other than Ed25519");
-        var signed = CurrentSignatureInput(isServer, stackalloc byte[MaxSignatureInputLength]);
-        if (!Ed25519Strict.Verify(_peerKey, signed, signature))
+        var signatureInput = BuildCurrentSignatureInput(isServer, stackalloc byte[MaxSignatureInputLength]);
+        if (!Ed25519Strict.Verify(_peerKey, signatureInput, signature))
             return Fail(TlsAlert.DecryptError, "the signature of CertificateVerify is wrong");
         Transcript.Append(message);
         return true;
@@ -146,7 +146,7 @@ internal abstract partial class TlsHandshakeCore
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
         Span<byte> expected = stackalloc byte[TlsKeySchedule.MaxHashLength];
         // Finished is accepted only after ServerHello, which creates the schedule.
-        var verifyData = Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), expected);
+        var verifyData = KeySchedule!.ComputeFinished(trafficSecret, Transcript.GetCurrentHash(hash), expected);
         if (!CryptographicOperations.FixedTimeEquals(verifyData, body))
             return Fail(TlsAlert.DecryptError, "the peer's Finished is wrong");
         Transcript.Append(message);

@@ -24,9 +24,9 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     private readonly byte[] _peerKey = new byte[Ed25519Strict.PublicKeyLength];
 
     // Buffers a fragmented message. It grows only as data arrives, up to the maximum message size.
-    private byte[] _partial = [];
+    private byte[] _partialMessage = [];
     private int _partialLength;
-    private int _skip;
+    private int _bytesToSkip;
     private bool _disposed;
 
     private protected TlsHandshakeCore(TlsSettings settings)
@@ -35,9 +35,9 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         _settings = settings;
     }
 
-    internal static TlsHandshakeCore Client(TlsClientSettings settings) => new TlsClientHandshake(settings);
+    internal static TlsHandshakeCore CreateClient(TlsClientSettings settings) => new TlsClientHandshake(settings);
 
-    internal static TlsHandshakeCore Server(TlsServerSettings settings) => new TlsServerHandshake(settings);
+    internal static TlsHandshakeCore CreateServer(TlsServerSettings settings) => new TlsServerHandshake(settings);
 
     /// <summary>Whether both Finished messages were exchanged and verified.</summary>
     internal bool IsComplete { get; private set; }
@@ -63,7 +63,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// <summary>
     /// The peer's authenticated raw public key. Empty until the handshake is complete, and always empty in an X.509 handshake.
     /// </summary>
-    internal ReadOnlyMemory<byte> PeerPublicKey => IsComplete && HasRawKeys ? _peerKey : default(ReadOnlyMemory<byte>);
+    internal ReadOnlyMemory<byte> PeerPublicKey => IsComplete && UsesRawPublicKeys ? _peerKey : default(ReadOnlyMemory<byte>);
 
     /// <summary>
     /// On an anonymous client, the server's certificate chain. A completed handshake proves that the server holds the leaf certificate's
@@ -72,10 +72,10 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     internal IReadOnlyList<byte[]> PeerCertificates { get; private protected set; } = [];
 
     /// <summary>Whether both sides authenticate with raw public keys, as all connections between nodes do.</summary>
-    private protected bool HasRawKeys => _settings is not (TlsClientSettings { IsAnonymous: true } or TlsServerSettings { Certificate: not null });
+    private protected bool UsesRawPublicKeys => _settings is not (TlsClientSettings { IsAnonymous: true } or TlsServerSettings { Certificate: not null });
 
     /// <summary>The extensions that negotiate raw public keys; empty for X.509.</summary>
-    private protected ReadOnlySpan<ushort> CertificateTypeExtensions => HasRawKeys ? RawKeyExtensions : [];
+    private protected ReadOnlySpan<ushort> CertificateTypeExtensions => UsesRawPublicKeys ? RawKeyExtensions : [];
 
     /// <summary>On a client, the server's key if it differs from the expected key; otherwise empty.</summary>
     internal ReadOnlyMemory<byte> UnexpectedPeerKey { get; private protected set; }
@@ -92,7 +92,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     private protected TlsTranscript Transcript { get; } = new();
 
     /// <summary>The key schedule, available after ServerHello. After the handshake it retains only the exporter secret.</summary>
-    internal TlsKeySchedule? Schedule { get; private protected set; }
+    internal TlsKeySchedule? KeySchedule { get; private protected set; }
 
     /// <summary>The random field of the ClientHello, which identifies the connection in the key log.</summary>
     private protected byte[] ClientRandom { get; } = new byte[TlsConstants.RandomLength];
@@ -109,7 +109,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
             // This check also rejects extra data that follows the last message of an encryption level.
             if (level != ReadLevel)
                 return Fail(TlsAlert.UnexpectedMessage, "handshake data at the wrong encryption level");
-            ReceiveSome(ref data);
+            ReceiveNextMessage(ref data);
         }
         return ErrorCode == QuicError.NoError;
     }
@@ -125,9 +125,9 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         ObjectDisposedException.ThrowIf(_disposed, this);
         ArgumentOutOfRangeException.ThrowIfZero(label.Length, nameof(label));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(label.Length, HkdfLabel.MaxLabelLength, nameof(label));
-        if (!IsComplete || Schedule is null)
+        if (!IsComplete || KeySchedule is null)
             return false;
-        Schedule.Export(label, context, output);
+        KeySchedule.Export(label, context, output);
         return true;
     }
 
@@ -138,21 +138,21 @@ internal abstract partial class TlsHandshakeCore : IDisposable
             return;
         _disposed = true;
         DiscardEvents();
-        Schedule?.Dispose();
+        KeySchedule?.Dispose();
         Transcript.Dispose();
-        DisposeRole();
+        DisposeCore();
     }
 
-    private protected abstract void DisposeRole();
+    private protected abstract void DisposeCore();
 
     /// <summary>
     /// Checks a message's type before its body is buffered. For an unexpected type, fails the handshake and returns false. Sets
-    /// <paramref name="skip"/> if the body should be discarded as it arrives.
+    /// <paramref name="skipBody"/> if the body should be discarded as it arrives.
     /// </summary>
-    private protected abstract bool Expects(HandshakeType type, out bool skip);
+    private protected abstract bool ValidateMessageType(HandshakeType type, out bool skipBody);
 
     /// <summary>Handles a complete message of an expected type. Returns false if the handshake has failed.</summary>
-    private protected abstract bool Handle(HandshakeType type, ReadOnlySpan<byte> message);
+    private protected abstract bool HandleMessage(HandshakeType type, ReadOnlySpan<byte> message);
 
     private protected bool Fail(TlsAlert alert, string reason)
     {
@@ -186,37 +186,37 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     private protected void Complete()
     {
         IsComplete = true;
-        Schedule?.ClearAllButExporter();
+        KeySchedule?.ClearAllButExporter();
         ReadLevel = EncryptionLevel.OneRtt;
         _events.Enqueue(new TlsEvent(TlsEventKind.HandshakeComplete, EncryptionLevel.OneRtt, default, Keys: null));
     }
 
-    private protected KeyExchange CreateExchange(NamedGroup group) =>
+    private protected KeyExchange CreateKeyExchange(NamedGroup group) =>
         group == NamedGroup.X25519 && !_settings.FixedX25519PrivateKey.IsEmpty
             ? X25519Exchange.FromPrivateKey(_settings.FixedX25519PrivateKey.Span)
             : KeyExchange.Create(group, _settings.Random);
 
     /// <summary>Derives the handshake secrets after ServerHello. Returns false if the peer's key share is invalid.</summary>
-    private protected bool TryEnterHandshake(KeyExchange exchange, ReadOnlySpan<byte> peerShare)
+    private protected bool TryDeriveHandshakeSecrets(KeyExchange exchange, ReadOnlySpan<byte> peerShare)
     {
         Span<byte> secret = stackalloc byte[KeyExchange.SharedSecretLength];
-        if (!exchange.TryAgree(peerShare, secret))
+        if (!exchange.TryDeriveSharedSecret(peerShare, secret))
             return false;
         Group = exchange.Group;
-        Schedule = new TlsKeySchedule(CipherSuite);
+        KeySchedule = new TlsKeySchedule(CipherSuite);
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
-        Schedule.EnterHandshake(secret, Transcript.Current(hash));
+        KeySchedule.DeriveHandshakeSecrets(secret, Transcript.GetCurrentHash(hash));
         CryptographicOperations.ZeroMemory(secret);
-        LogSecret("CLIENT_HANDSHAKE_TRAFFIC_SECRET", Schedule.ClientHandshakeTraffic);
-        LogSecret("SERVER_HANDSHAKE_TRAFFIC_SECRET", Schedule.ServerHandshakeTraffic);
+        LogSecret("CLIENT_HANDSHAKE_TRAFFIC_SECRET", KeySchedule.ClientHandshakeTraffic);
+        LogSecret("SERVER_HANDSHAKE_TRAFFIC_SECRET", KeySchedule.ServerHandshakeTraffic);
         return true;
     }
 
     /// <summary>Derives the application secrets. The last message in the transcript must be the server's Finished.</summary>
-    private protected void EnterApplication(TlsKeySchedule schedule)
+    private protected void DeriveApplicationSecrets(TlsKeySchedule schedule)
     {
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
-        schedule.EnterApplication(Transcript.Current(hash));
+        schedule.DeriveApplicationSecrets(Transcript.GetCurrentHash(hash));
         LogSecret("CLIENT_TRAFFIC_SECRET_0", schedule.ClientApplicationTraffic);
         LogSecret("SERVER_TRAFFIC_SECRET_0", schedule.ServerApplicationTraffic);
         LogSecret("EXPORTER_SECRET", schedule.ExporterMaster);
@@ -232,72 +232,72 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     }
 
     // Consumes one message, or as much of it as has arrived.
-    private void ReceiveSome(ref ReadOnlySpan<byte> data)
+    private void ReceiveNextMessage(ref ReadOnlySpan<byte> data)
     {
-        if (_skip > 0)
+        if (_bytesToSkip > 0)
         {
-            var dropped = Math.Min(_skip, data.Length);
-            _skip -= dropped;
-            data = data[dropped..];
+            var skippedBytes = Math.Min(_bytesToSkip, data.Length);
+            _bytesToSkip -= skippedBytes;
+            data = data[skippedBytes..];
             return;
         }
         if (_partialLength == 0 && data.Length >= TlsConstants.HeaderLength)
         {
-            if (!TryReadHeader(data, out var total, out var skip))
+            if (!TryReadHeader(data, out var totalLength, out var skipBody))
                 return;
-            if (skip)
+            if (skipBody)
             {
-                _skip = total - TlsConstants.HeaderLength;
+                _bytesToSkip = totalLength - TlsConstants.HeaderLength;
                 data = data[TlsConstants.HeaderLength..];
                 return;
             }
-            if (data.Length >= total)
+            if (data.Length >= totalLength)
             {
-                var message = data[..total];
-                data = data[total..];
-                Handle((HandshakeType)message[0], message);
+                var message = data[..totalLength];
+                data = data[totalLength..];
+                HandleMessage((HandshakeType)message[0], message);
                 return;
             }
         }
-        ReceivePart(ref data);
+        ReceiveFragment(ref data);
     }
 
-    private void ReceivePart(ref ReadOnlySpan<byte> data)
+    private void ReceiveFragment(ref ReadOnlySpan<byte> data)
     {
         if (_partialLength < TlsConstants.HeaderLength)
-            StorePart(ref data, TlsConstants.HeaderLength);
+            BufferFragment(ref data, TlsConstants.HeaderLength);
         if (_partialLength < TlsConstants.HeaderLength)
             return;
-        if (!TryReadHeader(_partial, out var total, out var skip))
+        if (!TryReadHeader(_partialMessage, out var totalLength, out var skipBody))
             return;
-        if (skip)
+        if (skipBody)
         {
-            _skip = total - TlsConstants.HeaderLength;
+            _bytesToSkip = totalLength - TlsConstants.HeaderLength;
             _partialLength = 0;
             return;
         }
-        StorePart(ref data, total);
-        if (_partialLength < total)
+        BufferFragment(ref data, totalLength);
+        if (_partialLength < totalLength)
             return;
         _partialLength = 0;
-        Handle((HandshakeType)_partial[0], _partial.AsSpan(0, total));
+        HandleMessage((HandshakeType)_partialMessage[0], _partialMessage.AsSpan(0, totalLength));
     }
 
-    private void StorePart(ref ReadOnlySpan<byte> data, int upTo)
+    private void BufferFragment(ref ReadOnlySpan<byte> data, int targetLength)
     {
-        var taken = Math.Min(upTo - _partialLength, data.Length);
-        if (_partial.Length < _partialLength + taken)
-            Array.Resize(ref _partial, Math.Max(_partialLength + taken, Math.Min(2 * _partial.Length, upTo)));
-        data[..taken].CopyTo(_partial.AsSpan(_partialLength));
-        _partialLength += taken;
-        data = data[taken..];
+        var count = Math.Min(targetLength - _partialLength, data.Length);
+        if (_partialMessage.Length < _partialLength + count)
+            Array.Resize(ref _partialMessage, Math.Max(_partialLength + count, Math.Min(2 * _partialMessage.Length, targetLength)));
+        data[..count].CopyTo(_partialMessage.AsSpan(_partialLength));
+        _partialLength += count;
+        data = data[count..];
     }
 
-    private bool TryReadHeader(ReadOnlySpan<byte> header, out int total, out bool skip)
+    private bool TryReadHeader(ReadOnlySpan<byte> header, out int totalLength, out bool skipBody)
     {
         var length = (header[1] << 16) | (header[2] << 8) | header[3];
-        total = TlsConstants.HeaderLength + length;
-        if (!Expects((HandshakeType)header[0], out skip))
+        totalLength = TlsConstants.HeaderLength + length;
+        if (!ValidateMessageType((HandshakeType)header[0], out skipBody))
             return false;
         return length <= TlsConstants.MaxMessageLength
             || Fail(TlsAlert.DecodeError, "a handshake message is longer than 16384 bytes");

@@ -8,7 +8,7 @@ namespace Mosaik.Quic.Tls;
 /// secrets derived from them.
 /// </summary>
 /// <remarks>
-/// Call <see cref="EnterHandshake"/> with the transcript hash through ServerHello, and then <see cref="EnterApplication"/> with the
+/// Call <see cref="DeriveHandshakeSecrets"/> with the transcript hash through ServerHello, and then <see cref="DeriveApplicationSecrets"/> with the
 /// transcript hash through the server's Finished. The master secret overwrites the handshake secret, and disposing zeroes all secrets. No
 /// resumption secret is derived, because session resumption is not supported.
 /// </remarks>
@@ -24,7 +24,7 @@ internal sealed class TlsKeySchedule : IDisposable
     private static readonly byte[] EmptyHashSha384 = SHA384.HashData([]);
 
     private readonly HashAlgorithmName _hash;
-    private readonly int _length;
+    private readonly int _hashLength;
 
     // Six consecutive secrets: current, client handshake, server handshake, client application, server application, exporter.
     private readonly byte[] _secrets;
@@ -32,51 +32,51 @@ internal sealed class TlsKeySchedule : IDisposable
     internal TlsKeySchedule(CipherSuite suite)
     {
         _hash = suite.Hash;
-        _length = suite.HashLength;
-        _secrets = new byte[6 * _length];
+        _hashLength = suite.HashLength;
+        _secrets = new byte[6 * _hashLength];
     }
 
-    /// <summary>The handshake secret, and after <see cref="EnterApplication"/> the master secret.</summary>
-    internal ReadOnlySpan<byte> Current => Secret(0);
+    /// <summary>The handshake secret, and after <see cref="DeriveApplicationSecrets"/> the master secret.</summary>
+    internal ReadOnlySpan<byte> CurrentSecret => GetSecret(0);
 
-    internal ReadOnlySpan<byte> ClientHandshakeTraffic => Secret(1);
+    internal ReadOnlySpan<byte> ClientHandshakeTraffic => GetSecret(1);
 
-    internal ReadOnlySpan<byte> ServerHandshakeTraffic => Secret(2);
+    internal ReadOnlySpan<byte> ServerHandshakeTraffic => GetSecret(2);
 
-    internal ReadOnlySpan<byte> ClientApplicationTraffic => Secret(3);
+    internal ReadOnlySpan<byte> ClientApplicationTraffic => GetSecret(3);
 
-    internal ReadOnlySpan<byte> ServerApplicationTraffic => Secret(4);
+    internal ReadOnlySpan<byte> ServerApplicationTraffic => GetSecret(4);
 
-    internal ReadOnlySpan<byte> ExporterMaster => Secret(5);
+    internal ReadOnlySpan<byte> ExporterMaster => GetSecret(5);
 
-    private ReadOnlySpan<byte> EmptyHash => _length == MaxHashLength ? EmptyHashSha384 : EmptyHashSha256;
+    private ReadOnlySpan<byte> EmptyHash => _hashLength == MaxHashLength ? EmptyHashSha384 : EmptyHashSha256;
 
     /// <summary>Derives the handshake secret and the handshake traffic secrets from the key exchange's shared secret.</summary>
-    internal void EnterHandshake(ReadOnlySpan<byte> sharedSecret, ReadOnlySpan<byte> transcriptHash)
+    internal void DeriveHandshakeSecrets(ReadOnlySpan<byte> sharedSecret, ReadOnlySpan<byte> transcriptHash)
     {
-        var salt = _length == MaxHashLength ? DerivedEarlySha384 : DerivedEarlySha256;
-        HKDF.Extract(_hash, sharedSecret, salt, Secret(0));
-        Derive("c hs traffic"u8, transcriptHash, Secret(1));
-        Derive("s hs traffic"u8, transcriptHash, Secret(2));
+        var salt = _hashLength == MaxHashLength ? DerivedEarlySha384 : DerivedEarlySha256;
+        HKDF.Extract(_hash, sharedSecret, salt, GetSecret(0));
+        Derive("c hs traffic"u8, transcriptHash, GetSecret(1));
+        Derive("s hs traffic"u8, transcriptHash, GetSecret(2));
     }
 
     /// <summary>
     /// Derives the master secret, the first application traffic secrets and the exporter master secret.
     /// </summary>
-    internal void EnterApplication(ReadOnlySpan<byte> transcriptHash)
+    internal void DeriveApplicationSecrets(ReadOnlySpan<byte> transcriptHash)
     {
         Span<byte> salt = stackalloc byte[MaxHashLength];
-        salt = salt[.._length];
+        salt = salt[.._hashLength];
         Span<byte> zeros = stackalloc byte[MaxHashLength];
-        zeros = zeros[.._length];
+        zeros = zeros[.._hashLength];
         zeros.Clear();
         Derive("derived"u8, EmptyHash, salt);
-        HKDF.Extract(_hash, zeros, salt, Secret(0));
+        HKDF.Extract(_hash, zeros, salt, GetSecret(0));
         CryptographicOperations.ZeroMemory(salt);
-        Derive("c ap traffic"u8, transcriptHash, Secret(3));
-        Derive("s ap traffic"u8, transcriptHash, Secret(4));
+        Derive("c ap traffic"u8, transcriptHash, GetSecret(3));
+        Derive("s ap traffic"u8, transcriptHash, GetSecret(4));
         // RFC 8446 §7.1: like the traffic secrets, this uses the transcript through the server's Finished.
-        Derive("exp master"u8, transcriptHash, Secret(5));
+        Derive("exp master"u8, transcriptHash, GetSecret(5));
     }
 
     /// <summary>Computes the verify_data of a Finished message from a handshake traffic secret (RFC 8446 §4.4.4).</summary>
@@ -86,9 +86,9 @@ internal sealed class TlsKeySchedule : IDisposable
         Span<byte> destination)
     {
         Span<byte> key = stackalloc byte[MaxHashLength];
-        key = key[.._length];
+        key = key[.._hashLength];
         HkdfLabel.Expand(_hash, trafficSecret, "finished"u8, default, key);
-        var length = _length == MaxHashLength
+        var length = _hashLength == MaxHashLength
             ? HMACSHA384.HashData(key, transcriptHash, destination)
             : HMACSHA256.HashData(key, transcriptHash, destination);
         CryptographicOperations.ZeroMemory(key);
@@ -126,24 +126,24 @@ internal sealed class TlsKeySchedule : IDisposable
     /// Zeroes all secrets except the exporter secret. Call as soon as the packet keys have been derived, because a leaked traffic secret
     /// would reveal every later key generation.
     /// </summary>
-    internal void ClearAllButExporter() => CryptographicOperations.ZeroMemory(_secrets.AsSpan(0, 5 * _length));
+    internal void ClearAllButExporter() => CryptographicOperations.ZeroMemory(_secrets.AsSpan(0, 5 * _hashLength));
 
     /// <inheritdoc/>
     public void Dispose() => CryptographicOperations.ZeroMemory(_secrets);
 
-    private Span<byte> Secret(int index) => _secrets.AsSpan(index * _length, _length);
+    private Span<byte> GetSecret(int index) => _secrets.AsSpan(index * _hashLength, _hashLength);
 
     private void Derive(ReadOnlySpan<byte> label, ReadOnlySpan<byte> transcriptHash, Span<byte> destination) =>
-        HkdfLabel.Expand(_hash, Secret(0), label, transcriptHash, destination);
+        HkdfLabel.Expand(_hash, GetSecret(0), label, transcriptHash, destination);
 
     private static byte[] DeriveFromEarly(HashAlgorithmName hash, int length)
     {
         var zeros = new byte[length];
-        var early = new byte[length];
-        var derived = new byte[length];
-        HKDF.Extract(hash, zeros, zeros, early);
-        var empty = length == MaxHashLength ? SHA384.HashData([]) : SHA256.HashData([]);
-        HkdfLabel.Expand(hash, early, "derived"u8, empty, derived);
-        return derived;
+        var earlySecret = new byte[length];
+        var derivedSecret = new byte[length];
+        HKDF.Extract(hash, zeros, zeros, earlySecret);
+        var emptyHash = length == MaxHashLength ? SHA384.HashData([]) : SHA256.HashData([]);
+        HkdfLabel.Expand(hash, earlySecret, "derived"u8, emptyHash, derivedSecret);
+        return derivedSecret;
     }
 }

@@ -5,39 +5,39 @@ namespace Mosaik.Quic.Tls;
 /// <summary>Reads TLS-encoded data from a span. The methods never throw, and return false if the input is truncated.</summary>
 internal ref struct TlsReader(ReadOnlySpan<byte> data)
 {
-    private ReadOnlySpan<byte> _rest = data;
+    private ReadOnlySpan<byte> _remaining = data;
 
-    internal readonly bool IsEmpty => _rest.IsEmpty;
+    internal readonly bool IsEmpty => _remaining.IsEmpty;
 
     internal bool TryReadByte(out byte value)
     {
-        if (_rest.IsEmpty)
+        if (_remaining.IsEmpty)
         {
             value = 0;
             return false;
         }
-        value = _rest[0];
-        _rest = _rest[1..];
+        value = _remaining[0];
+        _remaining = _remaining[1..];
         return true;
     }
 
     internal bool TryReadUInt16(out ushort value)
     {
-        if (!BinaryPrimitives.TryReadUInt16BigEndian(_rest, out value))
+        if (!BinaryPrimitives.TryReadUInt16BigEndian(_remaining, out value))
             return false;
-        _rest = _rest[2..];
+        _remaining = _remaining[2..];
         return true;
     }
 
     internal bool TryReadBytes(int length, out ReadOnlySpan<byte> value)
     {
-        if (_rest.Length < length)
+        if (_remaining.Length < length)
         {
             value = default;
             return false;
         }
-        value = _rest[..length];
-        _rest = _rest[length..];
+        value = _remaining[..length];
+        _remaining = _remaining[length..];
         return true;
     }
 

@@ -11,58 +11,58 @@ internal sealed partial class TlsServerHandshake
     {
         if (!ClientHello.TryParse(message[TlsConstants.HeaderLength..], out var hello))
             return Fail(TlsAlert.DecodeError, "malformed ClientHello");
-        if (TlsExtensions.Check(hello.Extensions) is { } alert)
+        if (TlsExtensions.Validate(hello.Extensions) is { } alert)
             return Fail(alert, "malformed or repeated extensions in ClientHello");
         if (!hello.SessionId.IsEmpty)
             return Fail(QuicError.ProtocolViolation, "ClientHello with a legacy session id");
         if (!hello.CompressionMethods.SequenceEqual((ReadOnlySpan<byte>)[0]))
             return Fail(TlsAlert.IllegalParameter, "ClientHello with compression");
-        if (_state == State.SecondClientHello && !IsSameHello(hello))
+        if (_state == State.SecondClientHello && !IsValidSecondHello(hello))
             return Fail(TlsAlert.IllegalParameter, "the second ClientHello differs from the first");
         if (!CheckVersion(hello.Extensions)
-            || !Find(hello, ExtensionType.SupportedGroups, out var groupList)
-            || !Find(hello, ExtensionType.KeyShare, out var shares)
-            || !Find(hello, ExtensionType.SignatureAlgorithms, out var schemeList)
-            || !Find(hello, ExtensionType.QuicTransportParameters, out var parameters)
+            || !TryGetRequiredExtension(hello, ExtensionType.SupportedGroups, out var groupList)
+            || !TryGetRequiredExtension(hello, ExtensionType.KeyShare, out var shares)
+            || !TryGetRequiredExtension(hello, ExtensionType.SignatureAlgorithms, out var schemeList)
+            || !TryGetRequiredExtension(hello, ExtensionType.QuicTransportParameters, out var parameters)
             || !CheckPreSharedKey(hello.Extensions))
         {
             return false;
         }
-        if (!ClientHello.TryReadNumbers(groupList, out var groups)
-            || !ClientHello.TryReadNumbers(schemeList, out var schemes))
+        if (!ClientHello.TryReadUInt16List(groupList, out var groups)
+            || !ClientHello.TryReadUInt16List(schemeList, out var schemes))
         {
             return Fail(TlsAlert.DecodeError, "malformed list in ClientHello");
         }
         if (!TrySelectSuite(hello.CipherSuites))
             return Fail(TlsAlert.HandshakeFailure, "no common cipher suite");
         if (!ClientHello.Contains(schemes, _settings.Certificate?.Scheme ?? TlsConstants.Ed25519Scheme))
-            return Fail(TlsAlert.HandshakeFailure, $"the client does not accept {(HasRawKeys ? "Ed25519 signatures" : "signatures of our certificate")}");
+            return Fail(TlsAlert.HandshakeFailure, $"the client does not accept {(UsesRawPublicKeys ? "Ed25519 signatures" : "signatures of our certificate")}");
         foreach (var type in CertificateTypeExtensions)
         {
             if (!CheckCertificateType(hello.Extensions, type))
                 return false;
         }
-        if (!TrySelectAlpn(hello.Extensions, out var alpn) || !TrySelectShare(groups, shares, out var group, out var share))
+        if (!TrySelectAlpn(hello.Extensions, out var alpn) || !TrySelectKeyShare(groups, shares, out var group, out var share))
             return false;
         if (TlsExtensions.TryFind(hello.Extensions, ExtensionType.ServerName, out var name))
             ServerName = ReadServerName(name);
         hello.Random.CopyTo(ClientRandom);
         if (share.IsEmpty)
-            return SendRetry(message, group);
-        if (!Transcript.IsSelected)
-            Transcript.Select(CipherSuite);
+            return SendHelloRetryRequest(message, group);
+        if (!Transcript.IsHashSelected)
+            Transcript.SelectHash(CipherSuite);
         Transcript.Append(message);
         ReportTransportParameters(parameters);
-        using var exchange = CreateExchange(group);
+        using var exchange = CreateKeyExchange(group);
         return SendFlight(exchange, share, alpn);
     }
 
     // After HelloRetryRequest, the client must repeat its hello with a different key share.
-    private bool IsSameHello(ClientHello second) =>
+    private bool IsValidSecondHello(ClientHello second) =>
         ClientHello.TryParse(_firstHello.AsSpan(TlsConstants.HeaderLength), out var first)
         && first.IsValidSecondHello(second);
 
-    private bool Find(ClientHello hello, ushort type, out ReadOnlySpan<byte> data) =>
+    private bool TryGetRequiredExtension(ClientHello hello, ushort type, out ReadOnlySpan<byte> data) =>
         TlsExtensions.TryFind(hello.Extensions, type, out data)
         || Fail(TlsAlert.MissingExtension, $"ClientHello without extension {type}");
 
@@ -85,13 +85,13 @@ internal sealed partial class TlsServerHandshake
     // The content of pre_shared_key is ignored, but it must be the last extension (RFC 8446 §4.2.11).
     private bool CheckPreSharedKey(ReadOnlySpan<byte> block)
     {
-        var seen = false;
+        var hasSeenPreSharedKey = false;
         var extensions = new TlsExtensions(block);
-        while (extensions.TryNext(out var type, out _))
+        while (extensions.TryReadNext(out var type, out _))
         {
-            if (seen)
+            if (hasSeenPreSharedKey)
                 return Fail(TlsAlert.IllegalParameter, "pre_shared_key is not the last extension");
-            seen = type == ExtensionType.PreSharedKey;
+            hasSeenPreSharedKey = type == ExtensionType.PreSharedKey;
         }
         return true;
     }
@@ -122,39 +122,39 @@ internal sealed partial class TlsServerHandshake
     }
 
     // Selects the server's most preferred protocol that the client offers.
-    private bool TrySelectAlpn(ReadOnlySpan<byte> extensions, out ReadOnlySpan<byte> selected)
+    private bool TrySelectAlpn(ReadOnlySpan<byte> extensions, out ReadOnlySpan<byte> selectedProtocol)
     {
-        selected = default;
+        selectedProtocol = default;
         if (!TlsExtensions.TryFind(extensions, ExtensionType.Alpn, out var data))
             return Fail(TlsAlert.NoApplicationProtocol, "ClientHello without ALPN");
         var outer = new TlsReader(data);
         if (!outer.TryReadVector16(out var list) || list.IsEmpty || !outer.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed ALPN");
         Span<byte> encoded = stackalloc byte[byte.MaxValue];
-        var best = int.MaxValue;
+        var bestIndex = int.MaxValue;
         var reader = new TlsReader(list);
         while (!reader.IsEmpty)
         {
             if (!reader.TryReadVector8(out var offered) || offered.IsEmpty)
                 return Fail(TlsAlert.DecodeError, "malformed ALPN");
-            for (var i = 0; i < _settings.Alpn.Count && i < best; i++)
+            for (var i = 0; i < _settings.Alpn.Count && i < bestIndex; i++)
             {
                 var length = Encoding.UTF8.GetBytes(_settings.Alpn[i], encoded);
                 if (!offered.SequenceEqual(encoded[..length]))
                     continue;
-                best = i;
-                selected = offered;
+                bestIndex = i;
+                selectedProtocol = offered;
             }
         }
-        if (best == int.MaxValue)
+        if (bestIndex == int.MaxValue)
             return Fail(TlsAlert.NoApplicationProtocol, "no common application protocol");
-        Alpn = _settings.Alpn[best];
+        Alpn = _settings.Alpn[bestIndex];
         return true;
     }
 
     // Selects the server's most preferred group for which the client sent a key share. If there is none, selects the first group that both
     // sides support, to be requested in a HelloRetryRequest.
-    private bool TrySelectShare(
+    private bool TrySelectKeyShare(
         ReadOnlySpan<byte> clientGroups,
         ReadOnlySpan<byte> shares,
         out NamedGroup group,
@@ -162,26 +162,26 @@ internal sealed partial class TlsServerHandshake
     {
         group = default;
         share = default;
-        NamedGroup? common = null;
+        NamedGroup? commonGroup = null;
         foreach (var candidate in _settings.Groups)
         {
-            if (!ClientHello.TryReadShare(shares, candidate, out var found, out var occurrences, out var count))
+            if (!ClientHello.TryReadKeyShare(shares, candidate, out var candidateShare, out var occurrences, out var count))
                 return Fail(TlsAlert.DecodeError, "malformed key share");
-            var listed = ClientHello.Contains(clientGroups, (ushort)candidate);
-            if (occurrences > 1 || (occurrences == 1 && !listed))
+            var isListed = ClientHello.Contains(clientGroups, (ushort)candidate);
+            if (occurrences > 1 || (occurrences == 1 && !isListed))
                 return Fail(TlsAlert.IllegalParameter, "duplicate key share, or key share for an unlisted group");
             if (_state == State.SecondClientHello && candidate == _retryGroup && (occurrences != 1 || count != 1))
                 return Fail(TlsAlert.IllegalParameter, "the second ClientHello must contain only the requested key share");
-            if (!listed)
+            if (!isListed)
                 continue;
-            common ??= candidate;
-            if (!found.IsEmpty && share.IsEmpty)
+            commonGroup ??= candidate;
+            if (!candidateShare.IsEmpty && share.IsEmpty)
             {
                 group = candidate;
-                share = found;
+                share = candidateShare;
             }
         }
-        if (common is not { } first)
+        if (commonGroup is not { } first)
             return Fail(TlsAlert.HandshakeFailure, "no common key-exchange group");
         if (share.IsEmpty)
             group = first;

@@ -39,15 +39,15 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
     }
 
     /// <inheritdoc/>
-    private protected override void DisposeRole()
+    private protected override void DisposeCore()
     {
         // Nothing to dispose: the ephemeral key is disposed as soon as the ClientHello has been handled.
     }
 
     /// <inheritdoc/>
-    private protected override bool Expects(HandshakeType type, out bool skip)
+    private protected override bool ValidateMessageType(HandshakeType type, out bool skipBody)
     {
-        skip = false;
+        skipBody = false;
         switch (_state)
         {
             case State.ClientHello or State.SecondClientHello when type == HandshakeType.ClientHello:
@@ -63,7 +63,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
     }
 
     /// <inheritdoc/>
-    private protected override bool Handle(HandshakeType type, ReadOnlySpan<byte> message) => _state switch
+    private protected override bool HandleMessage(HandshakeType type, ReadOnlySpan<byte> message) => _state switch
     {
         State.ClientHello or State.SecondClientHello => HandleClientHello(message),
         State.Certificate => HandleClientCertificate(message),
@@ -71,24 +71,24 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         _ => HandleClientFinished(message),
     };
 
-    private bool SendRetry(ReadOnlySpan<byte> firstHello, NamedGroup group)
+    private bool SendHelloRetryRequest(ReadOnlySpan<byte> firstHello, NamedGroup group)
     {
         _retryGroup = group;
         _firstHello = firstHello.ToArray();
-        Transcript.Select(CipherSuite);
+        Transcript.SelectHash(CipherSuite);
         Transcript.Append(firstHello);
-        Transcript.ReplaceByMessageHash();
+        Transcript.ReplaceWithMessageHash();
         var writer = new TlsWriter(64);
         var message = WriteHelloStart(writer, TlsConstants.HelloRetryRandom);
-        var extensions = writer.Begin(2);
+        var extensions = writer.BeginVector(2);
         WriteVersion(writer);
         var share = writer.BeginExtension(ExtensionType.KeyShare);
-        writer.UInt16((ushort)group);
+        writer.WriteUInt16((ushort)group);
         writer.End(share);
         writer.End(extensions);
         writer.End(message);
-        Transcript.Append(writer.Memory.Span);
-        SendCrypto(EncryptionLevel.Initial, writer.Memory);
+        Transcript.Append(writer.WrittenMemory.Span);
+        SendCrypto(EncryptionLevel.Initial, writer.WrittenMemory);
         _state = State.SecondClientHello;
         return true;
     }
@@ -99,20 +99,20 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         _settings.Random.Fill(random);
         var hello = new TlsWriter(160);
         var message = WriteHelloStart(hello, random);
-        var extensions = hello.Begin(2);
+        var extensions = hello.BeginVector(2);
         WriteVersion(hello);
         var keyShare = hello.BeginExtension(ExtensionType.KeyShare);
-        hello.UInt16((ushort)exchange.Group);
-        hello.Vector(2, exchange.PublicShare);
+        hello.WriteUInt16((ushort)exchange.Group);
+        hello.WriteVector(2, exchange.PublicShare);
         hello.End(keyShare);
         hello.End(extensions);
         hello.End(message);
-        Transcript.Append(hello.Memory.Span);
-        if (!TryEnterHandshake(exchange, share))
+        Transcript.Append(hello.WrittenMemory.Span);
+        if (!TryDeriveHandshakeSecrets(exchange, share))
             return Fail(TlsAlert.IllegalParameter, "an unusable key share");
         // Set by TryDeriveHandshakeSecrets.
-        var schedule = Schedule!;
-        SendCrypto(EncryptionLevel.Initial, hello.Memory);
+        var schedule = KeySchedule!;
+        SendCrypto(EncryptionLevel.Initial, hello.WrittenMemory);
         InstallWriteKeys(EncryptionLevel.Handshake, schedule.ServerHandshakeTraffic);
         InstallReadKeys(EncryptionLevel.Handshake, schedule.ClientHandshakeTraffic);
 
@@ -120,31 +120,31 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         WriteEncryptedExtensions(writer, alpn);
         if (_settings.Certificate is null)
             WriteCertificateRequest(writer);
-        WriteAuthentication(writer, asServer: true, schedule.ServerHandshakeTraffic, _settings.Certificate);
-        EnterApplication(schedule);
-        SendCrypto(EncryptionLevel.Handshake, writer.Memory);
+        WriteAuthentication(writer, isServer: true, schedule.ServerHandshakeTraffic, _settings.Certificate);
+        DeriveApplicationSecrets(schedule);
+        SendCrypto(EncryptionLevel.Handshake, writer.WrittenMemory);
         // The server may send 1-RTT packets immediately, but must not read any until the client is authenticated (RFC 9001 §5.7).
         InstallWriteKeys(EncryptionLevel.OneRtt, schedule.ServerApplicationTraffic);
         ReadLevel = EncryptionLevel.Handshake;
-        _state = HasRawKeys ? State.Certificate : State.Finished;
+        _state = UsesRawPublicKeys ? State.Certificate : State.Finished;
         return true;
     }
 
-    private TlsWriter.Mark WriteHelloStart(TlsWriter writer, ReadOnlySpan<byte> random)
+    private TlsWriter.OpenVector WriteHelloStart(TlsWriter writer, ReadOnlySpan<byte> random)
     {
         var message = writer.BeginMessage(HandshakeType.ServerHello);
-        writer.UInt16(TlsConstants.LegacyVersion);
-        writer.Bytes(random);
-        writer.Byte(0);
-        writer.UInt16((ushort)CipherSuite);
-        writer.Byte(0);
+        writer.WriteUInt16(TlsConstants.LegacyVersion);
+        writer.WriteBytes(random);
+        writer.WriteByte(0);
+        writer.WriteUInt16((ushort)CipherSuite);
+        writer.WriteByte(0);
         return message;
     }
 
     private static void WriteVersion(TlsWriter writer)
     {
         var extension = writer.BeginExtension(ExtensionType.SupportedVersions);
-        writer.UInt16(TlsConstants.Tls13);
+        writer.WriteUInt16(TlsConstants.Tls13);
         writer.End(extension);
     }
 
@@ -152,34 +152,34 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
     {
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.EncryptedExtensions);
-        var extensions = writer.Begin(2);
+        var extensions = writer.BeginVector(2);
         var extension = writer.BeginExtension(ExtensionType.Alpn);
-        var list = writer.Begin(2);
-        writer.Vector(1, alpn);
+        var list = writer.BeginVector(2);
+        writer.WriteVector(1, alpn);
         writer.End(list);
         writer.End(extension);
         foreach (var type in CertificateTypeExtensions)
-            writer.Extension(type, [TlsConstants.RawPublicKeyType]);
-        writer.Extension(ExtensionType.QuicTransportParameters, _settings.TransportParameters.Span);
+            writer.WriteExtension(type, [TlsConstants.RawPublicKeyType]);
+        writer.WriteExtension(ExtensionType.QuicTransportParameters, _settings.TransportParameters.Span);
         writer.End(extensions);
         writer.End(message);
-        Transcript.Append(writer.WrittenFrom(start));
+        Transcript.Append(writer.GetWrittenSpan(start));
     }
 
     private void WriteCertificateRequest(TlsWriter writer)
     {
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.CertificateRequest);
-        writer.Byte(0);
-        var extensions = writer.Begin(2);
+        writer.WriteByte(0);
+        var extensions = writer.BeginVector(2);
         var extension = writer.BeginExtension(ExtensionType.SignatureAlgorithms);
-        var list = writer.Begin(2);
-        writer.UInt16(TlsConstants.Ed25519Scheme);
+        var list = writer.BeginVector(2);
+        writer.WriteUInt16(TlsConstants.Ed25519Scheme);
         writer.End(list);
         writer.End(extension);
         writer.End(extensions);
         writer.End(message);
-        Transcript.Append(writer.WrittenFrom(start));
+        Transcript.Append(writer.GetWrittenSpan(start));
     }
 
     private bool HandleClientCertificate(ReadOnlySpan<byte> message)
@@ -201,7 +201,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
     private bool HandleClientFinished(ReadOnlySpan<byte> message)
     {
         // Created by SendFlight.
-        var schedule = Schedule!;
+        var schedule = KeySchedule!;
         if (!HandleFinished(message, schedule.ClientHandshakeTraffic))
             return false;
         InstallReadKeys(EncryptionLevel.OneRtt, schedule.ClientApplicationTraffic);

@@ -12,18 +12,18 @@ internal sealed class TlsTranscript : IDisposable
     private IncrementalHash? _hash;
     private ReadOnlyMemory<byte> _bufferedHello;
 
-    internal bool IsSelected => _hash is not null;
+    internal bool IsHashSelected => _hash is not null;
 
-    internal int HashLength => Selected.HashLengthInBytes;
+    internal int HashLength => Hash.HashLengthInBytes;
 
-    private IncrementalHash Selected =>
+    private IncrementalHash Hash =>
         _hash ?? throw new InvalidOperationException("The transcript hash algorithm has not been selected yet.");
 
     /// <summary>Buffers a client's first ClientHello until the hash algorithm is selected.</summary>
     internal void AppendBeforeSelection(ReadOnlyMemory<byte> message) => _bufferedHello = message;
 
     /// <summary>Selects the hash algorithm and hashes the buffered ClientHello.</summary>
-    internal void Select(CipherSuite suite)
+    internal void SelectHash(CipherSuite suite)
     {
         _hash = IncrementalHash.CreateHash(suite.Hash);
         _hash.AppendData(_bufferedHello.Span);
@@ -31,16 +31,16 @@ internal sealed class TlsTranscript : IDisposable
     }
 
     /// <summary>Adds a whole message with its header.</summary>
-    internal void Append(ReadOnlySpan<byte> message) => Selected.AppendData(message);
+    internal void Append(ReadOnlySpan<byte> message) => Hash.AppendData(message);
 
     /// <summary>Writes the current hash without resetting it, and returns the written part.</summary>
-    internal ReadOnlySpan<byte> Current(Span<byte> destination) =>
-        destination[..Selected.GetCurrentHash(destination)];
+    internal ReadOnlySpan<byte> GetCurrentHash(Span<byte> destination) =>
+        destination[..Hash.GetCurrentHash(destination)];
 
     /// <summary>Replaces the first ClientHello with a message_hash message, as required after HelloRetryRequest.</summary>
-    internal void ReplaceByMessageHash()
+    internal void ReplaceWithMessageHash()
     {
-        var hash = Selected;
+        var hash = Hash;
         Span<byte> message = stackalloc byte[TlsConstants.HeaderLength + TlsKeySchedule.MaxHashLength];
         message[0] = (byte)HandshakeType.MessageHash;
         message[1] = 0;

@@ -14,15 +14,15 @@ internal sealed class TlsWriter(int capacity)
     internal int Length => _length;
 
     /// <summary>The written bytes. Do not use the writer after passing this memory to other code.</summary>
-    internal ReadOnlyMemory<byte> Memory => _buffer.AsMemory(0, _length);
+    internal ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _length);
 
-    internal ReadOnlySpan<byte> WrittenFrom(int start) => _buffer.AsSpan(start, _length - start);
+    internal ReadOnlySpan<byte> GetWrittenSpan(int start) => _buffer.AsSpan(start, _length - start);
 
-    internal void Byte(byte value) => Reserve(1)[0] = value;
+    internal void WriteByte(byte value) => Reserve(1)[0] = value;
 
-    internal void UInt16(ushort value) => BinaryPrimitives.WriteUInt16BigEndian(Reserve(2), value);
+    internal void WriteUInt16(ushort value) => BinaryPrimitives.WriteUInt16BigEndian(Reserve(2), value);
 
-    internal void Bytes(ReadOnlySpan<byte> value) => value.CopyTo(Reserve(value.Length));
+    internal void WriteBytes(ReadOnlySpan<byte> value) => value.CopyTo(Reserve(value.Length));
 
     /// <summary>Reserves <paramref name="count"/> zeroed bytes for the caller to fill.</summary>
     internal Span<byte> Reserve(int count)
@@ -37,53 +37,53 @@ internal sealed class TlsWriter(int capacity)
     /// <summary>
     /// Begins a vector whose length takes <paramref name="lengthBytes"/> bytes; see <see cref="End"/>.
     /// </summary>
-    internal Mark Begin(int lengthBytes)
+    internal OpenVector BeginVector(int lengthBytes)
     {
         Reserve(lengthBytes);
-        return new Mark(_length, lengthBytes);
+        return new OpenVector(_length, lengthBytes);
     }
 
-    internal Mark BeginMessage(HandshakeType type)
+    internal OpenVector BeginMessage(HandshakeType type)
     {
-        Byte((byte)type);
-        return Begin(3);
+        WriteByte((byte)type);
+        return BeginVector(3);
     }
 
-    internal Mark BeginExtension(ushort type)
+    internal OpenVector BeginExtension(ushort type)
     {
-        UInt16(type);
-        return Begin(2);
+        WriteUInt16(type);
+        return BeginVector(2);
     }
 
     /// <summary>Appends bytes after a length field of the given size.</summary>
-    internal void Vector(int lengthBytes, ReadOnlySpan<byte> value)
+    internal void WriteVector(int lengthBytes, ReadOnlySpan<byte> value)
     {
-        var mark = Begin(lengthBytes);
-        Bytes(value);
-        End(mark);
+        var vector = BeginVector(lengthBytes);
+        WriteBytes(value);
+        End(vector);
     }
 
-    internal void Extension(ushort type, ReadOnlySpan<byte> value)
+    internal void WriteExtension(ushort type, ReadOnlySpan<byte> value)
     {
-        UInt16(type);
-        Vector(2, value);
+        WriteUInt16(type);
+        WriteVector(2, value);
     }
 
     /// <summary>Ends a vector by patching its length.</summary>
     /// <exception cref="InvalidOperationException">The content does not fit the length field.</exception>
-    internal void End(Mark mark)
+    internal void End(OpenVector vector)
     {
-        var length = _length - mark.Start;
-        if (length >> (8 * mark.LengthBytes) != 0)
+        var length = _length - vector.Start;
+        if (length >> (8 * vector.LengthBytes) != 0)
             throw new InvalidOperationException("A vector is longer than its length field allows.");
-        for (var i = 1; i <= mark.LengthBytes; i++)
+        for (var i = 1; i <= vector.LengthBytes; i++)
         {
-            _buffer[mark.Start - i] = (byte)length;
+            _buffer[vector.Start - i] = (byte)length;
             length >>= 8;
         }
     }
 
     /// <summary>The start of an open vector's content and the size of its length prefix.</summary>
     [System.Runtime.InteropServices.StructLayout(System.Runtime.InteropServices.LayoutKind.Auto)]
-    internal readonly record struct Mark(int Start, int LengthBytes);
+    internal readonly record struct OpenVector(int Start, int LengthBytes);
 }

@@ -20,9 +20,9 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
     /// </summary>
     public const int LocalLength = 8;
 
-    private readonly ulong _first;
-    private readonly ulong _second;
-    private readonly uint _third;
+    private readonly ulong _word0;
+    private readonly ulong _word1;
+    private readonly uint _word2;
     private readonly byte _length;
 
     /// <summary>Creates an id from its bytes.</summary>
@@ -34,15 +34,15 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
         Span<byte> padded = stackalloc byte[24];
         padded.Clear();
         bytes.CopyTo(padded);
-        _first = BinaryPrimitives.ReadUInt64BigEndian(padded);
-        _second = BinaryPrimitives.ReadUInt64BigEndian(padded[8..]);
-        _third = BinaryPrimitives.ReadUInt32BigEndian(padded[16..]);
+        _word0 = BinaryPrimitives.ReadUInt64BigEndian(padded);
+        _word1 = BinaryPrimitives.ReadUInt64BigEndian(padded[8..]);
+        _word2 = BinaryPrimitives.ReadUInt32BigEndian(padded[16..]);
         _length = (byte)bytes.Length;
     }
 
     private ConnectionId(ulong value)
     {
-        _first = value;
+        _word0 = value;
         _length = LocalLength;
     }
 
@@ -54,7 +54,7 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
     public bool IsEmpty => _length == 0;
 
     /// <summary>The first eight bytes as a big-endian integer. Locally issued ids are eight bytes long, so this is their entire value.</summary>
-    public ulong AsUInt64 => _first;
+    public ulong AsUInt64 => _word0;
 
     /// <summary>Creates an eight-byte id. This is the inverse of <see cref="AsUInt64"/>.</summary>
     public static ConnectionId FromUInt64(ulong value) => new(value);
@@ -77,9 +77,9 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
     public int CopyTo(Span<byte> destination)
     {
         Span<byte> padded = stackalloc byte[24];
-        BinaryPrimitives.WriteUInt64BigEndian(padded, _first);
-        BinaryPrimitives.WriteUInt64BigEndian(padded[8..], _second);
-        BinaryPrimitives.WriteUInt32BigEndian(padded[16..], _third);
+        BinaryPrimitives.WriteUInt64BigEndian(padded, _word0);
+        BinaryPrimitives.WriteUInt64BigEndian(padded[8..], _word1);
+        BinaryPrimitives.WriteUInt32BigEndian(padded[16..], _word2);
         padded[.._length].CopyTo(destination);
         return _length;
     }
@@ -93,10 +93,10 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
 
     /// <inheritdoc/>
     public bool Equals(ConnectionId other) =>
-        _first == other._first && _second == other._second && _third == other._third && _length == other._length;
+        _word0 == other._word0 && _word1 == other._word1 && _word2 == other._word2 && _length == other._length;
 
     /// <inheritdoc/>
-    public override int GetHashCode() => HashCode.Combine(_first, _second, _third, _length);
+    public override int GetHashCode() => HashCode.Combine(_word0, _word1, _word2, _length);
 
     public override string ToString() => Convert.ToHexStringLower(ToArray());
 }

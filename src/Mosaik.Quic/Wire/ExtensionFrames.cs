@@ -42,7 +42,7 @@ internal static class ExtensionFrames
     /// PATH_NEW_CONNECTION_ID and PATH_RETIRE_CONNECTION_ID map to their RFC 9000 counterparts. They have the same layout, apart from the
     /// path id that starts every multipath frame.
     /// </summary>
-    public static (FrameType Type, FrameExtensions Extension) Find(ulong type) => type switch
+    public static (FrameType Type, FrameExtensions Extension) MapWireType(ulong type) => type switch
     {
         PathAck => (FrameType.Ack, FrameExtensions.Multipath),
         PathAck + 1 => (FrameType.AckEcn, FrameExtensions.Multipath),

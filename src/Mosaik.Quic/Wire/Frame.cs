@@ -14,9 +14,9 @@ internal readonly record struct EcnCounts(ulong Ect0, ulong Ect1, ulong Congesti
 /// </summary>
 internal ref struct Frame
 {
-    internal ulong First;
-    internal ulong Second;
-    internal ulong Third;
+    internal ulong Field1;
+    internal ulong Field2;
+    internal ulong Field3;
     internal ReadOnlySpan<byte> ExtraData;
 
     /// <summary>The frame type. All STREAM variants map to <see cref="FrameType.Stream"/>.</summary>
@@ -26,40 +26,40 @@ internal ref struct Frame
     public bool Fin { get; internal set; }
 
     /// <summary>Multipath frames: the path id. 0 for other frames, which refer to the first path.</summary>
-    public uint Path { get; internal set; }
+    public uint PathId { get; internal set; }
 
     /// <summary>PADDING: the length. ACK: the number of ranges. CRYPTO, STREAM: the data's offset in the payload.</summary>
-    internal int Number { get; set; }
+    internal int CountOrOffset { get; set; }
 
     /// <summary>CRYPTO, STREAM, DATAGRAM: the data; NEW_TOKEN: the token; CONNECTION_CLOSE: the reason phrase.</summary>
     public ReadOnlySpan<byte> Data { get; internal set; }
 
     /// <summary>CRYPTO, STREAM, NEW_TOKEN, CONNECTION_CLOSE: where <see cref="Data"/> is in the payload.</summary>
-    public readonly int DataOffset => Number;
+    public readonly int DataOffset => CountOrOffset;
 
     /// <summary>RESET_STREAM, STOP_SENDING, STREAM, MAX_STREAM_DATA, STREAM_DATA_BLOCKED: the stream.</summary>
-    public readonly ulong StreamId => First;
+    public readonly ulong StreamId => Field1;
 
     /// <summary>CRYPTO, STREAM: the stream offset of the data.</summary>
-    public readonly ulong Offset => Second;
+    public readonly ulong Offset => Field2;
 
     /// <summary>MAX_DATA, MAX_STREAM_DATA, MAX_STREAMS and the *_BLOCKED frames: the limit.</summary>
-    public readonly ulong Limit => Second;
+    public readonly ulong Limit => Field2;
 
     /// <summary>RESET_STREAM, STOP_SENDING, CONNECTION_CLOSE, PATH_ABANDON: the code.</summary>
-    public readonly ulong ErrorCode => Second;
+    public readonly ulong ErrorCode => Field2;
 
     /// <summary>RESET_STREAM: the length of the stream.</summary>
-    public readonly ulong FinalSize => Third;
+    public readonly ulong FinalSize => Field3;
 
     /// <summary>Transport CONNECTION_CLOSE: the type of the frame that caused the error, or 0 if unknown.</summary>
-    public readonly ulong TriggeringFrameType => Third;
+    public readonly ulong TriggeringFrameType => Field3;
 
     /// <summary>
     /// NEW_CONNECTION_ID, RETIRE_CONNECTION_ID, PATH_STATUS, ADD_ADDRESS, REMOVE_ADDRESS, OBSERVED_ADDRESS: the sequence number. REACH_OUT:
     /// the number of the hole-punching round.
     /// </summary>
-    public readonly ulong SequenceNumber => First;
+    public readonly ulong SequenceNumber => Field1;
 
     /// <summary>ADD_ADDRESS, REACH_OUT, OBSERVED_ADDRESS: the address. Each access allocates a new object.</summary>
     public readonly IPEndPoint Address
@@ -72,7 +72,7 @@ internal ref struct Frame
     }
 
     /// <summary>NEW_CONNECTION_ID: ids with a lower sequence number are to be retired.</summary>
-    public readonly ulong RetirePriorTo => Second;
+    public readonly ulong RetirePriorTo => Field2;
 
     /// <summary>NEW_CONNECTION_ID: the id, 1 to 20 bytes.</summary>
     public readonly ConnectionId ConnectionId => new(Data);
@@ -81,22 +81,22 @@ internal ref struct Frame
     public readonly ReadOnlySpan<byte> StatelessResetToken => ExtraData;
 
     /// <summary>PATH_CHALLENGE, PATH_RESPONSE: the eight bytes, big-endian.</summary>
-    public readonly ulong PathData => First;
+    public readonly ulong PathData => Field1;
 
     /// <summary>PADDING: how many consecutive bytes.</summary>
-    public readonly int PaddingLength => Number;
+    public readonly int PaddingLength => CountOrOffset;
 
     /// <summary>ACK: the largest packet number acknowledged.</summary>
-    public readonly ulong LargestAcknowledged => First;
+    public readonly ulong LargestAcknowledged => Field1;
 
     /// <summary>ACK: the delay field as sent, to be scaled with the sender's ack_delay_exponent.</summary>
-    public readonly ulong AckDelay => Second;
+    public readonly ulong AckDelay => Field2;
 
     /// <summary>ACK: the number of ranges, at least 1.</summary>
-    public readonly int AckRangeCount => Number;
+    public readonly int AckRangeCount => CountOrOffset;
 
     /// <summary>ACK: the ranges, newest first.</summary>
-    public readonly AckRangeEnumerator AckRanges => new(First, Third, ExtraData);
+    public readonly AckRangeEnumerator AckRanges => new(Field1, Field3, ExtraData);
 
     /// <summary>ACK of type 0x03: the ECN counts.</summary>
     public readonly EcnCounts EcnCounts
@@ -106,8 +106,8 @@ internal ref struct Frame
             var position = 0;
             VarInt.TryRead(Data, ref position, out var ect0);
             VarInt.TryRead(Data, ref position, out var ect1);
-            VarInt.TryRead(Data, ref position, out var experienced);
-            return new EcnCounts(ect0, ect1, experienced);
+            VarInt.TryRead(Data, ref position, out var ceCount);
+            return new EcnCounts(ect0, ect1, ceCount);
         }
     }
 }

@@ -17,18 +17,18 @@ internal ref struct FrameReader
     public const ulong MaxStreamCount = 1UL << 60;
 
     private readonly ReadOnlySpan<byte> _payload;
-    private readonly PacketType _packet;
+    private readonly PacketType _packetType;
     private readonly bool _receiverIsServer;
     private readonly FrameExtensions _extensions;
     private int _position;
     private Frame _frame;   // filled by the Read methods; ref safety rules prevent using an out parameter
 
-    /// <summary>Reads a payload that arrived in a packet of type <paramref name="packet"/>.</summary>
-    public FrameReader(ReadOnlySpan<byte> payload, PacketType packet, bool receiverIsServer, FrameExtensions extensions = default)
+    /// <summary>Reads a payload that arrived in a packet of type <paramref name="packetType"/>.</summary>
+    public FrameReader(ReadOnlySpan<byte> payload, PacketType packetType, bool receiverIsServer, FrameExtensions extensions = default)
     {
         _extensions = extensions;
         _payload = payload;
-        _packet = packet;
+        _packetType = packetType;
         _receiverIsServer = receiverIsServer;
         if (payload.IsEmpty)
             Fail(QuicError.ProtocolViolation, "packet without frames");
@@ -52,7 +52,7 @@ internal ref struct FrameReader
         if (!TryReadType(out var type))
             return false;
         _frame.Type = type;
-        var complete = type switch
+        var isComplete = type switch
         {
             FrameType.Padding => ReadPadding(),
             FrameType.Ping or FrameType.HandshakeDone => true,
@@ -65,13 +65,13 @@ internal ref struct FrameReader
             FrameType.NewToken => ReadToken(),
             FrameType.PathChallenge or FrameType.PathResponse => ReadPathData(),
             >= FrameType.PathAbandon => ReadExtension(),
-            _ => ReadNumbers(),
+            _ => ReadVarIntFields(),
         };
-        if (!complete && Error is null)
+        if (!isComplete && Error is null)
             Fail(QuicError.FrameEncodingError, "truncated frame");
-        if (complete)
+        if (isComplete)
             frame = _frame;
-        return complete;
+        return isComplete;
     }
 
     private bool TryReadType(out FrameType type)
@@ -87,7 +87,7 @@ internal ref struct FrameReader
             return Fail(QuicError.ProtocolViolation, "frame type not in its shortest form");
         type = (value & 0xf8) == (ulong)FrameType.Stream ? FrameType.Stream
             : value > (ulong)FrameType.HandshakeDone ? FrameType.Datagram : (FrameType)value;
-        if (!FrameTypes.IsAllowed(type, _packet))
+        if (!FrameTypes.IsAllowed(type, _packetType))
             return Fail(QuicError.ProtocolViolation, "frame not allowed in this packet");
         if (_receiverIsServer && FrameTypes.IsServerOnly(type))
             return Fail(QuicError.ProtocolViolation, "frame only servers may send");
@@ -96,46 +96,46 @@ internal ref struct FrameReader
 
     private bool TryReadExtensionType(int length, out FrameType type)
     {
-        (type, var extension) = ExtensionFrames.Find(LastFrameType);
+        (type, var extension) = ExtensionFrames.MapWireType(LastFrameType);
         if ((extension & _extensions) == FrameExtensions.None)
             return Fail(QuicError.FrameEncodingError, "unknown frame type");
-        if (length != VarInt.Length(LastFrameType))
+        if (length != VarInt.GetLength(LastFrameType))
             return Fail(QuicError.ProtocolViolation, "frame type not in its shortest form");
-        if (_packet != PacketType.OneRtt)
+        if (_packetType != PacketType.OneRtt)
             return Fail(QuicError.ProtocolViolation, "frame not allowed in this packet");
         if (_receiverIsServer ? FrameTypes.IsServerOnly(type) : type == FrameType.ReachOut)
             return Fail(QuicError.ProtocolViolation, "frame of the other role");
         if (extension != FrameExtensions.Multipath)
             return true;
-        if (!Next(out var path))
+        if (!TryReadVarInt(out var pathId))
             return Fail(QuicError.FrameEncodingError, "truncated frame");
-        _frame.Path = (uint)path;
-        return path <= uint.MaxValue || Fail(QuicError.ProtocolViolation, "path id beyond 2^32 - 1");
+        _frame.PathId = (uint)pathId;
+        return pathId <= uint.MaxValue || Fail(QuicError.ProtocolViolation, "path id beyond 2^32 - 1");
     }
 
     private bool ReadExtension()
     {
         if (_frame.Type is FrameType.MaxPathId or FrameType.PathsBlocked)
             return true;
-        if (!Next(out var number))
+        if (!TryReadVarInt(out var number))
             return false;
-        _frame.First = _frame.Second = number;
+        _frame.Field1 = _frame.Field2 = number;
         return _frame.Type is not (FrameType.AddAddress or FrameType.ReachOut or FrameType.ObservedAddress)
-            || TakeData((LastFrameType & 1) == 0 ? 4ul + 2 : 16ul + 2);
+            || TryReadData((LastFrameType & 1) == 0 ? 4ul + 2 : 16ul + 2);
     }
 
     private bool ReadPadding()
     {
-        var rest = _payload[_position..].IndexOfAnyExcept((byte)0);
-        var count = rest < 0 ? _payload.Length - _position : rest;
+        var nonZeroIndex = _payload[_position..].IndexOfAnyExcept((byte)0);
+        var count = nonZeroIndex < 0 ? _payload.Length - _position : nonZeroIndex;
         _position += count;
-        _frame.Number = count + 1;
+        _frame.CountOrOffset = count + 1;
         return true;
     }
 
     private bool ReadAck()
     {
-        if (!Next(out var largest) || !Next(out var delay) || !Next(out var count) || !Next(out var first))
+        if (!TryReadVarInt(out var largest) || !TryReadVarInt(out var delay) || !TryReadVarInt(out var count) || !TryReadVarInt(out var first))
             return false;
         if (first > largest)
             return Fail(QuicError.FrameEncodingError, "ACK range below zero");
@@ -146,21 +146,21 @@ internal ref struct FrameReader
         var smallest = largest - first;
         for (ulong i = 0; i < count; i++)
         {
-            if (!Next(out var gap) || !Next(out var length))
+            if (!TryReadVarInt(out var gap) || !TryReadVarInt(out var length))
                 return false;
             if (smallest < gap + 2 || smallest - gap - 2 < length)
                 return Fail(QuicError.FrameEncodingError, "ACK range below zero");
             smallest = smallest - gap - 2 - length;
         }
-        _frame.First = largest;
-        _frame.Second = delay;
-        _frame.Third = first;
-        _frame.Number = (int)count + 1;
+        _frame.Field1 = largest;
+        _frame.Field2 = delay;
+        _frame.Field3 = first;
+        _frame.CountOrOffset = (int)count + 1;
         _frame.ExtraData = _payload[start.._position];
         if (_frame.Type != FrameType.AckEcn)
             return true;
         start = _position;
-        if (!Next(out _) || !Next(out _) || !Next(out _))
+        if (!TryReadVarInt(out _) || !TryReadVarInt(out _) || !TryReadVarInt(out _))
             return false;
         _frame.Data = _payload[start.._position];
         return true;
@@ -170,46 +170,46 @@ internal ref struct FrameReader
     {
         var flags = (byte)LastFrameType;
         ulong offset = 0;
-        if (!Next(out var id) || ((flags & 0x04) != 0 && !Next(out offset)))
+        if (!TryReadVarInt(out var id) || ((flags & 0x04) != 0 && !TryReadVarInt(out offset)))
             return false;
         var length = (ulong)(_payload.Length - _position);
-        if ((flags & 0x02) != 0 && !Next(out length))
+        if ((flags & 0x02) != 0 && !TryReadVarInt(out length))
             return false;
-        _frame.First = id;
-        _frame.Second = offset;
+        _frame.Field1 = id;
+        _frame.Field2 = offset;
         _frame.Fin = (flags & 0x01) != 0;
-        return TakeData(length) && (offset + length <= VarInt.MaxValue
+        return TryReadData(length) && (offset + length <= VarInt.MaxValue
             || Fail(QuicError.FrameEncodingError, "stream data beyond 2^62 - 1"));
     }
 
     private bool ReadCrypto()
     {
-        if (!Next(out var offset) || !Next(out var length))
+        if (!TryReadVarInt(out var offset) || !TryReadVarInt(out var length))
             return false;
-        _frame.Second = offset;
-        return TakeData(length) && (offset + length <= VarInt.MaxValue
+        _frame.Field2 = offset;
+        return TryReadData(length) && (offset + length <= VarInt.MaxValue
             || Fail(QuicError.FrameEncodingError, "CRYPTO data beyond 2^62 - 1"));
     }
 
     private bool ReadDatagram()
     {
         var length = (ulong)(_payload.Length - _position);
-        return ((LastFrameType & 1) == 0 || Next(out length)) && TakeData(length);
+        return ((LastFrameType & 1) == 0 || TryReadVarInt(out length)) && TryReadData(length);
     }
 
     private bool ReadToken()
     {
-        if (!Next(out var length))
+        if (!TryReadVarInt(out var length))
             return false;
         if (length == 0)
             return Fail(QuicError.FrameEncodingError, "empty token");
-        return TakeData(length);
+        return TryReadData(length);
     }
 
     private bool ReadNewConnectionId()
     {
         const int TokenLength = 16;
-        if (!Next(out var sequence) || !Next(out var retirePriorTo) || _position >= _payload.Length)
+        if (!TryReadVarInt(out var sequence) || !TryReadVarInt(out var retirePriorTo) || _position >= _payload.Length)
             return false;
         int length = _payload[_position++];
         if (length is 0 or > ConnectionId.MaxLength)
@@ -218,8 +218,8 @@ internal ref struct FrameReader
             return Fail(QuicError.FrameEncodingError, "Retire Prior To above the sequence number");
         if (_payload.Length - _position < length + TokenLength)
             return false;
-        _frame.First = sequence;
-        _frame.Second = retirePriorTo;
+        _frame.Field1 = sequence;
+        _frame.Field2 = retirePriorTo;
         _frame.Data = _payload.Slice(_position, length);
         _frame.ExtraData = _payload.Slice(_position + length, TokenLength);
         _position += length + TokenLength;
@@ -230,71 +230,71 @@ internal ref struct FrameReader
     {
         if (_payload.Length - _position < 8)
             return false;
-        _frame.First = BinaryPrimitives.ReadUInt64BigEndian(_payload[_position..]);
+        _frame.Field1 = BinaryPrimitives.ReadUInt64BigEndian(_payload[_position..]);
         _position += 8;
         return true;
     }
 
     private bool ReadClose()
     {
-        ulong trigger = 0;
-        if (!Next(out var code) || (_frame.Type == FrameType.ConnectionClose && !Next(out trigger))
-            || !Next(out var length))
+        ulong triggeringFrameType = 0;
+        if (!TryReadVarInt(out var code) || (_frame.Type == FrameType.ConnectionClose && !TryReadVarInt(out triggeringFrameType))
+            || !TryReadVarInt(out var length))
         {
             return false;
         }
-        _frame.Second = code;
-        _frame.Third = trigger;
-        return TakeData(length);
+        _frame.Field2 = code;
+        _frame.Field3 = triggeringFrameType;
+        return TryReadData(length);
     }
 
     /// <summary>Reads a frame that consists of one to three varints.</summary>
-    private bool ReadNumbers()
+    private bool ReadVarIntFields()
     {
-        if (!Next(out var first))
+        if (!TryReadVarInt(out var first))
             return false;
         ulong second;
         switch (_frame.Type)
         {
             case FrameType.ResetStream:
-                if (!Next(out second) || !Next(out var finalSize))
+                if (!TryReadVarInt(out second) || !TryReadVarInt(out var finalSize))
                     return false;
-                _frame.First = first;
-                _frame.Second = second;
-                _frame.Third = finalSize;
+                _frame.Field1 = first;
+                _frame.Field2 = second;
+                _frame.Field3 = finalSize;
                 return true;
             case FrameType.StopSending:
-                if (!Next(out second))
+                if (!TryReadVarInt(out second))
                     return false;
-                _frame.First = first;
-                _frame.Second = second;
+                _frame.Field1 = first;
+                _frame.Field2 = second;
                 return true;
             case FrameType.MaxStreamData or FrameType.StreamDataBlocked:
-                if (!Next(out second))
+                if (!TryReadVarInt(out second))
                     return false;
-                _frame.First = first;
-                _frame.Second = second;
+                _frame.Field1 = first;
+                _frame.Field2 = second;
                 return true;
             case FrameType.MaxStreamsBidirectional or FrameType.MaxStreamsUnidirectional
                 or FrameType.StreamsBlockedBidirectional or FrameType.StreamsBlockedUnidirectional:
-                _frame.Second = first;
+                _frame.Field2 = first;
                 return first <= MaxStreamCount || Fail(QuicError.FrameEncodingError, "more than 2^60 streams");
             case FrameType.RetireConnectionId:
-                _frame.First = first;
+                _frame.Field1 = first;
                 return true;
             default:   // MAX_DATA, DATA_BLOCKED
-                _frame.Second = first;
+                _frame.Field2 = first;
                 return true;
         }
     }
 
-    private bool Next(out ulong value) => VarInt.TryRead(_payload, ref _position, out value);
+    private bool TryReadVarInt(out ulong value) => VarInt.TryRead(_payload, ref _position, out value);
 
-    private bool TakeData(ulong length)
+    private bool TryReadData(ulong length)
     {
         if (length > (ulong)(_payload.Length - _position))
             return false;
-        _frame.Number = _position;
+        _frame.CountOrOffset = _position;
         _frame.Data = _payload.Slice(_position, (int)length);
         _position += (int)length;
         return true;

@@ -55,15 +55,15 @@ internal static class FrameTypes
     private const byte ZeroRtt = 1 << (int)PacketType.ZeroRtt;
     private const byte Handshake = 1 << (int)PacketType.Handshake;
     private const byte OneRtt = 1 << (int)PacketType.OneRtt;
-    private const byte Everywhere = Initial | Handshake | ZeroRtt | OneRtt;
+    private const byte AllPackets = Initial | Handshake | ZeroRtt | OneRtt;
     private const byte AllButZeroRtt = Initial | Handshake | OneRtt;
     private const byte Application = ZeroRtt | OneRtt;
 
     /// <summary>One byte per frame type: a bit for each packet type that may carry it.</summary>
-    private static ReadOnlySpan<byte> AllowedIn =>
+    private static ReadOnlySpan<byte> AllowedPacketTypes =>
     [
-        Everywhere,     // 0x00 PADDING
-        Everywhere,     // 0x01 PING
+        AllPackets,     // 0x00 PADDING
+        AllPackets,     // 0x01 PING
         AllButZeroRtt,       // 0x02 ACK
         AllButZeroRtt,       // 0x03 ACK with ECN counts
         Application,    // 0x04 RESET_STREAM
@@ -84,7 +84,7 @@ internal static class FrameTypes
         Application,    // 0x19 RETIRE_CONNECTION_ID
         Application,    // 0x1a PATH_CHALLENGE
         OneRtt,         // 0x1b PATH_RESPONSE
-        Everywhere,     // 0x1c CONNECTION_CLOSE of the transport
+        AllPackets,     // 0x1c CONNECTION_CLOSE of the transport
         Application,    // 0x1d CONNECTION_CLOSE of the application
         OneRtt,         // 0x1e HANDSHAKE_DONE
     ];
@@ -92,8 +92,8 @@ internal static class FrameTypes
     /// <summary>True when a packet of type <paramref name="packet"/> may carry the frame.</summary>
     public static bool IsAllowed(FrameType frame, PacketType packet)
     {
-        var allowed = frame == FrameType.Datagram ? Application : (byte)frame < AllowedIn.Length ? AllowedIn[(byte)frame] : 0;
-        return (allowed & (1 << (int)packet)) != 0;
+        var allowedMask = frame == FrameType.Datagram ? Application : (byte)frame < AllowedPacketTypes.Length ? AllowedPacketTypes[(byte)frame] : 0;
+        return (allowedMask & (1 << (int)packet)) != 0;
     }
 
     /// <summary>

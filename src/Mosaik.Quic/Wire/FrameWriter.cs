@@ -14,42 +14,42 @@ internal ref struct FrameWriter
 
     public FrameWriter(Span<byte> destination) => _destination = destination;
 
-    public readonly int Written => _position;
+    public readonly int BytesWritten => _position;
 
-    public readonly int Remaining => _destination.Length - _position;
+    public readonly int RemainingBytes => _destination.Length - _position;
 
     public readonly ReadOnlySpan<byte> WrittenSpan => _destination[.._position];
 
-    public static int StreamHeaderLength(ulong streamId, ulong offset, int length, bool withLength) =>
-        1 + VarInt.Length(streamId) + (offset == 0 ? 0 : VarInt.Length(offset))
-        + (withLength ? VarInt.Length((ulong)length) : 0);
+    public static int GetStreamHeaderLength(ulong streamId, ulong offset, int length, bool withLength) =>
+        1 + VarInt.GetLength(streamId) + (offset == 0 ? 0 : VarInt.GetLength(offset))
+        + (withLength ? VarInt.GetLength((ulong)length) : 0);
 
-    public static int CryptoHeaderLength(ulong offset, int length) =>
-        1 + VarInt.Length(offset) + VarInt.Length((ulong)length);
+    public static int GetCryptoHeaderLength(ulong offset, int length) =>
+        1 + VarInt.GetLength(offset) + VarInt.GetLength((ulong)length);
 
     /// <summary>
-    /// Returns the largest data length, up to <paramref name="wanted"/>, for which a frame fits in <paramref name="available"/> bytes. The
+    /// Returns the largest data length, up to <paramref name="desiredLength"/>, for which a frame fits in <paramref name="availableBytes"/> bytes. The
     /// frame consists of <paramref name="fixedLength"/> header bytes, a varint length field and the data. Returns −1 if not even an empty
     /// frame fits.
     /// </summary>
-    public static int MaxDataLength(int available, int fixedLength, int wanted)
+    public static int GetMaxDataLength(int availableBytes, int fixedLength, int desiredLength)
     {
-        var left = available - fixedLength;
-        if (left < 1)
+        var remainingBytes = availableBytes - fixedLength;
+        if (remainingBytes < 1)
             return -1;
         // Try length fields of 1, 2 and 4 bytes. A longer field leaves less space for data but can encode a larger length.
-        var best = Math.Min(left - 1, 63);
-        if (left >= 2)
-            best = Math.Max(best, Math.Min(left - 2, VarInt.MaxTwoByteValue));
-        if (left >= 4)
-            best = Math.Max(best, left - 4);
-        return Math.Min(best, wanted);
+        var maxLength = Math.Min(remainingBytes - 1, 63);
+        if (remainingBytes >= 2)
+            maxLength = Math.Max(maxLength, Math.Min(remainingBytes - 2, VarInt.MaxTwoByteValue));
+        if (remainingBytes >= 4)
+            maxLength = Math.Max(maxLength, remainingBytes - 4);
+        return Math.Min(maxLength, desiredLength);
     }
 
     /// <summary>Fills <paramref name="length"/> bytes with PADDING.</summary>
     public bool TryWritePadding(int length)
     {
-        if (Remaining < length)
+        if (RemainingBytes < length)
             return false;
         _destination.Slice(_position, length).Clear();
         _position += length;
@@ -64,85 +64,85 @@ internal ref struct FrameWriter
     /// <param name="newestFirst">Disjoint ranges, descending, never adjacent.</param>
     /// <param name="ackDelay">The delay, already scaled by our ack_delay_exponent.</param>
     /// <param name="ecn">The ECN counts of received packets.</param>
-    /// <param name="path">The path id of the acknowledged packets. A nonzero id selects PATH_ACK.</param>
-    /// <param name="reserved">The number of bytes to keep free for later frames, by omitting older ranges if necessary.</param>
+    /// <param name="pathId">The path id of the acknowledged packets. A nonzero id selects PATH_ACK.</param>
+    /// <param name="reservedBytes">The number of bytes to keep free for later frames, by omitting older ranges if necessary.</param>
     public bool TryWriteAck(
-        scoped ReadOnlySpan<PacketNumberRange> newestFirst, ulong ackDelay, in EcnCounts ecn = default, uint path = 0, int reserved = 0)
+        scoped ReadOnlySpan<PacketNumberRange> newestFirst, ulong ackDelay, in EcnCounts ecn = default, uint pathId = 0, int reservedBytes = 0)
     {
         var hasCounts = ecn != default;
         var first = newestFirst[0];
-        var length = (path == 0 ? 1 : 1 + VarInt.Length(path)) + VarInt.Length(first.Largest) + VarInt.Length(ackDelay)
-            + VarInt.Length((ulong)newestFirst.Length - 1) + VarInt.Length(first.Largest - first.Smallest);
+        var length = (pathId == 0 ? 1 : 1 + VarInt.GetLength(pathId)) + VarInt.GetLength(first.Largest) + VarInt.GetLength(ackDelay)
+            + VarInt.GetLength((ulong)newestFirst.Length - 1) + VarInt.GetLength(first.Largest - first.Smallest);
         if (hasCounts)
-            length += VarInt.Length(ecn.Ect0) + VarInt.Length(ecn.Ect1) + VarInt.Length(ecn.CongestionExperienced);
-        if (length > Remaining)
+            length += VarInt.GetLength(ecn.Ect0) + VarInt.GetLength(ecn.Ect1) + VarInt.GetLength(ecn.CongestionExperienced);
+        if (length > RemainingBytes)
             return false;
         var count = 1;
         for (; count < newestFirst.Length; count++)
         {
             var gap = newestFirst[count - 1].Smallest - newestFirst[count].Largest - 2;
-            var more = VarInt.Length(gap) + VarInt.Length(newestFirst[count].Largest - newestFirst[count].Smallest);
-            if (length + more > Remaining - reserved)
+            var rangeSize = VarInt.GetLength(gap) + VarInt.GetLength(newestFirst[count].Largest - newestFirst[count].Smallest);
+            if (length + rangeSize > RemainingBytes - reservedBytes)
                 break;
-            length += more;
+            length += rangeSize;
         }
-        PutType(hasCounts ? FrameType.AckEcn : FrameType.Ack, hasCounts ? ExtensionFrames.PathAck + 1 : ExtensionFrames.PathAck, path);
-        Put(first.Largest);
-        Put(ackDelay);
-        Put((ulong)count - 1);
-        Put(first.Largest - first.Smallest);
+        WriteType(hasCounts ? FrameType.AckEcn : FrameType.Ack, hasCounts ? ExtensionFrames.PathAck + 1 : ExtensionFrames.PathAck, pathId);
+        WriteVarInt(first.Largest);
+        WriteVarInt(ackDelay);
+        WriteVarInt((ulong)count - 1);
+        WriteVarInt(first.Largest - first.Smallest);
         for (var i = 1; i < count; i++)
         {
-            Put(newestFirst[i - 1].Smallest - newestFirst[i].Largest - 2);
-            Put(newestFirst[i].Largest - newestFirst[i].Smallest);
+            WriteVarInt(newestFirst[i - 1].Smallest - newestFirst[i].Largest - 2);
+            WriteVarInt(newestFirst[i].Largest - newestFirst[i].Smallest);
         }
         if (hasCounts)
         {
-            Put(ecn.Ect0);
-            Put(ecn.Ect1);
-            Put(ecn.CongestionExperienced);
+            WriteVarInt(ecn.Ect0);
+            WriteVarInt(ecn.Ect1);
+            WriteVarInt(ecn.CongestionExperienced);
         }
         return true;
     }
 
     public bool TryWriteResetStream(ulong streamId, ulong errorCode, ulong finalSize) =>
-        TryWriteNumbers(FrameType.ResetStream, streamId, errorCode, finalSize);
+        TryWriteVarIntFrame(FrameType.ResetStream, streamId, errorCode, finalSize);
 
     public bool TryWriteStopSending(ulong streamId, ulong errorCode) =>
-        TryWriteNumbers(FrameType.StopSending, streamId, errorCode);
+        TryWriteVarIntFrame(FrameType.StopSending, streamId, errorCode);
 
-    public bool TryWriteMaxData(ulong limit) => TryWriteNumbers(FrameType.MaxData, limit);
+    public bool TryWriteMaxData(ulong limit) => TryWriteVarIntFrame(FrameType.MaxData, limit);
 
     public bool TryWriteMaxStreamData(ulong streamId, ulong limit) =>
-        TryWriteNumbers(FrameType.MaxStreamData, streamId, limit);
+        TryWriteVarIntFrame(FrameType.MaxStreamData, streamId, limit);
 
-    public bool TryWriteMaxStreams(bool bidirectional, ulong limit) => TryWriteNumbers(
+    public bool TryWriteMaxStreams(bool bidirectional, ulong limit) => TryWriteVarIntFrame(
         bidirectional ? FrameType.MaxStreamsBidirectional : FrameType.MaxStreamsUnidirectional, limit);
 
-    public bool TryWriteDataBlocked(ulong limit) => TryWriteNumbers(FrameType.DataBlocked, limit);
+    public bool TryWriteDataBlocked(ulong limit) => TryWriteVarIntFrame(FrameType.DataBlocked, limit);
 
     public bool TryWriteStreamDataBlocked(ulong streamId, ulong limit) =>
-        TryWriteNumbers(FrameType.StreamDataBlocked, streamId, limit);
+        TryWriteVarIntFrame(FrameType.StreamDataBlocked, streamId, limit);
 
-    public bool TryWriteStreamsBlocked(bool bidirectional, ulong limit) => TryWriteNumbers(
+    public bool TryWriteStreamsBlocked(bool bidirectional, ulong limit) => TryWriteVarIntFrame(
         bidirectional ? FrameType.StreamsBlockedBidirectional : FrameType.StreamsBlockedUnidirectional, limit);
 
     /// <summary>Writes RETIRE_CONNECTION_ID for path 0, or PATH_RETIRE_CONNECTION_ID for any other path.</summary>
-    public bool TryWriteRetireConnectionId(ulong sequenceNumber, uint path = 0) => path == 0
-        ? TryWriteNumbers(FrameType.RetireConnectionId, sequenceNumber)
-        : TryWriteExtension(ExtensionFrames.PathRetireConnectionId, path, sequenceNumber);
+    public bool TryWriteRetireConnectionId(ulong sequenceNumber, uint pathId = 0) => pathId == 0
+        ? TryWriteVarIntFrame(FrameType.RetireConnectionId, sequenceNumber)
+        : TryWriteExtension(ExtensionFrames.PathRetireConnectionId, pathId, sequenceNumber);
 
     /// <summary>Writes an extension frame whose fields are all varints.</summary>
     public bool TryWriteExtension(ulong type, params scoped ReadOnlySpan<ulong> numbers)
     {
-        var length = VarInt.Length(type);
+        var length = VarInt.GetLength(type);
         foreach (var number in numbers)
-            length += VarInt.Length(number);
-        if (length > Remaining)
+            length += VarInt.GetLength(number);
+        if (length > RemainingBytes)
             return false;
-        Put(type);
+        WriteVarInt(type);
         foreach (var number in numbers)
-            Put(number);
+            WriteVarInt(number);
         return true;
     }
 
@@ -152,11 +152,11 @@ internal ref struct FrameWriter
         Span<byte> bytes = stackalloc byte[16 + 2];
         address.Address.TryWriteBytes(bytes, out var length);
         BinaryPrimitives.WriteUInt16BigEndian(bytes[length..], (ushort)address.Port);
-        if (VarInt.Length(ipv4Type) + VarInt.Length(number) + length + 2 > Remaining)
+        if (VarInt.GetLength(ipv4Type) + VarInt.GetLength(number) + length + 2 > RemainingBytes)
             return false;
-        Put(length == 4 ? ipv4Type : ipv4Type + 1);
-        Put(number);
-        PutBytes(bytes[..(length + 2)]);
+        WriteVarInt(length == 4 ? ipv4Type : ipv4Type + 1);
+        WriteVarInt(number);
+        WriteBytes(bytes[..(length + 2)]);
         return true;
     }
 
@@ -168,83 +168,83 @@ internal ref struct FrameWriter
     /// Writes NEW_CONNECTION_ID for path 0, or PATH_NEW_CONNECTION_ID for any other path. The reset token must be 16 bytes long.
     /// </summary>
     public bool TryWriteNewConnectionId(
-        ulong sequenceNumber, ulong retirePriorTo, in ConnectionId id, scoped ReadOnlySpan<byte> statelessResetToken, uint path = 0)
+        ulong sequenceNumber, ulong retirePriorTo, in ConnectionId id, scoped ReadOnlySpan<byte> statelessResetToken, uint pathId = 0)
     {
-        var length = 2 + VarInt.Length(sequenceNumber) + VarInt.Length(retirePriorTo) + id.Length + statelessResetToken.Length;
-        if (length + (path == 0 ? 0 : 1 + VarInt.Length(path)) > Remaining)
+        var length = 2 + VarInt.GetLength(sequenceNumber) + VarInt.GetLength(retirePriorTo) + id.Length + statelessResetToken.Length;
+        if (length + (pathId == 0 ? 0 : 1 + VarInt.GetLength(pathId)) > RemainingBytes)
             return false;
-        PutType(FrameType.NewConnectionId, ExtensionFrames.PathNewConnectionId, path);
-        Put(sequenceNumber);
-        Put(retirePriorTo);
+        WriteType(FrameType.NewConnectionId, ExtensionFrames.PathNewConnectionId, pathId);
+        WriteVarInt(sequenceNumber);
+        WriteVarInt(retirePriorTo);
         _destination[_position++] = (byte)id.Length;
         _position += id.CopyTo(_destination[_position..]);
-        PutBytes(statelessResetToken);
+        WriteBytes(statelessResetToken);
         return true;
     }
 
     public bool TryWriteNewToken(scoped ReadOnlySpan<byte> token)
     {
-        if (1 + VarInt.Length((ulong)token.Length) + token.Length > Remaining)
+        if (1 + VarInt.GetLength((ulong)token.Length) + token.Length > RemainingBytes)
             return false;
-        PutType(FrameType.NewToken);
-        Put((ulong)token.Length);
-        PutBytes(token);
+        WriteType(FrameType.NewToken);
+        WriteVarInt((ulong)token.Length);
+        WriteBytes(token);
         return true;
     }
 
-    public static int DatagramHeaderLength(int length) => 1 + VarInt.Length((ulong)length);
+    public static int GetDatagramHeaderLength(int length) => 1 + VarInt.GetLength((ulong)length);
 
     public bool TryWriteDatagram(scoped ReadOnlySpan<byte> data)
     {
         const byte WithLength = (byte)FrameType.Datagram | 1;
-        if (DatagramHeaderLength(data.Length) + data.Length > Remaining)
+        if (GetDatagramHeaderLength(data.Length) + data.Length > RemainingBytes)
             return false;
         _destination[_position++] = WithLength;
-        Put((ulong)data.Length);
-        PutBytes(data);
+        WriteVarInt((ulong)data.Length);
+        WriteBytes(data);
         return true;
     }
 
     /// <summary>Writes a transport CONNECTION_CLOSE. A reason that does not fit is truncated at a UTF-8 character boundary.</summary>
     public bool TryWriteConnectionClose(ulong errorCode, ulong triggeringFrameType, scoped ReadOnlySpan<byte> reason)
     {
-        var fixedLength = 1 + VarInt.Length(errorCode) + VarInt.Length(triggeringFrameType);
-        var length = MaxDataLength(Remaining, fixedLength, reason.Length);
+        var fixedLength = 1 + VarInt.GetLength(errorCode) + VarInt.GetLength(triggeringFrameType);
+        var length = GetMaxDataLength(RemainingBytes, fixedLength, reason.Length);
         if (length < 0)
             return false;
-        PutType(FrameType.ConnectionClose);
-        Put(errorCode);
-        Put(triggeringFrameType);
-        PutReason(reason, length);
+        WriteType(FrameType.ConnectionClose);
+        WriteVarInt(errorCode);
+        WriteVarInt(triggeringFrameType);
+        WriteReason(reason, length);
         return true;
     }
 
     /// <summary>Writes an application CONNECTION_CLOSE. A reason that does not fit is truncated.</summary>
     public bool TryWriteApplicationClose(ulong errorCode, scoped ReadOnlySpan<byte> reason)
     {
-        var length = MaxDataLength(Remaining, 1 + VarInt.Length(errorCode), reason.Length);
+        var length = GetMaxDataLength(RemainingBytes, 1 + VarInt.GetLength(errorCode), reason.Length);
         if (length < 0)
             return false;
-        PutType(FrameType.ApplicationClose);
-        Put(errorCode);
-        PutReason(reason, length);
+        WriteType(FrameType.ApplicationClose);
+        WriteVarInt(errorCode);
+        WriteReason(reason, length);
         return true;
     }
 
     /// <summary>
-    /// Writes a CRYPTO frame header and returns the buffer for its <paramref name="length"/> data bytes. Use <see cref="MaxDataLength"/> and
-    /// <see cref="CryptoHeaderLength"/> to choose a length that fits.
+    /// Writes a CRYPTO frame header and returns the buffer for its <paramref name="length"/> data bytes. Use <see cref="GetMaxDataLength"/> and
+    /// <see cref="GetCryptoHeaderLength"/> to choose a length that fits.
     /// </summary>
     public bool TryBeginCrypto(ulong offset, int length, out Span<byte> data)
     {
-        if (CryptoHeaderLength(offset, length) + length > Remaining)
+        if (GetCryptoHeaderLength(offset, length) + length > RemainingBytes)
         {
             data = default;
             return false;
         }
-        PutType(FrameType.Crypto);
-        Put(offset);
-        Put((ulong)length);
+        WriteType(FrameType.Crypto);
+        WriteVarInt(offset);
+        WriteVarInt((ulong)length);
         data = _destination.Slice(_position, length);
         _position += length;
         return true;
@@ -256,17 +256,17 @@ internal ref struct FrameWriter
     /// </summary>
     public bool TryBeginStream(ulong streamId, ulong offset, int length, bool fin, bool withLength, out Span<byte> data)
     {
-        if (StreamHeaderLength(streamId, offset, length, withLength) + length > Remaining)
+        if (GetStreamHeaderLength(streamId, offset, length, withLength) + length > RemainingBytes)
         {
             data = default;
             return false;
         }
         _destination[_position++] = (byte)((int)FrameType.Stream | (fin ? 1 : 0) | (withLength ? 2 : 0) | (offset != 0 ? 4 : 0));
-        Put(streamId);
+        WriteVarInt(streamId);
         if (offset != 0)
-            Put(offset);
+            WriteVarInt(offset);
         if (withLength)
-            Put((ulong)length);
+            WriteVarInt((ulong)length);
         data = _destination.Slice(_position, length);
         _position += length;
         return true;
@@ -274,76 +274,76 @@ internal ref struct FrameWriter
 
     private bool TryWriteType(FrameType type)
     {
-        if (Remaining < 1)
+        if (RemainingBytes < 1)
             return false;
-        PutType(type);
+        WriteType(type);
         return true;
     }
 
-    private bool TryWriteNumbers(FrameType type, ulong first)
+    private bool TryWriteVarIntFrame(FrameType type, ulong first)
     {
-        if (1 + VarInt.Length(first) > Remaining)
+        if (1 + VarInt.GetLength(first) > RemainingBytes)
             return false;
-        PutType(type);
-        Put(first);
+        WriteType(type);
+        WriteVarInt(first);
         return true;
     }
 
-    private bool TryWriteNumbers(FrameType type, ulong first, ulong second)
+    private bool TryWriteVarIntFrame(FrameType type, ulong first, ulong second)
     {
-        if (1 + VarInt.Length(first) + VarInt.Length(second) > Remaining)
+        if (1 + VarInt.GetLength(first) + VarInt.GetLength(second) > RemainingBytes)
             return false;
-        PutType(type);
-        Put(first);
-        Put(second);
+        WriteType(type);
+        WriteVarInt(first);
+        WriteVarInt(second);
         return true;
     }
 
-    private bool TryWriteNumbers(FrameType type, ulong first, ulong second, ulong third)
+    private bool TryWriteVarIntFrame(FrameType type, ulong first, ulong second, ulong third)
     {
-        if (1 + VarInt.Length(first) + VarInt.Length(second) + VarInt.Length(third) > Remaining)
+        if (1 + VarInt.GetLength(first) + VarInt.GetLength(second) + VarInt.GetLength(third) > RemainingBytes)
             return false;
-        PutType(type);
-        Put(first);
-        Put(second);
-        Put(third);
+        WriteType(type);
+        WriteVarInt(first);
+        WriteVarInt(second);
+        WriteVarInt(third);
         return true;
     }
 
     private bool TryWritePathData(FrameType type, ulong data)
     {
-        if (Remaining < 9)
+        if (RemainingBytes < 9)
             return false;
-        PutType(type);
+        WriteType(type);
         BinaryPrimitives.WriteUInt64BigEndian(_destination[_position..], data);
         _position += 8;
         return true;
     }
 
-    private void PutReason(scoped ReadOnlySpan<byte> reason, int length)
+    private void WriteReason(scoped ReadOnlySpan<byte> reason, int length)
     {
         while (length > 0 && length < reason.Length && (reason[length] & 0xc0) == 0x80)
             length--;   // do not split a UTF-8 character
-        Put((ulong)length);
-        PutBytes(reason[..length]);
+        WriteVarInt((ulong)length);
+        WriteBytes(reason[..length]);
     }
 
-    private void PutType(FrameType type) => _destination[_position++] = (byte)type;
+    private void WriteType(FrameType type) => _destination[_position++] = (byte)type;
 
-    private void PutType(FrameType standardType, ulong multipathType, uint path)
+    private void WriteType(FrameType standardType, ulong multipathType, uint pathId)
     {
-        if (path == 0)
+        if (pathId == 0)
         {
-            PutType(standardType);
+            WriteType(standardType);
             return;
         }
-        Put(multipathType);
-        Put(path);
+        WriteVarInt(multipathType);
+        WriteVarInt(pathId);
     }
 
-    private void Put(ulong value) => _position += VarInt.Write(_destination[_position..], value);
+    private void WriteVarInt(ulong value) => _position += VarInt.Write(_destination[_position..], value);
 
-    private void PutBytes(scoped ReadOnlySpan<byte> bytes)
+    private void WriteBytes(scoped ReadOnlySpan<byte> bytes)
     {
         bytes.CopyTo(_destination[_position..]);
         _position += bytes.Length;

@@ -21,7 +21,7 @@ internal readonly struct PacketHeader
     public const uint Version1 = 1;
 
     /// <summary>The minimum size of a datagram that contains a client's Initial packet (RFC 9000 §14.1).</summary>
-    public const int MinInitialDatagram = 1200;
+    public const int MinInitialDatagramSize = 1200;
 
     /// <summary>The bit that marks a long header.</summary>
     public const byte LongHeaderBit = 0x80;
@@ -84,10 +84,10 @@ internal readonly struct PacketHeader
     public static bool HasReservedBits(byte firstByte) => (firstByte & ((firstByte & LongHeaderBit) != 0 ? 0x0c : 0x18)) != 0;
 
     /// <summary>The key phase in the first byte of a short header, after header protection was removed.</summary>
-    public static bool KeyPhase(byte firstByte) => (firstByte & 0x04) != 0;
+    public static bool GetKeyPhase(byte firstByte) => (firstByte & 0x04) != 0;
 
     /// <summary>Extracts the packet number length from a header's first byte, after header protection was removed.</summary>
-    public static int PacketNumberLength(byte firstByte) => (firstByte & 0x03) + 1;
+    public static int GetPacketNumberLength(byte firstByte) => (firstByte & 0x03) + 1;
 
     /// <summary>
     /// Reads the header of the packet that starts at <paramref name="offset"/>; false when it is malformed.

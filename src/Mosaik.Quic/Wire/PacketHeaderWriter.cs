@@ -23,13 +23,13 @@ internal readonly record struct PacketHeaderLayout(
 internal static class PacketHeaderWriter
 {
     /// <summary>The bytes a long header needs, packet number included.</summary>
-    public static int LongHeaderLength(
+    public static int GetLongHeaderLength(
         PacketType type, int destinationLength, int sourceLength, int tokenLength, int lengthSize, int packetNumberLength) =>
         1 + 4 + 1 + destinationLength + 1 + sourceLength
-        + (type == PacketType.Initial ? VarInt.Length((ulong)tokenLength) + tokenLength : 0) + lengthSize + packetNumberLength;
+        + (type == PacketType.Initial ? VarInt.GetLength((ulong)tokenLength) + tokenLength : 0) + lengthSize + packetNumberLength;
 
     /// <summary>The bytes a short header needs, packet number included.</summary>
-    public static int ShortHeaderLength(int destinationLength, int packetNumberLength) =>
+    public static int GetShortHeaderLength(int destinationLength, int packetNumberLength) =>
         1 + destinationLength + packetNumberLength;
 
     /// <summary>
@@ -42,7 +42,7 @@ internal static class PacketHeaderWriter
     {
         if (type is not (PacketType.Initial or PacketType.ZeroRtt or PacketType.Handshake))
             throw new ArgumentOutOfRangeException(nameof(type));
-        var position = WriteLongStart(packet, FirstByte(type, packetNumberLength), PacketHeader.Version1, destination, source);
+        var position = WriteLongStart(packet, CreateFirstByte(type, packetNumberLength), PacketHeader.Version1, destination, source);
         if (type == PacketType.Initial)
         {
             position += VarInt.Write(packet[position..], (ulong)token.Length);
@@ -111,7 +111,7 @@ internal static class PacketHeaderWriter
         return position;
     }
 
-    private static int FirstByte(PacketType type, int packetNumberLength) =>
+    private static int CreateFirstByte(PacketType type, int packetNumberLength) =>
         PacketHeader.LongHeaderBit | PacketHeader.FixedBit | ((int)type << 4) | (packetNumberLength - 1);
 
     private static int WriteLongStart(

@@ -14,15 +14,15 @@ internal static class PacketNumber
     /// Returns how many bytes of <paramref name="packetNumber"/> to send: enough to represent twice its distance from
     /// <paramref name="largestAcknowledged"/> (null if nothing is acknowledged).
     /// </summary>
-    public static int EncodedLength(ulong packetNumber, ulong? largestAcknowledged)
+    public static int GetEncodedLength(ulong packetNumber, ulong? largestAcknowledged)
     {
-        var unacknowledged = largestAcknowledged is { } acknowledged ? packetNumber - acknowledged : packetNumber + 1;
+        var unacknowledgedCount = largestAcknowledged is { } acknowledged ? packetNumber - acknowledged : packetNumber + 1;
         // Appendix A.2: an n-bit packet number covers a distance of up to 2^(n-1).
-        if (unacknowledged <= 1UL << 7)
+        if (unacknowledgedCount <= 1UL << 7)
             return 1;
-        if (unacknowledged <= 1UL << 15)
+        if (unacknowledgedCount <= 1UL << 15)
             return 2;
-        return unacknowledged <= 1UL << 23 ? 3 : 4;
+        return unacknowledgedCount <= 1UL << 23 ? 3 : 4;
     }
 
     /// <summary>Writes the <paramref name="length"/> lowest bytes of the number.</summary>
@@ -52,12 +52,12 @@ internal static class PacketNumber
     {
         var expected = largestReceived is { } largest ? largest + 1 : 0;
         var window = 1UL << (length * 8);
-        var half = window / 2;
+        var halfWindow = window / 2;
         var candidate = (expected & ~(window - 1)) | truncated;
-        if (candidate + half <= expected && candidate < (1UL << 62) - window)
+        if (candidate + halfWindow <= expected && candidate < (1UL << 62) - window)
             return candidate + window;
         // The MaxValue check is an addition to Appendix A.3. It keeps the result within the valid range.
-        if ((candidate > expected + half || candidate > MaxValue) && candidate >= window)
+        if ((candidate > expected + halfWindow || candidate > MaxValue) && candidate >= window)
             return candidate - window;
         return candidate;
     }

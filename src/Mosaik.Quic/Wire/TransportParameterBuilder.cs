@@ -9,13 +9,13 @@ namespace Mosaik.Quic.Wire;
 internal ref struct TransportParameterBuilder
 {
     /// <summary>The required length of the scratch buffer: one slot per RFC 9000 parameter id.</summary>
-    public const int NumberCount = (int)TransportParameterId.RetrySourceConnectionId + 1;
+    public const int ScratchLength = (int)TransportParameterId.RetrySourceConnectionId + 1;
 
     // The offset of the connection id length in preferred_address (RFC 9000 §18.2). The length follows an IPv4 address and port and an IPv6
     // address and port, and precedes the non-empty id and the reset token.
     private const int PreferredAddressIdOffset = 4 + 2 + 16 + 2;
 
-    private readonly Span<ulong> _numbers;
+    private readonly Span<ulong> _integerValues;
     private ConnectionId? _originalDestination;
     private ConnectionId? _initialSource;
     private ConnectionId? _retrySource;
@@ -28,17 +28,17 @@ internal ref struct TransportParameterBuilder
     private bool _hasPreferredAddress;
 
     /// <summary>
-    /// Creates a builder with the defaults of RFC 9000 §18.2. <paramref name="numbers"/> is a scratch buffer with <see cref="NumberCount"/>
+    /// Creates a builder with the defaults of RFC 9000 §18.2. <paramref name="scratch"/> is a scratch buffer with <see cref="ScratchLength"/>
     /// elements.
     /// </summary>
-    public TransportParameterBuilder(Span<ulong> numbers)
+    public TransportParameterBuilder(Span<ulong> scratch)
     {
-        _numbers = numbers;
-        _numbers.Clear();
-        _numbers[(int)TransportParameterId.MaxUdpPayloadSize] = TransportParameters.DefaultMaxUdpPayloadSize;
-        _numbers[(int)TransportParameterId.AckDelayExponent] = TransportParameters.DefaultAckDelayExponent;
-        _numbers[(int)TransportParameterId.MaxAckDelay] = TransportParameters.DefaultMaxAckDelayMilliseconds;
-        _numbers[(int)TransportParameterId.ActiveConnectionIdLimit] = TransportParameters.DefaultActiveConnectionIdLimit;
+        _integerValues = scratch;
+        _integerValues.Clear();
+        _integerValues[(int)TransportParameterId.MaxUdpPayloadSize] = TransportParameters.DefaultMaxUdpPayloadSize;
+        _integerValues[(int)TransportParameterId.AckDelayExponent] = TransportParameters.DefaultAckDelayExponent;
+        _integerValues[(int)TransportParameterId.MaxAckDelay] = TransportParameters.DefaultMaxAckDelayMilliseconds;
+        _integerValues[(int)TransportParameterId.ActiveConnectionIdLimit] = TransportParameters.DefaultActiveConnectionIdLimit;
     }
 
     /// <summary>Stores one parameter. Returns false if its value is malformed.</summary>
@@ -47,11 +47,11 @@ internal ref struct TransportParameterBuilder
         switch (id)
         {
             case TransportParameterId.OriginalDestinationConnectionId:
-                return TryReadId(value, ref _originalDestination);
+                return TryReadConnectionId(value, ref _originalDestination);
             case TransportParameterId.InitialSourceConnectionId:
-                return TryReadId(value, ref _initialSource);
+                return TryReadConnectionId(value, ref _initialSource);
             case TransportParameterId.RetrySourceConnectionId:
-                return TryReadId(value, ref _retrySource);
+                return TryReadConnectionId(value, ref _retrySource);
             case TransportParameterId.StatelessResetToken:
                 if (value.Length != TransportParameters.ResetTokenLength)
                     return false;
@@ -66,10 +66,10 @@ internal ref struct TransportParameterBuilder
             case TransportParameterId.MaxDatagramFrameSize:
                 return VarInt.TryRead(value, out _maxDatagramFrameSize, out var size) && size == value.Length;
             case TransportParameterId.InitialMaxPathId:
-                _initialMaxPathId = (uint?)NumberUpTo(uint.MaxValue, value);
+                _initialMaxPathId = (uint?)ReadBoundedVarInt(uint.MaxValue, value);
                 return _initialMaxPathId is not null;
             case TransportParameterId.AddressDiscovery:
-                _addressDiscovery = (AddressDiscoveryRole?)NumberUpTo((ulong)AddressDiscoveryRole.Both, value);
+                _addressDiscovery = (AddressDiscoveryRole?)ReadBoundedVarInt((ulong)AddressDiscoveryRole.Both, value);
                 return _addressDiscovery is not null;
             case TransportParameterId.NatTraversal:
                 _maxPeerAddresses = value is [var count] ? count : default;
@@ -77,27 +77,27 @@ internal ref struct TransportParameterBuilder
             case > TransportParameterId.RetrySourceConnectionId:
                 return true;
             default:
-                return VarInt.TryRead(value, out _numbers[(int)id], out var length) && length == value.Length;
+                return VarInt.TryRead(value, out _integerValues[(int)id], out var length) && length == value.Length;
         }
     }
 
     public readonly TransportParameters Build() => new()
     {
         OriginalDestinationConnectionId = _originalDestination,
-        MaxIdleTimeoutMilliseconds = _numbers[(int)TransportParameterId.MaxIdleTimeout],
+        MaxIdleTimeoutMilliseconds = _integerValues[(int)TransportParameterId.MaxIdleTimeout],
         StatelessResetToken = _resetToken,
-        MaxUdpPayloadSize = _numbers[(int)TransportParameterId.MaxUdpPayloadSize],
-        InitialMaxData = _numbers[(int)TransportParameterId.InitialMaxData],
-        InitialMaxStreamDataBidiLocal = _numbers[(int)TransportParameterId.InitialMaxStreamDataBidiLocal],
-        InitialMaxStreamDataBidiRemote = _numbers[(int)TransportParameterId.InitialMaxStreamDataBidiRemote],
-        InitialMaxStreamDataUni = _numbers[(int)TransportParameterId.InitialMaxStreamDataUni],
-        InitialMaxStreamsBidi = _numbers[(int)TransportParameterId.InitialMaxStreamsBidi],
-        InitialMaxStreamsUni = _numbers[(int)TransportParameterId.InitialMaxStreamsUni],
-        AckDelayExponent = _numbers[(int)TransportParameterId.AckDelayExponent],
-        MaxAckDelayMilliseconds = _numbers[(int)TransportParameterId.MaxAckDelay],
+        MaxUdpPayloadSize = _integerValues[(int)TransportParameterId.MaxUdpPayloadSize],
+        InitialMaxData = _integerValues[(int)TransportParameterId.InitialMaxData],
+        InitialMaxStreamDataBidiLocal = _integerValues[(int)TransportParameterId.InitialMaxStreamDataBidiLocal],
+        InitialMaxStreamDataBidiRemote = _integerValues[(int)TransportParameterId.InitialMaxStreamDataBidiRemote],
+        InitialMaxStreamDataUni = _integerValues[(int)TransportParameterId.InitialMaxStreamDataUni],
+        InitialMaxStreamsBidi = _integerValues[(int)TransportParameterId.InitialMaxStreamsBidi],
+        InitialMaxStreamsUni = _integerValues[(int)TransportParameterId.InitialMaxStreamsUni],
+        AckDelayExponent = _integerValues[(int)TransportParameterId.AckDelayExponent],
+        MaxAckDelayMilliseconds = _integerValues[(int)TransportParameterId.MaxAckDelay],
         DisableActiveMigration = _disableActiveMigration,
         HasPreferredAddress = _hasPreferredAddress,
-        ActiveConnectionIdLimit = _numbers[(int)TransportParameterId.ActiveConnectionIdLimit],
+        ActiveConnectionIdLimit = _integerValues[(int)TransportParameterId.ActiveConnectionIdLimit],
         InitialSourceConnectionId = _initialSource,
         RetrySourceConnectionId = _retrySource,
         MaxDatagramFrameSize = _maxDatagramFrameSize,
@@ -106,10 +106,10 @@ internal ref struct TransportParameterBuilder
         MaxPeerAddresses = _maxPeerAddresses,
     };
 
-    private static ulong? NumberUpTo(ulong largest, ReadOnlySpan<byte> value) =>
-        VarInt.TryRead(value, out var number, out var length) && length == value.Length && number <= largest ? number : null;
+    private static ulong? ReadBoundedVarInt(ulong maxValue, ReadOnlySpan<byte> value) =>
+        VarInt.TryRead(value, out var number, out var length) && length == value.Length && number <= maxValue ? number : null;
 
-    private static bool TryReadId(ReadOnlySpan<byte> value, ref ConnectionId? target)
+    private static bool TryReadConnectionId(ReadOnlySpan<byte> value, ref ConnectionId? target)
     {
         if (!ConnectionId.TryRead(value, value.Length, out var id))
             return false;

@@ -5,29 +5,29 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
 {
     private readonly Span<byte> _destination = destination;
 
-    public int Written { get; private set; }
+    public int BytesWritten { get; private set; }
 
-    public void WriteNumber(ulong id, ulong value)
+    public void WriteInteger(ulong id, ulong value)
     {
-        Put(id);
-        Put((ulong)VarInt.Length(value));
-        Put(value);
+        WriteVarInt(id);
+        WriteVarInt((ulong)VarInt.GetLength(value));
+        WriteVarInt(value);
     }
 
-    public void WriteId(ulong id, in ConnectionId value)
+    public void WriteConnectionId(ulong id, in ConnectionId value)
     {
-        Put(id);
-        Put((ulong)value.Length);
-        Written += value.CopyTo(_destination[Written..]);
+        WriteVarInt(id);
+        WriteVarInt((ulong)value.Length);
+        BytesWritten += value.CopyTo(_destination[BytesWritten..]);
     }
 
     /// <summary>Writes a parameter with a raw, possibly empty value.</summary>
     public void WriteBytes(ulong id, scoped ReadOnlySpan<byte> value)
     {
-        Put(id);
-        Put((ulong)value.Length);
-        value.CopyTo(_destination[Written..]);
-        Written += value.Length;
+        WriteVarInt(id);
+        WriteVarInt((ulong)value.Length);
+        value.CopyTo(_destination[BytesWritten..]);
+        BytesWritten += value.Length;
     }
 
     /// <summary>Advances past the parameter at <paramref name="position"/>. Returns false if it is truncated.</summary>
@@ -43,7 +43,7 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
     }
 
     /// <summary>Reads the parameter at <paramref name="position"/>, which must be complete, and advances past it.</summary>
-    public static ReadOnlySpan<byte> Next(ReadOnlySpan<byte> source, ref int position, out ulong id)
+    public static ReadOnlySpan<byte> ReadNext(ReadOnlySpan<byte> source, ref int position, out ulong id)
     {
         var end = position;
         _ = TrySkip(source, ref end, out id);
@@ -54,5 +54,5 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
         return value;
     }
 
-    private void Put(ulong value) => Written += VarInt.Write(_destination[Written..], value);
+    private void WriteVarInt(ulong value) => BytesWritten += VarInt.Write(_destination[BytesWritten..], value);
 }

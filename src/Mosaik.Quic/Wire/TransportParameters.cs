@@ -26,7 +26,7 @@ internal enum AddressDiscoveryRole
 /// </remarks>
 internal sealed record TransportParameters
 {
-    public const ulong SmallestMaxUdpPayloadSize = 1200;
+    public const ulong MinUdpPayloadSize = 1200;
 
     /// <summary>The default of max_udp_payload_size, the most a UDP datagram can hold.</summary>
     public const ulong DefaultMaxUdpPayloadSize = 65527;
@@ -34,11 +34,11 @@ internal sealed record TransportParameters
     public const int ResetTokenLength = 16;
 
     internal const ulong DefaultAckDelayExponent = 3;
-    private const ulong LargestAckDelayExponent = 20;
+    private const ulong MaxAckDelayExponent = 20;
     internal const ulong DefaultMaxAckDelayMilliseconds = 25;
     private const ulong MaxAckDelayLimit = 1 << 14;
     internal const ulong DefaultActiveConnectionIdLimit = 2;
-    private const int InlineIds = 64;
+    private const int MaxStackAllocatedIds = 64;
 
     /// <summary>0x00, server only: the destination connection id of the client's first Initial.</summary>
     public ConnectionId? OriginalDestinationConnectionId { get; init; }
@@ -115,46 +115,46 @@ internal sealed record TransportParameters
         Span<byte> buffer = stackalloc byte[512];   // all known parameters at their longest stay below 300 bytes
         var writer = new TransportParameterWriter(buffer);
         if (OriginalDestinationConnectionId is { } original)
-            writer.WriteId(TransportParameterId.OriginalDestinationConnectionId, original);
+            writer.WriteConnectionId(TransportParameterId.OriginalDestinationConnectionId, original);
         if (MaxIdleTimeoutMilliseconds != 0)
-            writer.WriteNumber(TransportParameterId.MaxIdleTimeout, MaxIdleTimeoutMilliseconds);
+            writer.WriteInteger(TransportParameterId.MaxIdleTimeout, MaxIdleTimeoutMilliseconds);
         if (!StatelessResetToken.IsEmpty)
             writer.WriteBytes(TransportParameterId.StatelessResetToken, StatelessResetToken.Span);
         if (MaxUdpPayloadSize != DefaultMaxUdpPayloadSize)
-            writer.WriteNumber(TransportParameterId.MaxUdpPayloadSize, MaxUdpPayloadSize);
+            writer.WriteInteger(TransportParameterId.MaxUdpPayloadSize, MaxUdpPayloadSize);
         if (InitialMaxData != 0)
-            writer.WriteNumber(TransportParameterId.InitialMaxData, InitialMaxData);
+            writer.WriteInteger(TransportParameterId.InitialMaxData, InitialMaxData);
         if (InitialMaxStreamDataBidiLocal != 0)
-            writer.WriteNumber(TransportParameterId.InitialMaxStreamDataBidiLocal, InitialMaxStreamDataBidiLocal);
+            writer.WriteInteger(TransportParameterId.InitialMaxStreamDataBidiLocal, InitialMaxStreamDataBidiLocal);
         if (InitialMaxStreamDataBidiRemote != 0)
-            writer.WriteNumber(TransportParameterId.InitialMaxStreamDataBidiRemote, InitialMaxStreamDataBidiRemote);
+            writer.WriteInteger(TransportParameterId.InitialMaxStreamDataBidiRemote, InitialMaxStreamDataBidiRemote);
         if (InitialMaxStreamDataUni != 0)
-            writer.WriteNumber(TransportParameterId.InitialMaxStreamDataUni, InitialMaxStreamDataUni);
+            writer.WriteInteger(TransportParameterId.InitialMaxStreamDataUni, InitialMaxStreamDataUni);
         if (InitialMaxStreamsBidi != 0)
-            writer.WriteNumber(TransportParameterId.InitialMaxStreamsBidi, InitialMaxStreamsBidi);
+            writer.WriteInteger(TransportParameterId.InitialMaxStreamsBidi, InitialMaxStreamsBidi);
         if (InitialMaxStreamsUni != 0)
-            writer.WriteNumber(TransportParameterId.InitialMaxStreamsUni, InitialMaxStreamsUni);
+            writer.WriteInteger(TransportParameterId.InitialMaxStreamsUni, InitialMaxStreamsUni);
         if (AckDelayExponent != DefaultAckDelayExponent)
-            writer.WriteNumber(TransportParameterId.AckDelayExponent, AckDelayExponent);
+            writer.WriteInteger(TransportParameterId.AckDelayExponent, AckDelayExponent);
         if (MaxAckDelayMilliseconds != DefaultMaxAckDelayMilliseconds)
-            writer.WriteNumber(TransportParameterId.MaxAckDelay, MaxAckDelayMilliseconds);
+            writer.WriteInteger(TransportParameterId.MaxAckDelay, MaxAckDelayMilliseconds);
         if (DisableActiveMigration)
             writer.WriteBytes(TransportParameterId.DisableActiveMigration, default);
         if (ActiveConnectionIdLimit != DefaultActiveConnectionIdLimit)
-            writer.WriteNumber(TransportParameterId.ActiveConnectionIdLimit, ActiveConnectionIdLimit);
+            writer.WriteInteger(TransportParameterId.ActiveConnectionIdLimit, ActiveConnectionIdLimit);
         if (InitialSourceConnectionId is { } source)
-            writer.WriteId(TransportParameterId.InitialSourceConnectionId, source);
+            writer.WriteConnectionId(TransportParameterId.InitialSourceConnectionId, source);
         if (RetrySourceConnectionId is { } retry)
-            writer.WriteId(TransportParameterId.RetrySourceConnectionId, retry);
+            writer.WriteConnectionId(TransportParameterId.RetrySourceConnectionId, retry);
         if (MaxDatagramFrameSize != 0)
-            writer.WriteNumber(TransportParameterId.MaxDatagramFrameSize, MaxDatagramFrameSize);
+            writer.WriteInteger(TransportParameterId.MaxDatagramFrameSize, MaxDatagramFrameSize);
         if (InitialMaxPathId is { } maxPathId)
-            writer.WriteNumber(TransportParameterId.InitialMaxPathId, maxPathId);
+            writer.WriteInteger(TransportParameterId.InitialMaxPathId, maxPathId);
         if (AddressDiscovery is { } role)
-            writer.WriteNumber(TransportParameterId.AddressDiscovery, (ulong)role);
+            writer.WriteInteger(TransportParameterId.AddressDiscovery, (ulong)role);
         if (MaxPeerAddresses != 0)
             writer.WriteBytes(TransportParameterId.NatTraversal, [MaxPeerAddresses]);
-        return buffer[..writer.Written].ToArray();
+        return buffer[..writer.BytesWritten].ToArray();
     }
 
     /// <summary>
@@ -162,13 +162,13 @@ internal sealed record TransportParameters
     /// </summary>
     public static TransportParameters? TryParse(ReadOnlySpan<byte> source, out string? reason)
     {
-        if (!TryCheckUnique(source, out reason))
+        if (!ValidateStructure(source, out reason))
             return null;
-        var builder = new TransportParameterBuilder(stackalloc ulong[TransportParameterBuilder.NumberCount]);
+        var builder = new TransportParameterBuilder(stackalloc ulong[TransportParameterBuilder.ScratchLength]);
         var position = 0;
         while (position < source.Length)
         {
-            var value = TransportParameterWriter.Next(source, ref position, out var id);
+            var value = TransportParameterWriter.ReadNext(source, ref position, out var id);
             if (!builder.TrySet(id, value))
             {
                 reason = "malformed value of a transport parameter";
@@ -206,11 +206,11 @@ internal sealed record TransportParameters
 
     private string? FindForbiddenValue()
     {
-        if (MaxUdpPayloadSize < SmallestMaxUdpPayloadSize)
+        if (MaxUdpPayloadSize < MinUdpPayloadSize)
             return "max_udp_payload_size below 1200";
         if (InitialMaxStreamsBidi > FrameReader.MaxStreamCount || InitialMaxStreamsUni > FrameReader.MaxStreamCount)
             return "initial_max_streams above 2^60";
-        if (AckDelayExponent > LargestAckDelayExponent)
+        if (AckDelayExponent > MaxAckDelayExponent)
             return "ack_delay_exponent above 20";
         if (MaxAckDelayMilliseconds >= MaxAckDelayLimit)
             return "max_ack_delay of 2^14 or more";
@@ -218,7 +218,7 @@ internal sealed record TransportParameters
     }
 
     /// <summary>Checks that no parameter is truncated and that no id appears twice, including unknown ids.</summary>
-    private static bool TryCheckUnique(ReadOnlySpan<byte> source, out string? reason)
+    private static bool ValidateStructure(ReadOnlySpan<byte> source, out string? reason)
     {
         reason = "truncated transport parameters";
         var count = 0;
@@ -228,7 +228,7 @@ internal sealed record TransportParameters
                 return false;
         }
         // The allocation is bounded: a parameter takes at least two bytes, so the id array is at most four times the size of the input.
-        var ids = count <= InlineIds ? stackalloc ulong[InlineIds] : new ulong[count];
+        var ids = count <= MaxStackAllocatedIds ? stackalloc ulong[MaxStackAllocatedIds] : new ulong[count];
         ids = ids[..count];
         for (int i = 0, position = 0; i < count; i++)
             _ = TransportParameterWriter.TrySkip(source, ref position, out ids[i]);

@@ -15,7 +15,7 @@ internal static class VarInt
     public const int MaxTwoByteValue = (1 << 14) - 1;
 
     /// <summary>The length of the shortest encoding: 1, 2, 4 or 8.</summary>
-    public static int Length(ulong value)
+    public static int GetLength(ulong value)
     {
         if (value < 1UL << 6)
             return 1;
@@ -62,7 +62,7 @@ internal static class VarInt
     /// <summary>Writes the shortest encoding and returns its length. The destination must be large enough.</summary>
     public static int Write(Span<byte> destination, ulong value)
     {
-        var length = Length(value);
+        var length = GetLength(value);
         WriteFixed(destination, value, length);
         return length;
     }
@@ -71,7 +71,7 @@ internal static class VarInt
     public static void WriteFixed(Span<byte> destination, ulong value, int length)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(value, MaxValue);
-        ArgumentOutOfRangeException.ThrowIfLessThan(length, Length(value));
+        ArgumentOutOfRangeException.ThrowIfLessThan(length, GetLength(value));
         switch (length)
         {
             case 1:

@@ -10,18 +10,18 @@ namespace Mosaik.Relay.Driver;
 /// </summary>
 internal static class QuicAddressClient
 {
-    private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+    private const string ServerAuthenticationOid = "1.3.6.1.5.5.7.3.1";
 
     /// <summary>Asks the relay for the public address once, without retrying.</summary>
     /// <param name="endpoint">The local endpoint whose public address is requested.</param>
     /// <param name="server">The relay's address discovery endpoint.</param>
     /// <param name="host">The host name from the relay's URL. The relay's certificate must be valid for this name.</param>
     /// <param name="timeProvider">The clock for certificate validation.</param>
-    /// <param name="authorities">The trusted root certificates. Null uses the system trust store.</param>
+    /// <param name="trustedRoots">The trusted root certificates. Null uses the system trust store.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <returns>The observed address, or the reason for the failure.</returns>
     public static async ValueTask<(IPEndPoint? ObservedAddress, string? Failure)> QueryAsync(
-        QuicEndpoint endpoint, IPEndPoint server, string host, TimeProvider timeProvider, X509Certificate2Collection? authorities,
+        QuicEndpoint endpoint, IPEndPoint server, string host, TimeProvider timeProvider, X509Certificate2Collection? trustedRoots,
         CancellationToken cancellationToken)
     {
         host = host.TrimEnd('.');
@@ -31,7 +31,7 @@ internal static class QuicAddressClient
             var report = await endpoint.DiscoverAddressAsync(server, name, QuicAddressService.Alpn, cancellationToken).ConfigureAwait(false);
             // Validate the certificates only now. Loading the system trust store during the handshake would block all of the endpoint's
             // connections.
-            return ValidateCertificates(report.Certificates, host, timeProvider.GetUtcNow(), authorities) is { } failure ? (null, failure) : (report.ObservedAddress, null);
+            return ValidateCertificates(report.Certificates, host, timeProvider.GetUtcNow(), trustedRoots) is { } failure ? (null, failure) : (report.ObservedAddress, null);
         }
         catch (Exception error) when (error is QuicException or CryptographicException)
         {
@@ -40,21 +40,21 @@ internal static class QuicAddressClient
     }
 
     /// <summary>Validates the chain and host name without network access. Returns the error, or null if the certificate is valid.</summary>
-    private static string? ValidateCertificates(IReadOnlyList<byte[]> presented, string host, DateTimeOffset now, X509Certificate2Collection? authorities)
+    private static string? ValidateCertificates(IReadOnlyList<byte[]> certificates, string host, DateTimeOffset now, X509Certificate2Collection? trustedRoots)
     {
-        using var leaf = X509CertificateLoader.LoadCertificate(presented[0]);
+        using var leaf = X509CertificateLoader.LoadCertificate(certificates[0]);
         using var chain = new X509Chain();
         var policy = chain.ChainPolicy;
         try
         {
-            foreach (var intermediate in presented.Skip(1))
+            foreach (var intermediate in certificates.Skip(1))
                 policy.ExtraStore.Add(X509CertificateLoader.LoadCertificate(intermediate));
-            policy.ApplicationPolicy.Add(new Oid(ServerAuthentication));
+            policy.ApplicationPolicy.Add(new Oid(ServerAuthenticationOid));
             (policy.RevocationMode, policy.DisableCertificateDownloads, policy.VerificationTime) = (X509RevocationMode.NoCheck, true, now.LocalDateTime);
-            if (authorities is not null)
+            if (trustedRoots is not null)
             {
                 policy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-                policy.CustomTrustStore.AddRange(authorities);
+                policy.CustomTrustStore.AddRange(trustedRoots);
             }
 
             if (!chain.Build(leaf))

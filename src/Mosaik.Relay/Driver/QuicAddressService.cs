@@ -19,16 +19,16 @@ internal sealed class QuicAddressService : IAsyncDisposable
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(35);
 
     private readonly QuicEndpoint _endpoint;
-    private readonly Task _accepting;
-    private long _answered;
+    private readonly Task _acceptLoop;
+    private long _responseCount;
 
     private QuicAddressService(QuicEndpoint endpoint)
     {
         _endpoint = endpoint;
-        _accepting = RelayServerDriver.Scheduler.Start(AcceptAsync);
+        _acceptLoop = RelayServerDriver.Scheduler.Start(AcceptAsync);
     }
 
-    public long RequestsAnswered => Volatile.Read(ref _answered);
+    public long ResponseCount => Volatile.Read(ref _responseCount);
 
     /// <summary>
     /// Starts listening, or returns null if the port is disabled or cannot be bound. That is not fatal: the service is optional, and
@@ -38,7 +38,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
     {
         if (options.QuicAddressPort is not { } port)
             return null;
-        IPEndPoint[] all = [.. options.Listen.Select(e => new IPEndPoint(e.Address, port)).Distinct()];
+        IPEndPoint[] endPoints = [.. options.Listen.Select(e => new IPEndPoint(e.Address, port)).Distinct()];
         var seed = new byte[QuicOptions.KeyLength];
         RelayServerDriver.Random.Fill(seed);
         try
@@ -46,7 +46,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
             return new QuicAddressService(QuicEndpoint.Bind(new QuicOptions
             {
                 IdentitySeed = seed,
-                BindEndPoints = [.. all.Select(e => Sockets.Choose(e, all).Local)],
+                BindEndPoints = [.. endPoints.Select(e => RelaySockets.SelectBindEndPoint(e, endPoints).Local)],
                 AcceptedAlpn = [certificate is null ? "nothing" : Alpn], // "nothing" is a placeholder: with an empty list, clients get no reply
                 MaxBidirectionalStreams = 0,
                 MaxUnidirectionalStreams = 0,
@@ -54,7 +54,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
                 IdleTimeout = IdleTimeout,
                 KeepAliveInterval = TimeSpan.Zero,
                 TimeProvider = options.TimeProvider,
-                AdjustConnections = settings => certificate is null ? settings : settings with { Certificate = () => certificate.Key },
+                ConfigureConnectionSettings = settings => certificate is null ? settings : settings with { CertificateProvider = () => certificate.Key },
             }));
         }
         catch (SocketException error)
@@ -68,7 +68,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _endpoint.DisposeAsync().ConfigureAwait(false);
-        await _accepting.ConfigureAwait(false);
+        await _acceptLoop.ConfigureAwait(false);
     }
 
     /// <summary>
@@ -83,7 +83,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
             {
                 var connection = await _endpoint.AcceptAsync().ConfigureAwait(false);
                 if (connection.PeerKey.IsEmpty)
-                    Interlocked.Increment(ref _answered);
+                    Interlocked.Increment(ref _responseCount);
                 else
                     connection.Abort(); // the client guessed the placeholder ALPN
             }

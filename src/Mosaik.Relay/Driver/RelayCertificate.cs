@@ -20,7 +20,7 @@ internal sealed class RelayCertificate
     private readonly TimeProvider _timeProvider;
     private readonly ILogger _logger;
     private SslStreamCertificateContext _context;
-    private (DateTime, DateTime) _writeTimes;
+    private (DateTime, DateTime) _loadedWriteTimes;
     private long _checkedAt;
     private DateTimeOffset _warnedAt = DateTimeOffset.MinValue;
 
@@ -31,11 +31,11 @@ internal sealed class RelayCertificate
         (_file, _keyFile, _timeProvider, _logger) = (file, keyFile, timeProvider, logger);
         try
         {
-            _writeTimes = WriteTimes;
+            _loadedWriteTimes = CurrentWriteTimes;
             _context = Load();
             _checkedAt = timeProvider.GetTimestamp();
         }
-        catch (Exception error) when (IsExpected(error))
+        catch (Exception error) when (IsLoadError(error))
         {
             throw new RelayServerException(
                 $"The certificate in {file}{(keyFile is null ? "" : $" with the key in {keyFile}")} cannot be read: {SuggestFix(file, keyFile) ?? error.Message + " Provide the certificate and the key as two PEM files, or as one PEM file that contains both."}",
@@ -43,7 +43,7 @@ internal sealed class RelayCertificate
         }
     }
 
-    private (DateTime, DateTime) WriteTimes => (GetWriteTime(_file), GetWriteTime(_keyFile ?? _file));
+    private (DateTime, DateTime) CurrentWriteTimes => (GetWriteTime(_file), GetWriteTime(_keyFile ?? _file));
 
     /// <summary>The most recent certificate that loaded successfully.</summary>
     public SslStreamCertificateContext Current
@@ -65,7 +65,7 @@ internal sealed class RelayCertificate
         get
         {
             var context = Current;
-            return CertifiedKey.From(context.TargetCertificate, context.IntermediateCertificates);
+            return CertifiedKey.FromCertificate(context.TargetCertificate, context.IntermediateCertificates);
         }
     }
 
@@ -83,13 +83,13 @@ internal sealed class RelayCertificate
     public void WarnAboutValidity()
     {
         var (certificate, now) = (Current.TargetCertificate, _timeProvider.GetUtcNow());
-        var (begin, end) = (new DateTimeOffset(certificate.NotBefore), new DateTimeOffset(certificate.NotAfter));
+        var (notBefore, notAfter) = (new DateTimeOffset(certificate.NotBefore), new DateTimeOffset(certificate.NotAfter));
         if (now - _warnedAt < WarningInterval)
             return;
-        if (now < begin)
-            RelayServerLog.CertificateNotYetValid(_logger, begin);
-        else if (now > end - ExpiryWarningPeriod)
-            RelayServerLog.CertificateExpiring(_logger, end);
+        if (now < notBefore)
+            RelayServerLog.CertificateNotYetValid(_logger, notBefore);
+        else if (now > notAfter - ExpiryWarningPeriod)
+            RelayServerLog.CertificateExpiring(_logger, notAfter);
         else
             return;
         _warnedAt = now;
@@ -113,7 +113,7 @@ internal sealed class RelayCertificate
                         + $"-out NEW', or a PFX file with 'openssl pkcs12 -nodes -in {path} -out NEW'.";
             }
         }
-        catch (Exception error) when (IsExpected(error))
+        catch (Exception error) when (IsLoadError(error))
         {
             // The caller reports the original error instead.
         }
@@ -121,7 +121,7 @@ internal sealed class RelayCertificate
         return null;
     }
 
-    private static bool IsExpected(Exception error) =>
+    private static bool IsLoadError(Exception error) =>
         error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException;
 
     /// <summary>
@@ -135,7 +135,7 @@ internal sealed class RelayCertificate
             using var handle = File.OpenHandle(file, share: FileShare.ReadWrite | FileShare.Delete);
             return File.GetLastWriteTimeUtc(handle);
         }
-        catch (Exception error) when (IsExpected(error))
+        catch (Exception error) when (IsLoadError(error))
         {
             return default; // loading the file reports the error
         }
@@ -144,16 +144,16 @@ internal sealed class RelayCertificate
     private void ReloadIfChanged()
     {
         _checkedAt = _timeProvider.GetTimestamp();
-        var writeTimes = WriteTimes;
-        if (writeTimes == _writeTimes)
+        var writeTimes = CurrentWriteTimes;
+        if (writeTimes == _loadedWriteTimes)
             return;
-        _writeTimes = writeTimes;
+        _loadedWriteTimes = writeTimes;
         try
         {
             _context = Load();
             RelayServerLog.CertificateReloaded(_logger, _context.TargetCertificate.NotAfter);
         }
-        catch (Exception error) when (IsExpected(error))
+        catch (Exception error) when (IsLoadError(error))
         {
             RelayServerLog.BadCertificate(_logger, error.Message); // only one of the two files may have been replaced so far
         }

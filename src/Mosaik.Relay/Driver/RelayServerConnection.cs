@@ -25,14 +25,14 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
 
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly Signal _wake = new(RelayServerDriver.Scheduler, server.TimeProvider);
+    private readonly Signal _wakeSignal = new(RelayServerDriver.Scheduler, server.TimeProvider);
     private Stream _stream = new NetworkStream(socket, ownsSocket: true);
     private string? _abortReason;
 
     public IPAddress Address => address;
 
     /// <inheritdoc/>
-    public void Wake() => _wake.Set();
+    public void Wake() => _wakeSignal.Set();
 
     /// <inheritdoc/>
     public void Abort(string reason)
@@ -64,11 +64,11 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     {
         if (server.Certificate is { } certificate)
         {
-            var secure = new SslStream(_stream);
-            _stream = secure;
+            var sslStream = new SslStream(_stream);
+            _stream = sslStream;
             var options = new SslServerAuthenticationOptions { ServerCertificateContext = certificate.Current };
             using var deadline = new LinkedTimeout(OpenTimeout, server.TimeProvider, shutdown);
-            await secure.AuthenticateAsServerAsync(options, deadline.Token).ConfigureAwait(false);
+            await sslStream.AuthenticateAsServerAsync(options, deadline.Token).ConfigureAwait(false);
         }
 
         if (await ServeHttpAsync(shutdown).ConfigureAwait(false) is not { } protocol)
@@ -89,12 +89,12 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         var buffer = ArrayPool<byte>.Shared.Rent(RelayHttpRequest.MaxLength);
         try
         {
-            var (length, wait) = (0, OpenTimeout);
+            var (length, requestTimeout) = (0, OpenTimeout);
             while (true)
             {
-                using var deadline = new LinkedTimeout(wait, server.TimeProvider, shutdown);
+                using var deadline = new LinkedTimeout(requestTimeout, server.TimeProvider, shutdown);
                 length = await ReadHeadAsync(buffer, length, deadline.Token).ConfigureAwait(false);
-                var headEnd = RelayHttpRequest.FindEnd(buffer.AsSpan(0, length));
+                var headEnd = RelayHttpRequest.FindHeadEnd(buffer.AsSpan(0, length));
                 if (headEnd == 0)
                     return null;
                 var request = RelayHttpRequest.Read(buffer.AsSpan(0, headEnd));
@@ -109,7 +109,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
                 await _stream.WriteAsync(response.Write(closeAfterResponse, request?.Method != "HEAD"), deadline.Token).ConfigureAwait(false);
                 if (closeAfterResponse || response.Protocol is not null)
                     return response.Protocol;
-                wait = HttpIdleTimeout;
+                requestTimeout = HttpIdleTimeout;
             }
         }
         finally
@@ -122,12 +122,12 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     /// <returns>The number of bytes in the buffer.</returns>
     private async ValueTask<int> ReadHeadAsync(byte[] buffer, int length, CancellationToken cancellationToken)
     {
-        while (RelayHttpRequest.FindEnd(buffer.AsSpan(0, length)) == 0 && length < buffer.Length)
+        while (RelayHttpRequest.FindHeadEnd(buffer.AsSpan(0, length)) == 0 && length < buffer.Length)
         {
-            var read = await _stream.ReadAsync(buffer.AsMemory(length), cancellationToken).ConfigureAwait(false);
-            if (read == 0)
+            var bytesRead = await _stream.ReadAsync(buffer.AsMemory(length), cancellationToken).ConfigureAwait(false);
+            if (bytesRead == 0)
                 break;
-            length += read;
+            length += bytesRead;
         }
 
         return length;
@@ -136,18 +136,18 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     private async ValueTask<RelayId?> AuthenticateAsync(WebSocket webSocket, CancellationToken cancellationToken)
     {
         var handshake = new RelayServerHandshake(RelayServerDriver.Random, IsAllowed);
-        await webSocket.SendFrameAsync(handshake.Challenge, cancellationToken).ConfigureAwait(false);
+        await webSocket.SendFrameAsync(handshake.ChallengeFrame, cancellationToken).ConfigureAwait(false);
         if (await webSocket.ReceiveFrameAsync(cancellationToken).ConfigureAwait(false) is not { } message)
             return null;
-        var refusal = handshake.Receive(message.Span);
+        var rejectionFrame = handshake.Receive(message.Span);
         message.Release();
-        if (refusal is not null)
+        if (rejectionFrame is not null)
         {
-            await webSocket.SendFrameAsync(refusal, cancellationToken).ConfigureAwait(false);
+            await webSocket.SendFrameAsync(rejectionFrame, cancellationToken).ConfigureAwait(false);
             await webSocket.CloseOutputAsync(WebSocketCloseStatus.PolicyViolation, null, cancellationToken).ConfigureAwait(false);
         }
 
-        return handshake.Client;
+        return handshake.ClientId;
     }
 
     private bool IsAllowed(RelayId id)
@@ -162,7 +162,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     {
         var client = server.Add(id, supportsStatus, this);
         RelayServerLog.Connected(server.Logger, id, address);
-        var writing = RelayServerDriver.Scheduler.Start(() => WriteAsync(webSocket, client));
+        var writeTask = RelayServerDriver.Scheduler.Start(() => WriteAsync(webSocket, client));
         var reason = "it closed the connection";
         try
         {
@@ -175,11 +175,11 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         finally
         {
             server.Remove(client);
-            _wake.Set();
-            await writing.ConfigureAwait(false);
+            _wakeSignal.Set();
+            await writeTask.ConfigureAwait(false);
         }
 
-        RelayServerLog.Disconnected(server.Logger, id, _abortReason ?? reason, client.Datagrams.Dropped);
+        RelayServerLog.Disconnected(server.Logger, id, _abortReason ?? reason, client.SendQueue.DroppedCount);
     }
 
     private async ValueTask ReadAsync(WebSocket webSocket, RelayServerClient client)
@@ -199,12 +199,12 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         {
             while (true)
             {
-                if (server.TryTake(client, out var message))
+                if (server.TryDequeue(client, out var message))
                     await WriteAsync(webSocket, message).ConfigureAwait(false);
                 else if (client.IsClosing)
                     break;
                 else
-                    await _wake.WaitAsync().ConfigureAwait(false);
+                    await _wakeSignal.WaitAsync().ConfigureAwait(false);
             }
 
             using var timeout = new CancellationTokenSource(CloseTimeout, server.TimeProvider);

@@ -23,7 +23,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMinutes(1);
 
     private readonly RelayServerOptions _options;
-    private readonly HashSet<RelayId>? _allowed;
+    private readonly HashSet<RelayId>? _allowedPeers;
     private readonly Lock _lock = new();
     private readonly RelayServerCore _core;
     private readonly RelayAdmission _admission;
@@ -32,10 +32,10 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     private readonly List<StunService> _stunServices = [];
     private readonly List<Task> _loops = [];
     private readonly RelayServerMeter _meter;
-    private readonly Signal _wake;
+    private readonly Signal _wakeSignal;
     private readonly CancellationTokenSource _shutdown = new();
-    private readonly long _epoch;
-    private QuicAddressService? _quicAddresses;
+    private readonly long _startTimestamp;
+    private QuicAddressService? _quicAddressService;
     private bool _isFull;
     private int _disposed;
 
@@ -43,15 +43,15 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     {
         _options = options;
         Logger = (ILogger?)options.LoggerFactory?.CreateLogger("Mosaik.Relay") ?? NullLogger.Instance;
-        _allowed = RelayServerValidator.Validate(options);
+        _allowedPeers = RelayServerValidator.Validate(options);
         if (options.CertificateFile is { } file)
             Certificate = new RelayCertificate(file, options.KeyFile, options.TimeProvider, Logger);
-        _epoch = options.TimeProvider.GetTimestamp();
+        _startTimestamp = options.TimeProvider.GetTimestamp();
         _core = new RelayServerCore(Random, MaxQueuedBytes, options.MaxBytesPerSecond);
         _admission = new RelayAdmission(options.MaxConnections, options.MaxConnectionsPerAddress);
-        _wake = new Signal(Scheduler, options.TimeProvider);
+        _wakeSignal = new Signal(Scheduler, options.TimeProvider);
         _meter = new RelayServerMeter(this);
-        Http = new RelayHttpService(options.AccessToken, null, Health);
+        Http = new RelayHttpService(options.AccessToken, null, FormatHealthJson);
     }
 
     public static TaskScheduler Scheduler => TaskScheduler.Default;
@@ -72,17 +72,17 @@ internal sealed class RelayServerDriver : IAsyncDisposable
 
     /// <summary>The URLs with which nodes can reach the relay.</summary>
     public IReadOnlyList<Uri> Urls =>
-        [.. _listeners.Select(l => RelayUrl.Of((IPEndPoint)l.LocalEndPoint!, l.AddressFamily == AddressFamily.InterNetworkV6 && l.DualMode, Certificate)).Distinct()]; // the listeners are bound
+        [.. _listeners.Select(l => RelayUrl.Create((IPEndPoint)l.LocalEndPoint!, l.AddressFamily == AddressFamily.InterNetworkV6 && l.DualMode, Certificate)).Distinct()]; // the listeners are bound
 
     /// <summary>The UDP port of the STUN service, or null if it is disabled.</summary>
-    public int? AddressPort => _stunServices.Count > 0 ? _stunServices[0].Port : null;
+    public int? StunPort => _stunServices.Count > 0 ? _stunServices[0].Port : null;
 
     /// <summary>The number of STUN and QUIC address requests answered.</summary>
-    public long AddressRequestsAnswered => _stunServices.Sum(static s => s.RequestsAnswered) + (_quicAddresses?.RequestsAnswered ?? 0);
+    public long AddressResponseCount => _stunServices.Sum(static s => s.ResponseCount) + (_quicAddressService?.ResponseCount ?? 0);
 
-    public int ConnectedNodes => Read(static (core, _) => core.Nodes);
+    public int ConnectedNodeCount => ReadUnderLock(static (core, _) => core.NodeCount);
 
-    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
+    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <summary>Binds all sockets and starts the relay. If a bind fails, the other sockets are closed.</summary>
     /// <exception cref="RelayServerException">The options or certificate are invalid, or a socket cannot be bound.</exception>
@@ -104,15 +104,15 @@ internal sealed class RelayServerDriver : IAsyncDisposable
             driver._loops.Add(Scheduler.Start(() => driver.AcceptAsync(listener)));
         foreach (var endPoint in driver.EndPoints)
             RelayServerLog.Listening(driver.Logger, endPoint);
-        driver._quicAddresses = QuicAddressService.Open(options, driver.Certificate, driver.Logger);
+        driver._quicAddressService = QuicAddressService.Open(options, driver.Certificate, driver.Logger);
         driver._loops.Add(Scheduler.Start(driver.RunTimersAsync));
         return driver;
     }
 
-    public bool IsAllowed(RelayId id) => _allowed?.Contains(id) != false;
+    public bool IsAllowed(RelayId id) => _allowedPeers?.Contains(id) != false;
 
     /// <summary>Runs <paramref name="read"/> under the lock.</summary>
-    public T Read<T>(Func<RelayServerCore, RelayAdmission, T> read)
+    public T ReadUnderLock<T>(Func<RelayServerCore, RelayAdmission, T> read)
     {
         lock (_lock)
             return read(_core, _admission);
@@ -124,7 +124,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         RelayServerClient client;
         lock (_lock)
             client = _core.Add(id, supportsStatus, connection, Now);
-        _wake.Set();
+        _wakeSignal.Set();
         return client;
     }
 
@@ -142,12 +142,12 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     }
 
     /// <summary>Marks the previous write as complete and dequeues the next message.</summary>
-    public bool TryTake(RelayServerClient client, out RelayMessage message)
+    public bool TryDequeue(RelayServerClient client, out RelayMessage message)
     {
         lock (_lock)
         {
             RelayServerCore.OnWritten(client);
-            return RelayServerCore.TryTake(client, Now, out message);
+            return RelayServerCore.TryDequeue(client, Now, out message);
         }
     }
 
@@ -171,14 +171,14 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            Read((_, _) => _connections.Keys.ToArray()).ToList().ForEach(static c => c.Abort(
+            ReadUnderLock((_, _) => _connections.Keys.ToArray()).ToList().ForEach(static c => c.Abort(
                 "the relay is shutting down"));
         }
 
-        _wake.Set();
+        _wakeSignal.Set();
         await Task.WhenAll([.. connections, .. _loops]).ConfigureAwait(false);
-        if (_quicAddresses is not null)
-            await _quicAddresses.DisposeAsync().ConfigureAwait(false);
+        if (_quicAddressService is not null)
+            await _quicAddressService.DisposeAsync().ConfigureAwait(false);
         _meter.Dispose();
     }
 
@@ -187,7 +187,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         foreach (var endPoint in _options.Listen)
         {
             var listener = RelayServerValidator.Bind(
-                endPoint, "TCP", e => Sockets.Bind(e, _options.Listen));
+                endPoint, "TCP", e => RelaySockets.Bind(e, _options.Listen));
             _listeners.Add(listener);
             listener.Listen();
         }
@@ -198,12 +198,12 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         var addresses = _options.Listen.Select(static e => e.Address).Distinct().ToArray();
         foreach (var address in addresses)
         {
-            var endPoint = new IPEndPoint(address, AddressPort ?? port); // reuse the first socket's port, which the OS may have chosen
+            var endPoint = new IPEndPoint(address, StunPort ?? port); // reuse the first socket's port, which the OS may have chosen
             _stunServices.Add(RelayServerValidator.Bind(
                 endPoint, "UDP", e => new StunService(e, addresses.Select(a => new IPEndPoint(a, e.Port)), Logger)));
         }
 
-        Http = new RelayHttpService(_options.AccessToken, AddressPort, Health);
+        Http = new RelayHttpService(_options.AccessToken, StunPort, FormatHealthJson);
     }
 
     private void Unbind()
@@ -251,7 +251,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         var connection = new RelayServerConnection(this, socket, address);
         lock (_lock)
         {
-            if (_disposed == 0 && _admission.TryEnter(address))
+            if (_disposed == 0 && _admission.TryAdmit(address))
             {
                 _isFull = false;
                 _connections[connection] = Scheduler.Start(() => ServeAsync(connection));
@@ -271,7 +271,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
             await connection.RunAsync(_shutdown.Token).ConfigureAwait(false);
         lock (_lock)
         {
-            _admission.Leave(connection.Address);
+            _admission.Release(connection.Address);
             _connections.Remove(connection);
         }
     }
@@ -281,19 +281,19 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         while (_disposed == 0)
         {
             Certificate?.WarnAboutValidity();
-            TimeSpan next;
+            TimeSpan nextTimeout;
             lock (_lock)
             {
                 _core.HandleTimeout(Now);
-                next = _core.NextTimeout;
+                nextTimeout = _core.NextTimeout;
             }
 
-            var sleep = next - Now;
+            var sleep = nextTimeout - Now;
             sleep = sleep > MaxSleep ? MaxSleep : TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)));
-            await _wake.WaitAsync(sleep).ConfigureAwait(false);
+            await _wakeSignal.WaitAsync(sleep).ConfigureAwait(false);
         }
     }
 
-    private string Health() => Read(static (core, admission) => string.Create(
-        CultureInfo.InvariantCulture, $$"""{"status":"ok","connections":{{admission.Count}},"nodes":{{core.Nodes}}}"""));
+    private string FormatHealthJson() => ReadUnderLock(static (core, admission) => string.Create(
+        CultureInfo.InvariantCulture, $$"""{"status":"ok","connections":{{admission.ConnectionCount}},"nodes":{{core.NodeCount}}}"""));
 }

@@ -11,25 +11,25 @@ internal sealed class RelayServerMeter : IDisposable
     public RelayServerMeter(RelayServerDriver server)
     {
         _meter.CreateObservableUpDownCounter(
-            "mosaik.relay.connections", () => server.Read(static (_, a) => a.Count), "{connection}", "Open connections, including those that are not yet authenticated");
+            "mosaik.relay.connections", () => server.ReadUnderLock(static (_, admission) => admission.ConnectionCount), "{connection}", "Open connections, including those that are not yet authenticated");
         _meter.CreateObservableUpDownCounter(
-            "mosaik.relay.nodes", () => server.Read(static (c, _) => c.Nodes), "{node}",
+            "mosaik.relay.nodes", () => server.ReadUnderLock(static (core, _) => core.NodeCount), "{node}",
                 "Nodes that are connected to the relay");
         _meter.CreateObservableCounter(
-            "mosaik.relay.frames", () => server.Read(static (c, _) => c.Counters.Frames), "{frame}", "Frames forwarded, each with one or more datagrams");
+            "mosaik.relay.frames", () => server.ReadUnderLock(static (core, _) => core.Counters.ForwardedFrames), "{frame}", "Frames forwarded, each with one or more datagrams");
         _meter.CreateObservableCounter(
-            "mosaik.relay.bytes", () => server.Read(static (c, _) => c.Counters.Bytes), "By", "Bytes in forwarded frames");
-        _meter.CreateObservableCounter("mosaik.relay.dropped", () => server.Read(static (c, _) => Dropped(c.Counters)), "{frame}", "Frames dropped instead of forwarded");
-        _meter.CreateObservableCounter("mosaik.relay.addresses", () => server.AddressRequestsAnswered, "{request}", "Public address requests answered");
+            "mosaik.relay.bytes", () => server.ReadUnderLock(static (core, _) => core.Counters.ForwardedBytes), "By", "Bytes in forwarded frames");
+        _meter.CreateObservableCounter("mosaik.relay.dropped", () => server.ReadUnderLock(static (core, _) => MeasureDroppedFrames(core.Counters)), "{frame}", "Frames dropped instead of forwarded");
+        _meter.CreateObservableCounter("mosaik.relay.addresses", () => server.AddressResponseCount, "{request}", "Public address requests answered");
     }
 
     /// <inheritdoc/>
     public void Dispose() => _meter.Dispose();
 
-    private static Measurement<long>[] Dropped(RelayServerCounters counters) =>
+    private static Measurement<long>[] MeasureDroppedFrames(RelayServerCounters counters) =>
     [
-        new(counters.UnknownDestination, new KeyValuePair<string, object?>("reason", "unknown")),
-        new(counters.Overflowed, new KeyValuePair<string, object?>("reason", "overflow")),
-        new(counters.Malformed, new KeyValuePair<string, object?>("reason", "malformed")),
+        new(counters.UnknownDestinationDrops, new KeyValuePair<string, object?>("reason", "unknown")),
+        new(counters.QueueFullDrops, new KeyValuePair<string, object?>("reason", "overflow")),
+        new(counters.MalformedFrames, new KeyValuePair<string, object?>("reason", "malformed")),
     ];
 }

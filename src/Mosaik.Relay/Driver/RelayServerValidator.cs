@@ -16,22 +16,22 @@ internal static class RelayServerValidator
     public static HashSet<RelayId>? Validate(RelayServerOptions options)
     {
         if (options.Listen is not { Count: > 0 })
-            throw InvalidOption(nameof(options.Listen), "must contain at least one address");
+            throw CreateOptionException(nameof(options.Listen), "must contain at least one address");
         if (options.KeyFile is not null && options.CertificateFile is null)
-            throw InvalidOption(nameof(options.KeyFile), "is set, but CertificateFile is missing");
+            throw CreateOptionException(nameof(options.KeyFile), "is set, but CertificateFile is missing");
         if (options.AccessToken is { } token && string.IsNullOrWhiteSpace(token))
-            throw InvalidOption(nameof(options.AccessToken), "must not be empty. Omit it to run a relay without a token");
+            throw CreateOptionException(nameof(options.AccessToken), "must not be empty. Omit it to run a relay without a token");
         if (options.AccessToken?.Trim().All(static c => c is >= ' ' and < '\x7f') == false)
-            throw InvalidOption(nameof(options.AccessToken), "contains characters that are not valid in an HTTP header. Use only printable ASCII characters");
+            throw CreateOptionException(nameof(options.AccessToken), "contains characters that are not valid in an HTTP header. Use only printable ASCII characters");
         if (options.QuicAddressPort is < 0 or > ushort.MaxValue)
-            throw InvalidOption(nameof(options.QuicAddressPort), "must be a port number between 0 and 65535");
+            throw CreateOptionException(nameof(options.QuicAddressPort), "must be a port number between 0 and 65535");
         if (options.AddressPort is < 0 or > ushort.MaxValue)
-            throw InvalidOption(nameof(options.AddressPort), "must be a port number between 0 and 65535");
+            throw CreateOptionException(nameof(options.AddressPort), "must be a port number between 0 and 65535");
         if (options.MaxConnections < 1 || options.MaxConnectionsPerAddress < 1)
-            throw InvalidOption(nameof(options.MaxConnections), "and MaxConnectionsPerAddress must be at least 1");
+            throw CreateOptionException(nameof(options.MaxConnections), "and MaxConnectionsPerAddress must be at least 1");
         if (options.MaxBytesPerSecond < MinBytesPerSecond)
-            throw InvalidOption(nameof(options.MaxBytesPerSecond), string.Create(CultureInfo.InvariantCulture, $"must be at least {MinBytesPerSecond}"));
-        return options.AllowedPeers?.Select(Parse).ToHashSet();
+            throw CreateOptionException(nameof(options.MaxBytesPerSecond), string.Create(CultureInfo.InvariantCulture, $"must be at least {MinBytesPerSecond}"));
+        return options.AllowedPeers?.Select(ParsePeerId).ToHashSet();
     }
 
     /// <summary>Calls <paramref name="open"/>, and converts a socket error to a <see cref="RelayServerException"/> with advice.</summary>
@@ -58,13 +58,13 @@ internal static class RelayServerValidator
         }
     }
 
-    private static RelayId Parse(string peer)
+    private static RelayId ParsePeerId(string peer)
     {
         var id = new byte[RelayFrame.IdLength];
         return peer is { Length: 2 * RelayFrame.IdLength } && Convert.FromHexString(peer, id, out _, out _) == System.Buffers.OperationStatus.Done
-            ? RelayId.Of(id)
-            : throw InvalidOption(nameof(RelayServerOptions.AllowedPeers), $"contains \"{peer}\", which is not a node id. A node id has 64 hexadecimal digits");
+            ? RelayId.FromBytes(id)
+            : throw CreateOptionException(nameof(RelayServerOptions.AllowedPeers), $"contains \"{peer}\", which is not a node id. A node id has 64 hexadecimal digits");
     }
 
-    private static RelayServerException InvalidOption(string option, string problem) => new($"{option} {problem}.");
+    private static RelayServerException CreateOptionException(string option, string problem) => new($"{option} {problem}.");
 }

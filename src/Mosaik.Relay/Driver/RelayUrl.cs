@@ -7,16 +7,16 @@ namespace Mosaik.Relay.Driver;
 /// <summary>Builds the URLs of a relay and its services.</summary>
 internal static class RelayUrl
 {
-    public static Uri GetWebSocketUrl(Uri relay) => Of(relay, IsSecure(relay) ? Uri.UriSchemeWss : Uri.UriSchemeWs, "/relay");
+    public static Uri GetWebSocketUrl(Uri relay) => Create(relay, IsSecure(relay) ? Uri.UriSchemeWss : Uri.UriSchemeWs, "/relay");
 
     /// <summary>Returns the URL for latency probes, whose response has no body.</summary>
-    public static Uri GetPingUrl(Uri relay) => Of(relay, IsSecure(relay) ? Uri.UriSchemeHttps : Uri.UriSchemeHttp, "/ping");
+    public static Uri GetPingUrl(Uri relay) => Create(relay, IsSecure(relay) ? Uri.UriSchemeHttps : Uri.UriSchemeHttp, "/ping");
 
     /// <summary>Returns a relay's base URL, using the host name in its certificate if there is one.</summary>
     /// <param name="endPoint">The endpoint on which the relay listens.</param>
     /// <param name="isDualStack">Whether the IPv6 socket also accepts IPv4.</param>
     /// <param name="certificate">The relay's certificate; null for plain HTTP.</param>
-    public static Uri Of(IPEndPoint endPoint, bool isDualStack, RelayCertificate? certificate)
+    public static Uri Create(IPEndPoint endPoint, bool isDualStack, RelayCertificate? certificate)
     {
         var isWildcard = endPoint.Address.Equals(IPAddress.Any) || endPoint.Address.Equals(IPAddress.IPv6Any);
         var address = isWildcard ? PickLocalAddress(endPoint.AddressFamily, isDualStack) : endPoint.Address;
@@ -40,6 +40,6 @@ internal static class RelayUrl
     /// Replaces the scheme and path. Also removes a trailing dot from the host name, because such a name is valid in DNS but does not match
     /// a certificate.
     /// </summary>
-    private static Uri Of(Uri relay, string scheme, string path) =>
+    private static Uri Create(Uri relay, string scheme, string path) =>
         new UriBuilder(scheme, relay.IdnHost.TrimEnd('.'), relay.IsDefaultPort ? -1 : relay.Port, path).Uri;
 }

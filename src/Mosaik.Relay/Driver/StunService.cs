@@ -17,7 +17,7 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
     private readonly byte[] _response = new byte[StunBinding.MaxResponseLength];
     private readonly IDatagramSocket _socket;
     private readonly ILogger _logger;
-    private long _answered;
+    private long _responseCount;
 
     /// <summary>Binds the socket and starts answering requests.</summary>
     /// <param name="endPoint">The endpoint to bind.</param>
@@ -27,14 +27,14 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
     public StunService(IPEndPoint endPoint, IEnumerable<IPEndPoint> all, ILogger logger)
     {
         _logger = logger;
-        var (local, isDual) = Sockets.Choose(endPoint, all);
-        _socket = UdpSocketDriver.Open(local, isDual, NullLogger.Instance); // no logger: buffer size warnings do not matter for STUN
+        var (local, isDualStack) = RelaySockets.SelectBindEndPoint(endPoint, all);
+        _socket = UdpSocketDriver.Open(local, isDualStack, NullLogger.Instance); // no logger: buffer size warnings do not matter for STUN
         _socket.Start(this);
     }
 
     public int Port => _socket.LocalEndPoint.Port;
 
-    public long RequestsAnswered => Volatile.Read(ref _answered);
+    public long ResponseCount => Volatile.Read(ref _responseCount);
 
     /// <inheritdoc/>
     public void OnReceived(ReceivedDatagrams datagrams)
@@ -45,7 +45,7 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
         {
             var datagram = all[..Math.Min(segmentSize, all.Length)];
             all = all[datagram.Length..];
-            if (StunBinding.Answer(_response, datagram, datagrams.Remote) is var length && length > 0)
+            if (StunBinding.HandleRequest(_response, datagram, datagrams.Remote) is var length && length > 0)
                 Send(length, datagrams);
         }
 
@@ -68,6 +68,6 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
     {
         var response = new OutgoingDatagrams(_response.AsSpan(0, length), length, request.Remote, Ecn.NotEct) { LocalAddress = request.LocalAddress };
         if (_socket.Send(response) == DatagramSendResult.Sent) // no retry: the client repeats its request
-            Interlocked.Increment(ref _answered);
+            Interlocked.Increment(ref _responseCount);
     }
 }

@@ -11,7 +11,7 @@ internal static class WebSocketMessages
     /// A WebSocket message above this size closes the connection. A smaller message that exceeds the frame size limit is discarded and
     /// counts as a malformed frame.
     /// </summary>
-    private const int MaxMessage = 1 << 20;
+    private const int MaxMessageLength = 1 << 20;
 
     // Fits one QUIC datagram plus the frame header.
     private const int InitialBufferLength = 2048;
@@ -23,13 +23,13 @@ internal static class WebSocketMessages
     {
         while (true)
         {
-            var first = await socket.ReceiveAsync(Memory<byte>.Empty, cancellationToken).ConfigureAwait(false);
-            if (first.MessageType == WebSocketMessageType.Close)
+            var firstResult = await socket.ReceiveAsync(Memory<byte>.Empty, cancellationToken).ConfigureAwait(false);
+            if (firstResult.MessageType == WebSocketMessageType.Close)
                 return null;
-            var message = first.EndOfMessage
-                ? RelayMessage.Of([])
+            var message = firstResult.EndOfMessage
+                ? RelayMessage.CopyFrom([])
                 : await ReceiveRestAsync(socket, cancellationToken).ConfigureAwait(false);
-            if (first.MessageType == WebSocketMessageType.Binary)
+            if (firstResult.MessageType == WebSocketMessageType.Binary)
                 return message;
             message.Release(); // text messages are ignored
         }
@@ -43,20 +43,20 @@ internal static class WebSocketMessages
         var buffer = ArrayPool<byte>.Shared.Rent(InitialBufferLength);
         try
         {
-            for (int length = 0, skipped = 0; ;)
+            for (int length = 0, skippedBytes = 0; ;)
             {
-                var part = await socket.ReceiveAsync(buffer.AsMemory(length), cancellationToken).ConfigureAwait(false);
-                length += part.Count;
-                if (part.EndOfMessage)
-                    return new RelayMessage(buffer, skipped > 0 ? 0 : length);
+                var result = await socket.ReceiveAsync(buffer.AsMemory(length), cancellationToken).ConfigureAwait(false);
+                length += result.Count;
+                if (result.EndOfMessage)
+                    return new RelayMessage(buffer, skippedBytes > 0 ? 0 : length);
                 if (length < buffer.Length)
                     continue;
                 if (length > RelayFrame.MaxLength)
                 {
-                    skipped += length;
+                    skippedBytes += length;
                     length = 0;
-                    if (skipped > MaxMessage)
-                        throw new WebSocketException($"A WebSocket message exceeds the limit of {MaxMessage} bytes.");
+                    if (skippedBytes > MaxMessageLength)
+                        throw new WebSocketException($"A WebSocket message exceeds the limit of {MaxMessageLength} bytes.");
                 }
                 else
                 {
@@ -74,9 +74,9 @@ internal static class WebSocketMessages
     private static byte[] Grow(byte[] buffer)
     {
         // Allow one byte more than the maximum frame size, in order to detect oversized messages.
-        var larger = ArrayPool<byte>.Shared.Rent(Math.Min(4 * buffer.Length, RelayFrame.MaxLength + 1));
-        buffer.CopyTo(larger, 0);
+        var newBuffer = ArrayPool<byte>.Shared.Rent(Math.Min(4 * buffer.Length, RelayFrame.MaxLength + 1));
+        buffer.CopyTo(newBuffer, 0);
         ArrayPool<byte>.Shared.Return(buffer);
-        return larger;
+        return newBuffer;
     }
 }

@@ -4,48 +4,48 @@ using System.Net;
 namespace Mosaik.Relay.Protocol;
 
 /// <summary>Enforces a relay's connection limits.</summary>
-/// <param name="max">The maximum number of connections.</param>
+/// <param name="maxConnections">The maximum number of connections.</param>
 /// <param name="maxPerAddress">
 /// The maximum per IPv4 address or IPv6 /64 prefix (one host may own a whole prefix). Loopback is exempt, because a reverse proxy may
 /// connect from it.
 /// </param>
-internal sealed class RelayAdmission(int max, int maxPerAddress)
+internal sealed class RelayAdmission(int maxConnections, int maxPerAddress)
 {
-    private readonly Dictionary<ulong, int> _perAddress = [];
+    private readonly Dictionary<ulong, int> _countsByAddress = [];
 
-    public int Count { get; private set; }
+    public int ConnectionCount { get; private set; }
 
     /// <summary>Counts a new connection.</summary>
     /// <returns>False if a limit is reached.</returns>
-    public bool TryEnter(IPAddress address)
+    public bool TryAdmit(IPAddress address)
     {
-        if (Count >= max)
+        if (ConnectionCount >= maxConnections)
             return false;
         if (!IPAddress.IsLoopback(address))
         {
-            var key = KeyOf(address);
-            var others = _perAddress.GetValueOrDefault(key);
-            if (others >= maxPerAddress)
+            var key = GetAddressKey(address);
+            var addressCount = _countsByAddress.GetValueOrDefault(key);
+            if (addressCount >= maxPerAddress)
                 return false;
-            _perAddress[key] = others + 1;
+            _countsByAddress[key] = addressCount + 1;
         }
 
-        Count++;
+        ConnectionCount++;
         return true;
     }
 
-    /// <summary>Releases a connection that <see cref="TryEnter"/> admitted.</summary>
-    public void Leave(IPAddress address)
+    /// <summary>Releases a connection that <see cref="TryAdmit"/> admitted.</summary>
+    public void Release(IPAddress address)
     {
-        Count--;
+        ConnectionCount--;
         if (IPAddress.IsLoopback(address))
             return;
-        var key = KeyOf(address);
-        if (--_perAddress[key] == 0)
-            _perAddress.Remove(key);
+        var key = GetAddressKey(address);
+        if (--_countsByAddress[key] == 0)
+            _countsByAddress.Remove(key);
     }
 
-    private static ulong KeyOf(IPAddress address)
+    private static ulong GetAddressKey(IPAddress address)
     {
         Span<byte> bytes = stackalloc byte[16];
         bytes.Clear();

@@ -20,7 +20,7 @@ internal static class RelayAuthentication
         Span<byte> signature = stackalloc byte[SignatureLength];
         DeriveMessage(challenge, message);
         key.Sign(message, signature);
-        return RelayFrameWriter.Auth(key.PublicKey.Span, signature);
+        return RelayFrameWriter.EncodeClientAuth(key.PublicKey.Span, signature);
     }
 
     /// <summary>Whether the client's frame contains a valid signature for the challenge.</summary>

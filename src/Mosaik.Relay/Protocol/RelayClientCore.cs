@@ -21,7 +21,7 @@ internal sealed class RelayClientCore
 
     private const int MaxQueuedBytes = 4 << 20;
 
-    private static readonly TimeSpan PingAfterIdle = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan IdleTimeBeforePing = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MinBackOff = TimeSpan.FromMilliseconds(10);
@@ -31,22 +31,22 @@ internal sealed class RelayClientCore
     private static readonly TimeSpan MaxRestartTime = TimeSpan.FromMinutes(1);
 
     private readonly RandomSource _random;
-    private readonly RelaySendQueue _datagrams = new(MaxQueuedDatagrams, MaxQueuedBytes, MaxQueueTime);
+    private readonly RelaySendQueue _sendQueue = new(MaxQueuedDatagrams, MaxQueuedBytes, MaxQueueTime);
     private RelayLink _link;
     private Phase _phase;
-    private TimeSpan _attemptAt;
-    private TimeSpan _openSince;
+    private TimeSpan _nextAttemptAt;
+    private TimeSpan _openedAt;
     private TimeSpan _closeDeadline;
     private TimeSpan? _reconnectAt;
     private TimeSpan _restartDeadline;
-    private int _failures;
+    private int _failureCount;
 
     /// <summary>Creates the state machine. The first connection attempt is due immediately.</summary>
     public RelayClientCore(RandomSource random, TimeSpan now)
     {
         _random = random;
-        _link = NewLink();
-        _attemptAt = now;
+        _link = CreateLink();
+        _nextAttemptAt = now;
         _restartDeadline = now;
     }
 
@@ -69,18 +69,18 @@ internal sealed class RelayClientCore
     public bool IsClosing => _phase is Phase.Closing or Phase.Closed;
 
     /// <summary>The number of datagrams that expired or were dropped because the queue was full.</summary>
-    public long Dropped => _datagrams.Dropped;
+    public long DroppedCount => _sendQueue.DroppedCount;
 
     /// <summary>The time at which <see cref="HandleTimeout"/> or the next connection attempt is due.</summary>
     public TimeSpan NextTimeout => _phase switch
     {
-        Phase.Waiting => _attemptAt,
+        Phase.Waiting => _nextAttemptAt,
         Phase.Open => _link.NextTimeout,
         Phase.Closing => _closeDeadline,
         _ => TimeSpan.MaxValue,
     };
 
-    public bool IsAttemptDue(TimeSpan now) => _phase == Phase.Waiting && now >= _attemptAt;
+    public bool IsAttemptDue(TimeSpan now) => _phase == Phase.Waiting && now >= _nextAttemptAt;
 
     /// <summary>Whether the relay has announced a restart, during which failures are expected.</summary>
     public bool IsRestarting(TimeSpan now) => now < _restartDeadline;
@@ -95,10 +95,10 @@ internal sealed class RelayClientCore
             return;
         _phase = Phase.Open;
         State = new RelayClientState.Connected();
-        _openSince = now;
-        _link = NewLink();
+        _openedAt = now;
+        _link = CreateLink();
         _link.RecordActivity(now);
-        _link.Ping(now);
+        _link.SendPing(now);
     }
 
     /// <summary>Schedules a retry after a failed attempt or a lost connection.</summary>
@@ -106,12 +106,12 @@ internal sealed class RelayClientCore
     {
         if (_phase is Phase.Waiting or Phase.Closed)
             return;
-        if (_phase == Phase.Open && now - _openSince >= BackOffResetAfter)
-            _failures = 0;
+        if (_phase == Phase.Open && now - _openedAt >= BackOffResetAfter)
+            _failureCount = 0;
         Disconnect(IsClosing ? State : new RelayClientState.Connecting(reason));
-        _attemptAt = now + BackOff();
+        _nextAttemptAt = now + ComputeNextBackOff();
         if (_reconnectAt is { } reconnectAt) // add jitter: the relay gave all its clients the same reconnect time
-            _attemptAt = Max(_attemptAt, reconnectAt + (Max(_restartDeadline - reconnectAt, TimeSpan.Zero) / 10 * _random.NextDouble()));
+            _nextAttemptAt = Max(_nextAttemptAt, reconnectAt + (Max(_restartDeadline - reconnectAt, TimeSpan.Zero) / 10 * _random.NextDouble()));
         _reconnectAt = null;
     }
 
@@ -121,8 +121,8 @@ internal sealed class RelayClientCore
         if (_phase is Phase.Waiting or Phase.Closed)
             return;
         Disconnect(new RelayClientState.Refused(reason));
-        _datagrams.Clear();
-        _attemptAt = now + RefusedRetryDelay;
+        _sendQueue.Clear();
+        _nextAttemptAt = now + RefusedRetryDelay;
     }
 
     /// <summary>Starts closing. An open connection has up to one second to flush its queue.</summary>
@@ -148,8 +148,8 @@ internal sealed class RelayClientCore
     {
         if (_phase == Phase.Open)
             _link.SchedulePing(now);
-        else if (_phase == Phase.Waiting && now < _attemptAt)
-            _attemptAt = now;
+        else if (_phase == Phase.Waiting && now < _nextAttemptAt)
+            _nextAttemptAt = now;
     }
 
     /// <summary>Sends a ping if one is due, and enforces the ping, write and close timeouts.</summary>
@@ -163,19 +163,19 @@ internal sealed class RelayClientCore
 
     /// <summary>Queues datagrams and takes ownership of the message.</summary>
     /// <returns>False if the datagrams were dropped.</returns>
-    public bool TrySend(RelayMessage message, int datagrams, TimeSpan now)
+    public bool TrySend(RelayMessage message, int datagramCount, TimeSpan now)
     {
         if (_phase is not (Phase.Closing or Phase.Closed) && State is not RelayClientState.Refused)
-            return _datagrams.TryAdd(message, datagrams, now);
+            return _sendQueue.TryAdd(message, datagramCount, now);
         message.Release();
         return false;
     }
 
     /// <summary>Dequeues the next message. Call <see cref="OnWritten"/> when the write completes.</summary>
-    public bool TryTake(TimeSpan now, out RelayMessage message)
+    public bool TryDequeue(TimeSpan now, out RelayMessage message)
     {
         message = default;
-        return IsOpen && _link.TryTake(now, out message);
+        return IsOpen && _link.TryDequeue(now, out message);
     }
 
     public void OnWritten() => _link.OnWritten();
@@ -187,8 +187,8 @@ internal sealed class RelayClientCore
         _link.ReplyIfPing(frame);
         if (frame.Type != RelayFrameType.Restarting)
             return;
-        _reconnectAt = now + Min(frame.ReconnectIn, MaxRestartTime);
-        _restartDeadline = now + Min(frame.TryFor, MaxRestartTime);
+        _reconnectAt = now + Min(frame.ReconnectDelay, MaxRestartTime);
+        _restartDeadline = now + Min(frame.RetryDuration, MaxRestartTime);
     }
 
     /// <summary>Records that datagrams arrived, which proves that the relay is alive.</summary>
@@ -201,7 +201,7 @@ internal sealed class RelayClientCore
             OnConnectionLost(reason, now);
     }
 
-    private RelayLink NewLink() => new(_datagrams, _random, PingAfterIdle, WriteTimeout);
+    private RelayLink CreateLink() => new(_sendQueue, _random, IdleTimeBeforePing, WriteTimeout);
 
     private void Disconnect(RelayClientState state)
     {
@@ -209,16 +209,16 @@ internal sealed class RelayClientCore
         State = state;
         _link.OnClosed();
         if (_phase == Phase.Closed)
-            _datagrams.Clear();
+            _sendQueue.Clear();
     }
 
-    private TimeSpan BackOff()
+    private TimeSpan ComputeNextBackOff()
     {
-        var ceiling = MinBackOff * Math.Pow(2, Math.Min(++_failures, 16));
+        var ceiling = MinBackOff * Math.Pow(2, Math.Min(++_failureCount, 16));
         return MinBackOff + ((Min(ceiling, MaxBackOff) - MinBackOff) * _random.NextDouble());
     }
 
-    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
+    private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
 
-    private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
+    private static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
 }

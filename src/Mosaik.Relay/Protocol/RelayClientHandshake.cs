@@ -6,13 +6,13 @@ namespace Mosaik.Relay.Protocol;
 /// <param name="key">The node's identity key.</param>
 internal sealed class RelayClientHandshake(Ed25519SigningKey key)
 {
-    private bool _isChallenged;
+    private bool _hasReceivedChallenge;
 
     /// <summary>Whether the relay admitted the node; null until the relay has responded.</summary>
     public bool? IsAdmitted { get; private set; }
 
     /// <summary>Why the handshake failed: the reason that the relay gave, or the protocol violation that the relay committed.</summary>
-    public string? Problem { get; private set; }
+    public string? FailureReason { get; private set; }
 
     /// <summary>Handles a message from the relay.</summary>
     /// <returns>The frame to send in reply, if any.</returns>
@@ -22,15 +22,15 @@ internal sealed class RelayClientHandshake(Ed25519SigningKey key)
             return Fail("it sent a malformed frame");
         switch (frame.Type)
         {
-            case RelayFrameType.ServerChallenge when !_isChallenged:
-                _isChallenged = true;
+            case RelayFrameType.ServerChallenge when !_hasReceivedChallenge:
+                _hasReceivedChallenge = true;
                 return RelayAuthentication.CreateResponse(key, frame.Payload[..RelayFrame.ChallengeLength]);
-            case RelayFrameType.ServerConfirmsAuth when _isChallenged:
+            case RelayFrameType.ServerConfirmsAuth when _hasReceivedChallenge:
                 IsAdmitted = true;
                 return null;
             case RelayFrameType.ServerDeniesAuth:
                 IsAdmitted = false;
-                Problem = frame.Text;
+                FailureReason = frame.Text;
                 return null;
             case RelayFrameType.Unknown or RelayFrameType.Health or RelayFrameType.Status:
                 return null;
@@ -39,9 +39,9 @@ internal sealed class RelayClientHandshake(Ed25519SigningKey key)
         }
     }
 
-    private byte[]? Fail(string problem)
+    private byte[]? Fail(string reason)
     {
-        Problem = problem;
+        FailureReason = reason;
         return null;
     }
 }

@@ -16,16 +16,16 @@ internal readonly ref struct RelayFrame
     public const int PingLength = 8;
 
     /// <summary>The maximum number of bytes after the frame type.</summary>
-    public const int MaxPayload = 64 * 1024;
+    public const int MaxPayloadLength = 64 * 1024;
 
     /// <summary>The maximum total size of the datagrams in one frame.</summary>
-    public const int MaxDatagramBytes = MaxPayload - IdLength - EcnLength - SegmentSizeLength;
+    public const int MaxDatagramBytes = MaxPayloadLength - IdLength - EcnLength - SegmentSizeLength;
 
     /// <summary>
     /// The maximum frame size. The type is a QUIC variable-length integer (RFC 9000 §16) of up to 8 bytes, though all known types fit in
     /// one.
     /// </summary>
-    public const int MaxLength = 8 + MaxPayload;
+    public const int MaxLength = 8 + MaxPayloadLength;
 
     private const int EcnLength = 1, SegmentSizeLength = 2;
 
@@ -62,10 +62,10 @@ internal readonly ref struct RelayFrame
     public string Text => UntrustedText.SanitizeLine(Encoding.UTF8.GetString(Payload[..Math.Min(Payload.Length, MaxTextLength)]));
 
     /// <summary>In a <see cref="RelayFrameType.Restarting"/> frame, the delay before reconnecting.</summary>
-    public TimeSpan ReconnectIn => TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32BigEndian(Payload));
+    public TimeSpan ReconnectDelay => TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32BigEndian(Payload));
 
     /// <summary>In a <see cref="RelayFrameType.Restarting"/> frame, how long the relay may be unavailable.</summary>
-    public TimeSpan TryFor => TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32BigEndian(Payload[sizeof(uint)..]));
+    public TimeSpan RetryDuration => TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32BigEndian(Payload[sizeof(uint)..]));
 
     /// <summary>Parses a message.</summary>
     /// <returns>False if the message is too long, or too short for its type. An unknown type is not an error.</returns>
@@ -75,7 +75,7 @@ internal readonly ref struct RelayFrame
         if (message.IsEmpty)
             return false;
         var typeLength = 1 << (message[0] >> 6);
-        if (message.Length < typeLength || message.Length - typeLength > MaxPayload)
+        if (message.Length < typeLength || message.Length - typeLength > MaxPayloadLength)
             return false;
         var payload = message[typeLength..];
         var type = ReadType(message[..typeLength]);
@@ -87,7 +87,7 @@ internal readonly ref struct RelayFrame
             RelayFrameType.ClientToRelayDatagram or RelayFrameType.RelayToClientDatagram => TryReadDatagrams(type, payload, 0, out frame),
             RelayFrameType.ClientToRelayDatagramBatch or RelayFrameType.RelayToClientDatagramBatch =>
                 TryReadDatagrams(type, payload, SegmentSizeLength, out frame),
-            RelayFrameType.EndpointGone => TryReadGone(payload, out frame),
+            RelayFrameType.EndpointGone => TryReadEndpointGone(payload, out frame),
             RelayFrameType.Ping or RelayFrameType.Pong => TryReadPayload(type, payload, PingLength, out frame),
             RelayFrameType.Restarting => TryReadPayload(type, payload, 2 * sizeof(uint), out frame),
             RelayFrameType.Status => TryReadPayload(type, payload, 1, out frame),
@@ -112,10 +112,10 @@ internal readonly ref struct RelayFrame
     private static bool TryReadAuth(ReadOnlySpan<byte> payload, out RelayFrame frame)
     {
         frame = default;
-        const int SignatureAt = IdLength + 1;
-        if (payload.Length < SignatureAt + RelayAuthentication.SignatureLength || payload[IdLength] != RelayAuthentication.SignatureLength)
+        const int SignatureOffset = IdLength + 1;
+        if (payload.Length < SignatureOffset + RelayAuthentication.SignatureLength || payload[IdLength] != RelayAuthentication.SignatureLength)
             return false;
-        var signature = payload.Slice(SignatureAt, RelayAuthentication.SignatureLength);
+        var signature = payload.Slice(SignatureOffset, RelayAuthentication.SignatureLength);
         frame = new RelayFrame(RelayFrameType.ClientAuth, payload[..IdLength], Ecn.NotEct, 0, signature);
         return true;
     }
@@ -139,20 +139,20 @@ internal readonly ref struct RelayFrame
         return false;
     }
 
-    private static bool TryReadDatagrams(RelayFrameType type, ReadOnlySpan<byte> payload, int sizeLength, out RelayFrame frame)
+    private static bool TryReadDatagrams(RelayFrameType type, ReadOnlySpan<byte> payload, int segmentSizeLength, out RelayFrame frame)
     {
         frame = default;
-        var start = IdLength + EcnLength + sizeLength;
+        var start = IdLength + EcnLength + segmentSizeLength;
         if (payload.Length <= start)
             return false;
-        var size = sizeLength == 0 ? 0 : BinaryPrimitives.ReadUInt16BigEndian(payload[(IdLength + EcnLength)..]);
-        if (sizeLength > 0 && size == 0)
+        var segmentSize = segmentSizeLength == 0 ? 0 : BinaryPrimitives.ReadUInt16BigEndian(payload[(IdLength + EcnLength)..]);
+        if (segmentSizeLength > 0 && segmentSize == 0)
             return false;
-        frame = new RelayFrame(type, payload[..IdLength], (Ecn)(payload[IdLength] & 3), size, payload[start..]);
+        frame = new RelayFrame(type, payload[..IdLength], (Ecn)(payload[IdLength] & 3), segmentSize, payload[start..]);
         return true;
     }
 
-    private static bool TryReadGone(ReadOnlySpan<byte> payload, out RelayFrame frame)
+    private static bool TryReadEndpointGone(ReadOnlySpan<byte> payload, out RelayFrame frame)
     {
         frame = payload.Length < IdLength ? default : new RelayFrame(RelayFrameType.EndpointGone, payload[..IdLength], Ecn.NotEct, 0, default);
         return payload.Length >= IdLength;

@@ -8,19 +8,19 @@ namespace Mosaik.Relay.Protocol;
 internal static class RelayFrameWriter
 {
     /// <summary>The maximum header size of a datagram frame, in bytes.</summary>
-    public const int DatagramsOverhead = 1 + RelayFrame.IdLength + 1 + sizeof(ushort);
+    public const int MaxDatagramHeaderLength = 1 + RelayFrame.IdLength + 1 + sizeof(ushort);
 
     // The largest length that fits in a one-byte prefix, which is enough for a human-readable reason.
     private const int MaxReasonLength = 127;
 
-    public static byte[] Challenge(ReadOnlySpan<byte> challenge) => [(byte)RelayFrameType.ServerChallenge, .. challenge];
+    public static byte[] EncodeChallenge(ReadOnlySpan<byte> challenge) => [(byte)RelayFrameType.ServerChallenge, .. challenge];
 
-    public static byte[] Auth(ReadOnlySpan<byte> publicKey, ReadOnlySpan<byte> signature) =>
+    public static byte[] EncodeClientAuth(ReadOnlySpan<byte> publicKey, ReadOnlySpan<byte> signature) =>
         [(byte)RelayFrameType.ClientAuth, .. publicKey, RelayAuthentication.SignatureLength, .. signature];
 
-    public static byte[] ConfirmsAuth() => [(byte)RelayFrameType.ServerConfirmsAuth];
+    public static byte[] EncodeAuthConfirmation() => [(byte)RelayFrameType.ServerConfirmsAuth];
 
-    public static byte[] DeniesAuth(string reason)
+    public static byte[] EncodeAuthDenial(string reason)
     {
         var text = Encoding.UTF8.GetBytes(reason);
         if (text.Length > MaxReasonLength)
@@ -28,29 +28,29 @@ internal static class RelayFrameWriter
         return [(byte)RelayFrameType.ServerDeniesAuth, (byte)text.Length, .. text];
     }
 
-    public static byte[] EndpointGone(ReadOnlySpan<byte> id) => [(byte)RelayFrameType.EndpointGone, .. id];
+    public static byte[] EncodeEndpointGone(ReadOnlySpan<byte> id) => [(byte)RelayFrameType.EndpointGone, .. id];
 
-    public static byte[] Ping(ReadOnlySpan<byte> data) => [(byte)RelayFrameType.Ping, .. data[..RelayFrame.PingLength]];
+    public static byte[] EncodePing(ReadOnlySpan<byte> data) => [(byte)RelayFrameType.Ping, .. data[..RelayFrame.PingLength]];
 
-    public static byte[] Pong(ReadOnlySpan<byte> data) => [(byte)RelayFrameType.Pong, .. data[..RelayFrame.PingLength]];
+    public static byte[] EncodePong(ReadOnlySpan<byte> data) => [(byte)RelayFrameType.Pong, .. data[..RelayFrame.PingLength]];
 
     /// <summary>Encodes the connection's status for protocol version 1.</summary>
-    public static byte[] Health(string text) => [(byte)RelayFrameType.Health, .. Encoding.UTF8.GetBytes(text)];
+    public static byte[] EncodeHealth(string text) => [(byte)RelayFrameType.Health, .. Encoding.UTF8.GetBytes(text)];
 
     /// <summary>Encodes the connection's status for protocol version 2.</summary>
-    public static byte[] Status(RelayStatus status) => [(byte)RelayFrameType.Status, (byte)status];
+    public static byte[] EncodeStatus(RelayStatus status) => [(byte)RelayFrameType.Status, (byte)status];
 
-    public static byte[] Restarting(TimeSpan reconnectIn, TimeSpan tryFor)
+    public static byte[] EncodeRestarting(TimeSpan reconnectDelay, TimeSpan retryDuration)
     {
         var frame = new byte[1 + (2 * sizeof(uint))];
         frame[0] = (byte)RelayFrameType.Restarting;
-        BinaryPrimitives.WriteUInt32BigEndian(frame.AsSpan(1), (uint)reconnectIn.TotalMilliseconds);
-        BinaryPrimitives.WriteUInt32BigEndian(frame.AsSpan(1 + sizeof(uint)), (uint)tryFor.TotalMilliseconds);
+        BinaryPrimitives.WriteUInt32BigEndian(frame.AsSpan(1), (uint)reconnectDelay.TotalMilliseconds);
+        BinaryPrimitives.WriteUInt32BigEndian(frame.AsSpan(1 + sizeof(uint)), (uint)retryDuration.TotalMilliseconds);
         return frame;
     }
 
     /// <summary>Writes datagrams from a client to its relay.</summary>
-    /// <param name="buffer">The output buffer, at least <see cref="DatagramsOverhead"/> bytes longer than the datagrams.</param>
+    /// <param name="buffer">The output buffer, at least <see cref="MaxDatagramHeaderLength"/> bytes longer than the datagrams.</param>
     /// <param name="destination">The id of the destination node.</param>
     /// <param name="ecn">The ECN bits of the datagrams.</param>
     /// <param name="segmentSize">
@@ -58,7 +58,7 @@ internal static class RelayFrameWriter
     /// </param>
     /// <param name="datagrams">The datagrams; at most <see cref="RelayFrame.MaxDatagramBytes"/> bytes, and not empty.</param>
     /// <returns>The length of the frame.</returns>
-    public static int Datagrams(Span<byte> buffer, ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
+    public static int WriteDatagrams(Span<byte> buffer, ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
     {
         var isBatch = segmentSize > 0 && segmentSize < datagrams.Length;
         buffer[0] = (byte)(isBatch ? RelayFrameType.ClientToRelayDatagramBatch : RelayFrameType.ClientToRelayDatagram);

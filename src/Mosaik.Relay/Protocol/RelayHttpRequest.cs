@@ -16,9 +16,9 @@ internal sealed class RelayHttpRequest
     {
         _isHttp10 = isHttp10;
         Method = method;
-        var query = target.IndexOf('?', StringComparison.Ordinal);
-        Path = query < 0 ? target : target[..query];
-        Query = query < 0 ? "" : target[(query + 1)..];
+        var queryStart = target.IndexOf('?', StringComparison.Ordinal);
+        Path = queryStart < 0 ? target : target[..queryStart];
+        Query = queryStart < 0 ? "" : target[(queryStart + 1)..];
     }
 
     public string Method { get; }
@@ -39,7 +39,7 @@ internal sealed class RelayHttpRequest
     public string this[string header] => _headers.GetValueOrDefault(header, "");
 
     /// <summary>Returns the length of the head at the start of <paramref name="bytes"/>, or 0 if it is incomplete.</summary>
-    public static int FindEnd(ReadOnlySpan<byte> bytes)
+    public static int FindHeadEnd(ReadOnlySpan<byte> bytes)
     {
         var end = bytes.IndexOf("\r\n\r\n"u8);
         return end < 0 ? 0 : end + 4;
@@ -59,7 +59,7 @@ internal sealed class RelayHttpRequest
             if (colon < 1 || line.AsSpan(0, colon).ContainsAny(" \t"))
                 return null;
             var (name, value) = (line[..colon], line[(colon + 1)..].Trim(' ', '\t'));
-            request._headers[name] = request._headers.TryGetValue(name, out var before) ? $"{before}, {value}" : value;
+            request._headers[name] = request._headers.TryGetValue(name, out var previousValue) ? $"{previousValue}, {value}" : value;
         }
 
         return request;

@@ -6,12 +6,12 @@ namespace Mosaik.Relay.Protocol;
 
 /// <summary>Handles a relay's HTTP endpoints (docs/protocol/relay.md#connecting).</summary>
 /// <param name="accessToken">The token that clients must present, or null if none is required.</param>
-/// <param name="addressPort">The UDP port of the STUN service, if any.</param>
-/// <param name="health">Returns the body for <c>/healthz</c>.</param>
-internal sealed class RelayHttpService(string? accessToken, int? addressPort, Func<string> health)
+/// <param name="stunPort">The UDP port of the STUN service, if any.</param>
+/// <param name="getHealthJson">Returns the body for <c>/healthz</c>.</param>
+internal sealed class RelayHttpService(string? accessToken, int? stunPort, Func<string> getHealthJson)
 {
     /// <summary>The response header that advertises the UDP port of the STUN service.</summary>
-    public const string AddressPortHeader = "Mosaik-Address-Port";
+    public const string StunPortHeader = "Mosaik-Address-Port";
 
     private const string ProtocolV2 = "iroh-relay-v2", ProtocolV1 = "iroh-relay-v1";
 
@@ -26,19 +26,19 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
             return new RelayHttpResponse("405 Method Not Allowed", "", ("Allow", "GET, HEAD"));
         return request.Path switch
         {
-            "/relay" => Upgrade(request),
-            "/ping" => addressPort is { } port
-                ? new RelayHttpResponse("200 OK", "", AllowAnyOrigin, (AddressPortHeader, port.ToString(CultureInfo.InvariantCulture)))
+            "/relay" => HandleUpgrade(request),
+            "/ping" => stunPort is { } port
+                ? new RelayHttpResponse("200 OK", "", AllowAnyOrigin, (StunPortHeader, port.ToString(CultureInfo.InvariantCulture)))
                 : new RelayHttpResponse("200 OK", "", AllowAnyOrigin),
-            "/generate_204" => Generate204(request["X-Iroh-Challenge"]),
-            "/healthz" => new RelayHttpResponse("200 OK", health(), ("Content-Type", "application/json"), ("Cache-Control", "no-store")),
+            "/generate_204" => HandleCaptivePortalCheck(request["X-Iroh-Challenge"]),
+            "/healthz" => new RelayHttpResponse("200 OK", getHealthJson(), ("Content-Type", "application/json"), ("Cache-Control", "no-store")),
             "/" or "/index.html" => new RelayHttpResponse("200 OK", "This is a relay for Mosaik and iroh nodes. Nodes connect to /relay.\n", PlainText),
             "/robots.txt" => new RelayHttpResponse("200 OK", "User-agent: *\nDisallow: /\n", PlainText),
             _ => new RelayHttpResponse("404 Not Found", "There is nothing here.\n", PlainText),
         };
     }
 
-    private RelayHttpResponse Upgrade(RelayHttpRequest request)
+    private RelayHttpResponse HandleUpgrade(RelayHttpRequest request)
     {
         if (!request.HasToken("Upgrade", "websocket") || request["Sec-WebSocket-Version"] != "13")
         {
@@ -54,8 +54,8 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
             };
         }
 
-        var offered = request.GetTokens("Sec-WebSocket-Protocol");
-        var protocol = offered.Contains(ProtocolV2) ? ProtocolV2 : offered.Contains(ProtocolV1) ? ProtocolV1 : null;
+        var offeredProtocols = request.GetTokens("Sec-WebSocket-Protocol");
+        var protocol = offeredProtocols.Contains(ProtocolV2) ? ProtocolV2 : offeredProtocols.Contains(ProtocolV1) ? ProtocolV1 : null;
         var key = request["Sec-WebSocket-Key"];
         if (protocol is null || !Convert.TryFromBase64String(key, new byte[16], out var length) || length != 16)
             return new RelayHttpResponse("400 Bad Request", $"A WebSocket key and the subprotocol {ProtocolV2} or {ProtocolV1} are required.\n", PlainText);
@@ -88,7 +88,7 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
     }
 
     /// <summary>Echoes a challenge, so that a node can detect a captive portal.</summary>
-    private static RelayHttpResponse Generate204(string challenge)
+    private static RelayHttpResponse HandleCaptivePortalCheck(string challenge)
     {
         var isValid = challenge.Length is > 0 and <= MaxChallengeLength
             && challenge.All(static c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');

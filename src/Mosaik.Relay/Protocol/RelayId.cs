@@ -4,13 +4,13 @@ namespace Mosaik.Relay.Protocol;
 
 /// <summary>A node id (its Ed25519 public key) as a value type for use as a dictionary key.</summary>
 [StructLayout(LayoutKind.Sequential)]
-internal readonly record struct RelayId(UInt128 First, UInt128 Second)
+internal readonly record struct RelayId(UInt128 FirstHalf, UInt128 SecondHalf)
 {
     /// <summary>Reads the first 32 bytes.</summary>
-    public static RelayId Of(ReadOnlySpan<byte> id) => MemoryMarshal.Read<RelayId>(id[..RelayFrame.IdLength]);
+    public static RelayId FromBytes(ReadOnlySpan<byte> id) => MemoryMarshal.Read<RelayId>(id[..RelayFrame.IdLength]);
 
     /// <summary>Writes the 32 bytes.</summary>
-    public void CopyTo(Span<byte> to) => MemoryMarshal.Write(to, this);
+    public void CopyTo(Span<byte> destination) => MemoryMarshal.Write(destination, this);
 
     /// <summary>Returns the id as 64 hexadecimal digits.</summary>
     public override string ToString()

@@ -16,18 +16,18 @@ internal readonly record struct RelayMessage(byte[] Buffer, int Length)
     public Memory<byte> Memory => Buffer.AsMemory(0, Length);
 
     /// <summary>Copies a frame into a pooled buffer.</summary>
-    public static RelayMessage Of(ReadOnlySpan<byte> frame)
+    public static RelayMessage CopyFrom(ReadOnlySpan<byte> frame)
     {
         var buffer = ArrayPool<byte>.Shared.Rent(frame.Length);
         frame.CopyTo(buffer);
         return new RelayMessage(buffer, frame.Length);
     }
 
-    /// <summary>Creates a client-to-relay datagram frame in a pooled buffer (see <see cref="RelayFrameWriter.Datagrams"/>).</summary>
-    public static RelayMessage OfDatagrams(ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
+    /// <summary>Creates a client-to-relay datagram frame in a pooled buffer (see <see cref="RelayFrameWriter.WriteDatagrams"/>).</summary>
+    public static RelayMessage FromDatagrams(ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
     {
-        var buffer = ArrayPool<byte>.Shared.Rent(datagrams.Length + RelayFrameWriter.DatagramsOverhead);
-        return new RelayMessage(buffer, RelayFrameWriter.Datagrams(buffer, destination, ecn, segmentSize, datagrams));
+        var buffer = ArrayPool<byte>.Shared.Rent(datagrams.Length + RelayFrameWriter.MaxDatagramHeaderLength);
+        return new RelayMessage(buffer, RelayFrameWriter.WriteDatagrams(buffer, destination, ecn, segmentSize, datagrams));
     }
 
     /// <summary>

@@ -5,45 +5,45 @@ namespace Mosaik.Relay.Protocol;
 /// <param name="maxBytes">The maximum total size of the queued buffers.</param>
 /// <param name="maxAge">The maximum time that a datagram stays queued before it is dropped.</param>
 /// <param name="budget">The memory limit shared by all queues of a relay.</param>
-internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan maxAge, RelayBudget? budget = null)
+internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan maxAge, RelayMemoryBudget? budget = null)
 {
     private readonly Queue<(RelayMessage Message, int Datagrams, TimeSpan Since)> _queue = new();
-    private int _datagrams;
-    private long _bytes;
+    private int _datagramCount;
+    private long _queuedBytes;
 
     /// <summary>The number of queued datagrams.</summary>
-    public int Count => _datagrams;
+    public int Count => _datagramCount;
 
-    public long Dropped { get; private set; }
+    public long DroppedCount { get; private set; }
 
     /// <summary>Queues a message and takes ownership of it. The per-queue limits do not apply if the queue is empty.</summary>
     /// <returns>False if a limit was reached, in which case the message is released.</returns>
-    public bool TryAdd(RelayMessage message, int datagrams, TimeSpan now)
+    public bool TryAdd(RelayMessage message, int datagramCount, TimeSpan now)
     {
         if (_queue.Count > 0)
-            DropOld(now);
-        var isFull = _queue.Count > 0 && (_datagrams + datagrams > maxDatagrams || _bytes + message.Buffer.Length > maxBytes);
+            DropExpired(now);
+        var isFull = _queue.Count > 0 && (_datagramCount + datagramCount > maxDatagrams || _queuedBytes + message.Buffer.Length > maxBytes);
         if (isFull || budget?.TryReserve(message.Buffer.Length) == false)
         {
-            Dropped += datagrams;
+            DroppedCount += datagramCount;
             message.Release();
             return false;
         }
 
-        _queue.Enqueue((message, datagrams, now));
-        _datagrams += datagrams;
-        _bytes += message.Buffer.Length;
+        _queue.Enqueue((message, datagramCount, now));
+        _datagramCount += datagramCount;
+        _queuedBytes += message.Buffer.Length;
         return true;
     }
 
     /// <summary>Dequeues the next message and transfers its ownership to the caller.</summary>
-    public bool TryTake(TimeSpan now, out RelayMessage message)
+    public bool TryDequeue(TimeSpan now, out RelayMessage message)
     {
-        DropOld(now);
+        DropExpired(now);
         message = default;
         if (_queue.Count == 0)
             return false;
-        message = Take().Message;
+        message = Dequeue().Message;
         return true;
     }
 
@@ -53,7 +53,7 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
             DropFirst();
     }
 
-    private void DropOld(TimeSpan now)
+    private void DropExpired(TimeSpan now)
     {
         while (_queue.TryPeek(out var first) && now - first.Since > maxAge)
             DropFirst();
@@ -61,17 +61,17 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
 
     private void DropFirst()
     {
-        var (message, datagrams) = Take();
-        Dropped += datagrams;
+        var (message, datagramCount) = Dequeue();
+        DroppedCount += datagramCount;
         message.Release();
     }
 
-    private (RelayMessage Message, int Datagrams) Take()
+    private (RelayMessage Message, int Datagrams) Dequeue()
     {
-        var (message, datagrams, _) = _queue.Dequeue();
-        _datagrams -= datagrams;
-        _bytes -= message.Buffer.Length;
+        var (message, datagramCount, _) = _queue.Dequeue();
+        _datagramCount -= datagramCount;
+        _queuedBytes -= message.Buffer.Length;
         budget?.Release(message.Buffer.Length);
-        return (message, datagrams);
+        return (message, datagramCount);
     }
 }

@@ -14,21 +14,21 @@ internal sealed class RelayServerClient
 
     private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan MinPingAfterIdle = TimeSpan.FromSeconds(16);
-    private static readonly TimeSpan MaxPingAfterIdle = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan MinIdleTimeBeforePing = TimeSpan.FromSeconds(16);
+    private static readonly TimeSpan MaxIdleTimeBeforePing = TimeSpan.FromSeconds(20);
 
-    private RelayId? _lastPeer;
+    private RelayId? _lastRecipient;
 
     internal RelayServerClient(
-        RelayId id, bool supportsStatus, IRelayConnection connection, RelayBudget budget, RandomSource random, TimeSpan now)
+        RelayId id, bool supportsStatus, IRelayConnection connection, RelayMemoryBudget budget, RandomSource random, TimeSpan now)
     {
         Id = id;
         SupportsStatus = supportsStatus;
         Connection = connection;
-        Datagrams = new RelaySendQueue(MaxQueuedDatagrams, MaxQueuedBytes, MaxQueueTime, budget);
+        SendQueue = new RelaySendQueue(MaxQueuedDatagrams, MaxQueuedBytes, MaxQueueTime, budget);
         // Jitter keeps clients that reconnected together after a restart from always being pinged together.
-        var pingAfterIdle = MinPingAfterIdle + ((MaxPingAfterIdle - MinPingAfterIdle) * random.NextDouble());
-        Link = new RelayLink(Datagrams, random, pingAfterIdle, WriteTimeout);
+        var idleTimeBeforePing = MinIdleTimeBeforePing + ((MaxIdleTimeBeforePing - MinIdleTimeBeforePing) * random.NextDouble());
+        Link = new RelayLink(SendQueue, random, idleTimeBeforePing, WriteTimeout);
         Link.RecordActivity(now);
     }
 
@@ -47,7 +47,7 @@ internal sealed class RelayServerClient
     internal RelayLink Link { get; }
 
     /// <summary>The datagrams queued for delivery to this client.</summary>
-    internal RelaySendQueue Datagrams { get; }
+    internal RelaySendQueue SendQueue { get; }
 
     /// <summary>Null if the relay has no rate limit.</summary>
     internal RelayRateLimiter? RateLimiter { get; init; }
@@ -63,9 +63,9 @@ internal sealed class RelayServerClient
 
     internal void RecordRecipient(RelayId peer)
     {
-        if (peer == _lastPeer)
+        if (peer == _lastRecipient)
             return; // fast path: consecutive datagrams usually have the same destination
-        _lastPeer = peer;
+        _lastRecipient = peer;
         if (Recipients.Count < MaxRecipients)
             Recipients.Add(peer);
     }

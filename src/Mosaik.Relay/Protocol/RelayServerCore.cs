@@ -17,17 +17,17 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
     private static readonly TimeSpan ReconnectDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxRestartDuration = TimeSpan.FromSeconds(10);
 
-    private readonly Dictionary<RelayId, RelayServerClient> _active = [];
+    private readonly Dictionary<RelayId, RelayServerClient> _activeClientsById = [];
     private readonly HashSet<RelayServerClient> _clients = [];
-    private readonly RelayBudget _budget = new(maxQueuedBytes);
+    private readonly RelayMemoryBudget _budget = new(maxQueuedBytes);
     private TimeSpan _nextCheckAt;
 
     public RelayServerCounters Counters { get; } = new();
 
-    public int Connections => _clients.Count;
+    public int ConnectionCount => _clients.Count;
 
     /// <summary>The number of distinct node ids that are connected.</summary>
-    public int Nodes => _active.Count;
+    public int NodeCount => _activeClientsById.Count;
 
     /// <summary>The total size of all send queues.</summary>
     public long QueuedBytes => _budget.ReservedBytes;
@@ -52,14 +52,14 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
         if (_clients.Count == 0)
             _nextCheckAt = now + TimeoutCheckInterval;
         _clients.Add(client);
-        client.Link.SendControl(RelayFrameWriter.ConfirmsAuth());
-        if (_active.TryGetValue(id, out var older))
+        client.Link.SendControl(RelayFrameWriter.EncodeAuthConfirmation());
+        if (_activeClientsById.TryGetValue(id, out var previousClient))
         {
-            client.Previous = older;
-            SendStatus(older, RelayStatus.SameIdElsewhere);
+            client.Previous = previousClient;
+            SendStatus(previousClient, RelayStatus.SameIdElsewhere);
         }
 
-        _active[id] = client;
+        _activeClientsById[id] = client;
         return client;
     }
 
@@ -69,56 +69,56 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
         client.IsClosing = true;
         if (!_clients.Remove(client))
             return;
-        client.Datagrams.Clear();
+        client.SendQueue.Clear();
         client.Link.OnClosed();
-        var newest = _active[client.Id];
-        if (newest != client)
+        var newerClient = _activeClientsById[client.Id];
+        if (newerClient != client)
         {
-            while (newest.Previous != client)
-                newest = newest.Previous!; // not null: the client is in this list
-            newest.Previous = client.Previous;
+            while (newerClient.Previous != client)
+                newerClient = newerClient.Previous!; // not null: the client is in this list
+            newerClient.Previous = client.Previous;
         }
-        else if (client.Previous is { } older)
+        else if (client.Previous is { } previousClient)
         {
-            _active[client.Id] = older;
+            _activeClientsById[client.Id] = previousClient;
             foreach (var peer in client.Recipients)
-                older.RecordRecipient(peer);
-            SendStatus(older, RelayStatus.Healthy);
+                previousClient.RecordRecipient(peer);
+            SendStatus(previousClient, RelayStatus.Healthy);
         }
         else
         {
-            _active.Remove(client.Id);
+            _activeClientsById.Remove(client.Id);
             SendEndpointGone(client);
         }
     }
 
     /// <summary>Handles a client's message and takes ownership of it.</summary>
     /// <returns>How long to wait before reading more from this client.</returns>
-    public TimeSpan Receive(RelayServerClient from, RelayMessage message, TimeSpan now)
+    public TimeSpan Receive(RelayServerClient sender, RelayMessage message, TimeSpan now)
     {
-        from.Link.RecordActivity(now);
-        var pause = from.RateLimiter?.Consume(message.Length, now) ?? TimeSpan.Zero;
-        if (pause > TimeSpan.Zero && !from.IsRateLimitReported)
+        sender.Link.RecordActivity(now);
+        var pause = sender.RateLimiter?.Consume(message.Length, now) ?? TimeSpan.Zero;
+        if (pause > TimeSpan.Zero && !sender.IsRateLimitReported)
         {
-            from.IsRateLimitReported = true;
-            SendStatus(from, RelayStatus.RateLimited);
+            sender.IsRateLimitReported = true;
+            SendStatus(sender, RelayStatus.RateLimited);
         }
 
         if (!RelayFrame.TryRead(message.Span, out var frame))
         {
-            Counters.Malformed++;
-            if (from.Link.ReceiveMalformed() is { } reason)
-                from.Connection.Abort(reason);
+            Counters.MalformedFrames++;
+            if (sender.Link.ReceiveMalformed() is { } reason)
+                sender.Connection.Abort(reason);
         }
         else if (frame.Type is RelayFrameType.ClientToRelayDatagram or RelayFrameType.ClientToRelayDatagramBatch)
         {
-            Forward(from, frame, message, now);
+            Forward(sender, frame, message, now);
             return pause;
         }
         else if (frame.Type == RelayFrameType.Ping)
         {
-            from.Link.ReplyIfPing(frame);
-            from.Connection.Wake();
+            sender.Link.ReplyIfPing(frame);
+            sender.Connection.Wake();
         }
 
         message.Release();
@@ -126,7 +126,7 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
     }
 
     /// <summary>Dequeues the next message for a client. Call <see cref="OnWritten"/> when the write completes.</summary>
-    public static bool TryTake(RelayServerClient client, TimeSpan now, out RelayMessage message) => client.Link.TryTake(now, out message);
+    public static bool TryDequeue(RelayServerClient client, TimeSpan now, out RelayMessage message) => client.Link.TryDequeue(now, out message);
 
     public static void OnWritten(RelayServerClient client) => client.Link.OnWritten();
 
@@ -152,7 +152,7 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
     {
         foreach (var client in _clients)
         {
-            client.Link.SendControl(RelayFrameWriter.Restarting(ReconnectDelay, MaxRestartDuration));
+            client.Link.SendControl(RelayFrameWriter.EncodeRestarting(ReconnectDelay, MaxRestartDuration));
             client.IsClosing = true;
             client.Connection.Wake();
         }
@@ -168,41 +168,41 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
         client.Id.CopyTo(id);
         foreach (var peer in client.Recipients)
         {
-            if (!_active.TryGetValue(peer, out var other) || other.IsClosing)
+            if (!_activeClientsById.TryGetValue(peer, out var recipient) || recipient.IsClosing)
                 continue;
-            other.Link.SendControl(RelayFrameWriter.EndpointGone(id));
-            other.Connection.Wake();
+            recipient.Link.SendControl(RelayFrameWriter.EncodeEndpointGone(id));
+            recipient.Connection.Wake();
         }
     }
 
-    private void Forward(RelayServerClient from, RelayFrame frame, RelayMessage message, TimeSpan now)
+    private void Forward(RelayServerClient sender, RelayFrame frame, RelayMessage message, TimeSpan now)
     {
-        if (!_active.TryGetValue(RelayId.Of(frame.Id), out var to) || to.IsClosing)
+        if (!_activeClientsById.TryGetValue(RelayId.FromBytes(frame.Id), out var destination) || destination.IsClosing)
         {
-            Counters.UnknownDestination++;
+            Counters.UnknownDestinationDrops++;
             message.Release();
             return;
         }
 
-        var (bytes, datagrams) = (frame.Payload.Length, frame.SegmentSize == 0 ? 1 : ((frame.Payload.Length - 1) / frame.SegmentSize) + 1);
-        if (!to.Datagrams.TryAdd(message.RewriteForForwarding(from.Id), datagrams, now))
+        var (bytes, datagramCount) = (frame.Payload.Length, frame.SegmentSize == 0 ? 1 : ((frame.Payload.Length - 1) / frame.SegmentSize) + 1);
+        if (!destination.SendQueue.TryAdd(message.RewriteForForwarding(sender.Id), datagramCount, now))
         {
-            Counters.Overflowed++;
+            Counters.QueueFullDrops++;
             return;
         }
 
-        from.RecordRecipient(to.Id);
-        Counters.Frames++;
-        Counters.Bytes += bytes;
-        to.Connection.Wake();
+        sender.RecordRecipient(destination.Id);
+        Counters.ForwardedFrames++;
+        Counters.ForwardedBytes += bytes;
+        destination.Connection.Wake();
     }
 
     private static void SendStatus(RelayServerClient client, RelayStatus status)
     {
         if (client.SupportsStatus)
-            client.Link.SendControl(RelayFrameWriter.Status(status));
+            client.Link.SendControl(RelayFrameWriter.EncodeStatus(status));
         else if (status == RelayStatus.SameIdElsewhere)
-            client.Link.SendControl(RelayFrameWriter.Health("another endpoint with the same id connected"));
+            client.Link.SendControl(RelayFrameWriter.EncodeHealth("another endpoint with the same id connected"));
         client.Connection.Wake();
     }
 }

@@ -3,16 +3,16 @@ namespace Mosaik.Relay.Protocol;
 /// <summary>A relay's traffic totals since it started.</summary>
 internal sealed class RelayServerCounters
 {
-    public long Frames { get; set; }
+    public long ForwardedFrames { get; set; }
 
     /// <summary>The payload bytes of the forwarded frames.</summary>
-    public long Bytes { get; set; }
+    public long ForwardedBytes { get; set; }
 
     /// <summary>The number of frames dropped because the destination was not connected.</summary>
-    public long UnknownDestination { get; set; }
+    public long UnknownDestinationDrops { get; set; }
 
     /// <summary>The number of frames dropped because the destination's queue was full.</summary>
-    public long Overflowed { get; set; }
+    public long QueueFullDrops { get; set; }
 
-    public long Malformed { get; set; }
+    public long MalformedFrames { get; set; }
 }

@@ -18,21 +18,21 @@ internal sealed class RelayServerHandshake
     }
 
     /// <summary>The first frame of the connection.</summary>
-    public byte[] Challenge => RelayFrameWriter.Challenge(_challenge);
+    public byte[] ChallengeFrame => RelayFrameWriter.EncodeChallenge(_challenge);
 
     /// <summary>The id of the admitted client, or null if it was rejected.</summary>
-    public RelayId? Client { get; private set; }
+    public RelayId? ClientId { get; private set; }
 
     /// <summary>Verifies the client's response to the challenge.</summary>
     /// <returns>The rejection frame, or null if the client is admitted. <see cref="RelayServerCore.Add"/> sends the confirmation.</returns>
     public byte[]? Receive(ReadOnlySpan<byte> message)
     {
         if (!RelayFrame.TryRead(message, out var frame) || !RelayAuthentication.Verify(_challenge, frame))
-            return RelayFrameWriter.DeniesAuth("signature invalid");
-        var client = RelayId.Of(frame.Id);
+            return RelayFrameWriter.EncodeAuthDenial("signature invalid");
+        var client = RelayId.FromBytes(frame.Id);
         if (!_isAllowed(client))
-            return RelayFrameWriter.DeniesAuth("not authorized");
-        Client = client;
+            return RelayFrameWriter.EncodeAuthDenial("not authorized");
+        ClientId = client;
         return null;
     }
 }

@@ -17,28 +17,28 @@ internal static class StunBinding
 
     public const int RequestLength = HeaderLength;
 
-    public const int MaxResponseLength = HeaderLength + (2 * AttributeHeaderLength) + (2 * MaxUnknown) + ReasonLength;
+    public const int MaxResponseLength = HeaderLength + (2 * AttributeHeaderLength) + (2 * MaxUnknownAttributes) + ReasonLength;
 
     private const int HeaderLength = 20, AttributeHeaderLength = 4, TransactionIdOffset = 8;
-    private const int MaxUnknown = 8, ReasonLength = 4 + 20;
-    private const ushort Request = 0x0001, Success = 0x0101, Error = 0x0111;
-    private const ushort XorMappedAddress = 0x0020, ErrorCode = 0x0009, UnknownAttributes = 0x000a, FirstOptional = 0x8000;
+    private const int MaxUnknownAttributes = 8, ReasonLength = 4 + 20;
+    private const ushort BindingRequest = 0x0001, BindingSuccess = 0x0101, BindingError = 0x0111;
+    private const ushort XorMappedAddress = 0x0020, ErrorCode = 0x0009, UnknownAttributes = 0x000a, FirstOptionalAttribute = 0x8000;
     private const byte FamilyV4 = 1, FamilyV6 = 2;
-    private const uint Cookie = 0x2112a442;
+    private const uint MagicCookie = 0x2112a442;
 
     /// <summary>Whether a datagram is a STUN message. STUN messages start with two zero bits, which QUIC packets never do.</summary>
     public static bool IsMessage(ReadOnlySpan<byte> datagram) =>
-        datagram.Length >= HeaderLength && datagram[0] < 0x40 && BinaryPrimitives.ReadUInt32BigEndian(datagram[4..]) == Cookie
+        datagram.Length >= HeaderLength && datagram[0] < 0x40 && BinaryPrimitives.ReadUInt32BigEndian(datagram[4..]) == MagicCookie
         && BinaryPrimitives.ReadUInt16BigEndian(datagram[2..]) == datagram.Length - HeaderLength && datagram.Length % 4 == 0;
 
     /// <summary>Writes a request.</summary>
     /// <param name="buffer">The output buffer, of at least <see cref="RequestLength"/> bytes.</param>
     /// <param name="transactionId">12 random bytes that match the response to the request.</param>
-    public static void WriteRequest(Span<byte> buffer, ReadOnlySpan<byte> transactionId) => WriteHeader(buffer, Request, 0, transactionId);
+    public static void WriteRequest(Span<byte> buffer, ReadOnlySpan<byte> transactionId) => WriteHeader(buffer, BindingRequest, 0, transactionId);
 
     public static bool TryReadRequest(ReadOnlySpan<byte> datagram, out ReadOnlySpan<byte> transactionId)
     {
-        var isRequest = IsMessage(datagram) && BinaryPrimitives.ReadUInt16BigEndian(datagram) == Request;
+        var isRequest = IsMessage(datagram) && BinaryPrimitives.ReadUInt16BigEndian(datagram) == BindingRequest;
         transactionId = isRequest ? datagram.Slice(TransactionIdOffset, TransactionIdLength) : default;
         return isRequest;
     }
@@ -51,11 +51,11 @@ internal static class StunBinding
     /// <param name="request">The request.</param>
     /// <param name="source">The request's source endpoint.</param>
     /// <returns>The length of the response, or 0 if the datagram is not a valid request.</returns>
-    public static int Answer(Span<byte> buffer, ReadOnlySpan<byte> request, IPEndPoint source)
+    public static int HandleRequest(Span<byte> buffer, ReadOnlySpan<byte> request, IPEndPoint source)
     {
         if (!TryReadRequest(request, out var transactionId))
             return 0;
-        Span<ushort> unknown = stackalloc ushort[MaxUnknown];
+        Span<ushort> unknownTypes = stackalloc ushort[MaxUnknownAttributes];
         var count = 0;
         for (var rest = request[HeaderLength..]; rest.Length >= AttributeHeaderLength;)
         {
@@ -63,18 +63,18 @@ internal static class StunBinding
             var length = AttributeHeaderLength + ((BinaryPrimitives.ReadUInt16BigEndian(rest[2..]) + 3) & ~3);
             if (length > rest.Length)
                 return 0;
-            if (type < FirstOptional && !IsCredentialAttribute(type) && count < MaxUnknown)
-                unknown[count++] = type;
+            if (type < FirstOptionalAttribute && !IsCredentialAttribute(type) && count < MaxUnknownAttributes)
+                unknownTypes[count++] = type;
             rest = rest[length..];
         }
 
-        return count == 0 ? WriteResponse(buffer, transactionId, source) : WriteError(buffer, transactionId, unknown[..count]);
+        return count == 0 ? WriteResponse(buffer, transactionId, source) : WriteError(buffer, transactionId, unknownTypes[..count]);
     }
 
     // USERNAME, MESSAGE-INTEGRITY, REALM, NONCE, MESSAGE-INTEGRITY-SHA256, PASSWORD-ALGORITHM and USERHASH.
     private static bool IsCredentialAttribute(ushort type) => type is 0x0006 or 0x0008 or 0x0014 or 0x0015 or 0x001c or 0x001d or 0x001e;
 
-    private static int WriteError(Span<byte> buffer, ReadOnlySpan<byte> transactionId, ReadOnlySpan<ushort> unknown)
+    private static int WriteError(Span<byte> buffer, ReadOnlySpan<byte> transactionId, ReadOnlySpan<ushort> unknownTypes)
     {
         var reason = "Attribute is unknown"u8; // 20 bytes need no padding
         var errorCode = buffer[HeaderLength..];
@@ -84,13 +84,13 @@ internal static class StunBinding
         BinaryPrimitives.WriteUInt32BigEndian(errorCode[4..], (4 << 8) | 20); // error 420: class 4, number 20
         reason.CopyTo(errorCode[8..]);
         BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes, UnknownAttributes);
-        BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[2..], (ushort)(2 * unknown.Length));
-        for (var i = 0; i < unknown.Length; i++)
-            BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[(AttributeHeaderLength + (2 * i))..], unknown[i]);
-        var padded = ((2 * unknown.Length) + 3) & ~3;
-        unknownAttributes.Slice(AttributeHeaderLength + (2 * unknown.Length), padded - (2 * unknown.Length)).Clear();
-        var length = (2 * AttributeHeaderLength) + ReasonLength + padded;
-        WriteHeader(buffer, Error, length, transactionId);
+        BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[2..], (ushort)(2 * unknownTypes.Length));
+        for (var i = 0; i < unknownTypes.Length; i++)
+            BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[(AttributeHeaderLength + (2 * i))..], unknownTypes[i]);
+        var paddedLength = ((2 * unknownTypes.Length) + 3) & ~3;
+        unknownAttributes.Slice(AttributeHeaderLength + (2 * unknownTypes.Length), paddedLength - (2 * unknownTypes.Length)).Clear();
+        var length = (2 * AttributeHeaderLength) + ReasonLength + paddedLength;
+        WriteHeader(buffer, BindingError, length, transactionId);
         return HeaderLength + length;
     }
 
@@ -104,13 +104,13 @@ internal static class StunBinding
         var address = source.Address.IsIPv4MappedToIPv6 ? source.Address.MapToIPv4() : source.Address;
         var value = buffer[(HeaderLength + AttributeHeaderLength)..];
         address.TryWriteBytes(value[4..], out var length);
-        WriteHeader(buffer, Success, AttributeHeaderLength + 4 + length, transactionId);
+        WriteHeader(buffer, BindingSuccess, AttributeHeaderLength + 4 + length, transactionId);
         BinaryPrimitives.WriteUInt16BigEndian(buffer[HeaderLength..], XorMappedAddress);
         BinaryPrimitives.WriteUInt16BigEndian(buffer[(HeaderLength + 2)..], (ushort)(4 + length));
         value[0] = 0;
         value[1] = length == 4 ? FamilyV4 : FamilyV6;
-        BinaryPrimitives.WriteUInt16BigEndian(value[2..], (ushort)(source.Port ^ (Cookie >> 16)));
-        Mask(value.Slice(4, length), buffer);
+        BinaryPrimitives.WriteUInt16BigEndian(value[2..], (ushort)(source.Port ^ (MagicCookie >> 16)));
+        XorAddress(value.Slice(4, length), buffer);
         return HeaderLength + AttributeHeaderLength + 4 + length;
     }
 
@@ -122,18 +122,18 @@ internal static class StunBinding
         ReadOnlySpan<byte> datagram, ReadOnlySpan<byte> transactionId, [NotNullWhen(true)] out IPEndPoint? address)
     {
         address = null;
-        if (!IsMessage(datagram) || BinaryPrimitives.ReadUInt16BigEndian(datagram) != Success
+        if (!IsMessage(datagram) || BinaryPrimitives.ReadUInt16BigEndian(datagram) != BindingSuccess
             || !datagram.Slice(TransactionIdOffset, TransactionIdLength).SequenceEqual(transactionId))
             return false;
         for (var rest = datagram[HeaderLength..]; rest.Length >= AttributeHeaderLength;)
         {
             int type = BinaryPrimitives.ReadUInt16BigEndian(rest), length = BinaryPrimitives.ReadUInt16BigEndian(rest[2..]);
-            var padded = AttributeHeaderLength + ((length + 3) & ~3);
-            if (padded > rest.Length)
+            var paddedLength = AttributeHeaderLength + ((length + 3) & ~3);
+            if (paddedLength > rest.Length)
                 return false;
             if (type == XorMappedAddress)
                 return TryReadAddress(rest.Slice(AttributeHeaderLength, length), datagram, out address);
-            rest = rest[padded..]; // ignore other attributes
+            rest = rest[paddedLength..]; // ignore other attributes
         }
 
         return false;
@@ -147,8 +147,8 @@ internal static class StunBinding
         Span<byte> bytes = stackalloc byte[16];
         bytes = bytes[..(value.Length - 4)];
         value[4..].CopyTo(bytes);
-        Mask(bytes, message);
-        address = new IPEndPoint(new IPAddress(bytes), BinaryPrimitives.ReadUInt16BigEndian(value[2..]) ^ (int)(Cookie >> 16));
+        XorAddress(bytes, message);
+        address = new IPEndPoint(new IPAddress(bytes), BinaryPrimitives.ReadUInt16BigEndian(value[2..]) ^ (int)(MagicCookie >> 16));
         return true;
     }
 
@@ -156,7 +156,7 @@ internal static class StunBinding
     {
         BinaryPrimitives.WriteUInt16BigEndian(buffer, type);
         BinaryPrimitives.WriteUInt16BigEndian(buffer[2..], (ushort)length);
-        BinaryPrimitives.WriteUInt32BigEndian(buffer[4..], Cookie);
+        BinaryPrimitives.WriteUInt32BigEndian(buffer[4..], MagicCookie);
         transactionId[..TransactionIdLength].CopyTo(buffer[TransactionIdOffset..]);
     }
 
@@ -164,7 +164,7 @@ internal static class StunBinding
     /// XORs the address with the header's magic cookie and transaction id. STUN obfuscates the address because some NATs rewrite addresses
     /// that they find in payloads.
     /// </summary>
-    private static void Mask(Span<byte> address, ReadOnlySpan<byte> message)
+    private static void XorAddress(Span<byte> address, ReadOnlySpan<byte> message)
     {
         for (var i = 0; i < address.Length; i++)
             address[i] ^= message[4 + i];

@@ -10,8 +10,8 @@ namespace Mosaik.ServiceDiscovery.Driver;
 /// <param name="isLocal">Whether this is the local node, which needs no liveness probe.</param>
 internal sealed class Server(PeerInfo peer, string description, bool isLocal) : IDisposable
 {
-    private readonly ServiceOffer[] _offers = ServiceOffer.Read(description);
-    private readonly CancellationTokenSource _disposed = new();
+    private readonly ServiceOffer[] _offers = ServiceOffer.Parse(description);
+    private readonly CancellationTokenSource _disposalSource = new();
     private volatile ServerProbe? _probe;
 
     public PeerInfo Peer => peer;
@@ -24,19 +24,19 @@ internal sealed class Server(PeerInfo peer, string description, bool isLocal) : 
     /// <summary>Whether a peer entry has the same announcement, start time and address.</summary>
     public bool Matches(PeerInfo? other, string? text) => text == description && other?.StartedAt == peer.StartedAt && other.Address.Equals(peer.Address);
 
-    public IEnumerable<Uri> UrlsOf(string service) =>
+    public IEnumerable<Uri> GetUrls(string service) =>
         _offers.Where(offer => offer.Name.Equals(service, StringComparison.OrdinalIgnoreCase)).SelectMany(static offer => offer.Urls);
 
     /// <summary>Runs a liveness probe on the thread pool, outside the caller's locks, until this instance is disposed.</summary>
-    public Task ProbeAsync(ServerProbe probe, CancellationToken stopping)
+    public Task ProbeAsync(ServerProbe probe, CancellationToken stoppingToken)
     {
         _probe = probe;
         return TaskScheduler.Default.StartApplicationCode(async () =>
         {
-            using var linked = CancellationTokenSource.CreateLinkedTokenSource(_disposed.Token, stopping);
-            await probe.RunAsync(linked.Token).ConfigureAwait(false);
+            using var linkedSource = CancellationTokenSource.CreateLinkedTokenSource(_disposalSource.Token, stoppingToken);
+            await probe.RunAsync(linkedSource.Token).ConfigureAwait(false);
         });
     }
 
-    public void Dispose() => _disposed.Cancel();
+    public void Dispose() => _disposalSource.Cancel();
 }

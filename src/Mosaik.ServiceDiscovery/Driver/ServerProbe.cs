@@ -11,9 +11,9 @@ namespace Mosaik.ServiceDiscovery.Driver;
 /// </summary>
 /// <param name="network">This node.</param>
 /// <param name="peer">The server's node.</param>
-/// <param name="changed">Called when <see cref="IsAlive"/> changes.</param>
+/// <param name="onChanged">Called when <see cref="IsAlive"/> changes.</param>
 /// <param name="logger">The logger.</param>
-internal sealed partial class ServerProbe(Network network, PeerId peer, Action changed, ILogger logger)
+internal sealed partial class ServerProbe(Network network, PeerId peer, Action onChanged, ILogger logger)
 {
     /// <summary>The heartbeat protocol, in which the server echoes one byte.</summary>
     public static readonly ProtocolDefinition<byte, byte> HeartbeatProtocol = new("/mosaik.net/services/1") { MaxMessageBytes = 16 };
@@ -21,7 +21,7 @@ internal sealed partial class ServerProbe(Network network, PeerId peer, Action c
     /// <summary>A server that exceeds this timeout is excluded until it responds.</summary>
     public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(2);
 
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private bool? _isAlive;
@@ -37,15 +37,15 @@ internal sealed partial class ServerProbe(Network network, PeerId peer, Action c
     }
 
     /// <summary>Probes the server until the token is cancelled or the node stops.</summary>
-    public async Task RunAsync(CancellationToken stopping)
+    public async Task RunAsync(CancellationToken stoppingToken)
     {
-        var pause = new Signal();
+        var retryTimer = new Signal();
         try
         {
             while (!network.Local.Termination.IsCancellationRequested)
             {
-                await SendHeartbeatsAsync(stopping).ConfigureAwait(false);
-                await pause.WaitAsync(Interval, stopping).ConfigureAwait(false);
+                await SendHeartbeatsAsync(stoppingToken).ConfigureAwait(false);
+                await retryTimer.WaitAsync(HeartbeatInterval, stoppingToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
@@ -55,19 +55,19 @@ internal sealed partial class ServerProbe(Network network, PeerId peer, Action c
     }
 
     /// <summary>Opens a link and sends heartbeats until the link fails.</summary>
-    private async Task SendHeartbeatsAsync(CancellationToken stopping)
+    private async Task SendHeartbeatsAsync(CancellationToken stoppingToken)
     {
         try
         {
-            var link = await AwaitResponseAsync(network.Protocols.DialAsync(HeartbeatProtocol, new EndpointAddress(peer), null, stopping)).ConfigureAwait(false);
-            await using var closing = link.ConfigureAwait(false);
-            var closed = (Task)link.Closed;
+            var link = await AwaitResponseAsync(network.Protocols.DialAsync(HeartbeatProtocol, new EndpointAddress(peer), null, stoppingToken)).ConfigureAwait(false);
+            await using var linkScope = link.ConfigureAwait(false);
+            var closedTask = (Task)link.Closed;
             while (true)
             {
-                await link.SendAsync(0, stopping).ConfigureAwait(false);
-                await AwaitResponseAsync(link.ReceiveAsync(stopping)).ConfigureAwait(false);
+                await link.SendAsync(0, stoppingToken).ConfigureAwait(false);
+                await AwaitResponseAsync(link.ReceiveAsync(stoppingToken)).ConfigureAwait(false);
                 SetAlive(isAlive: true, "");
-                await closed.WaitAsync(Interval, TimeProvider.System, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await closedTask.WaitAsync(HeartbeatInterval, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
         catch (MosaikException error)
@@ -77,9 +77,9 @@ internal sealed partial class ServerProbe(Network network, PeerId peer, Action c
     }
 
     /// <summary>Marks the server as unresponsive after the timeout, but keeps waiting, so that it is included again promptly.</summary>
-    private async Task<T> AwaitResponseAsync<T>(ValueTask<T> step)
+    private async Task<T> AwaitResponseAsync<T>(ValueTask<T> operation)
     {
-        var task = step.AsTask();
+        var task = operation.AsTask();
         await ((Task)task).WaitAsync(ResponseTimeout, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!task.IsCompleted)
             SetAlive(isAlive: false, "It is not responding.");
@@ -88,16 +88,16 @@ internal sealed partial class ServerProbe(Network network, PeerId peer, Action c
 
     private void SetAlive(bool isAlive, string reason)
     {
-        bool? before;
+        bool? wasAlive;
         lock (_lock)
-            (before, _isAlive) = (_isAlive, isAlive);
-        if (before == isAlive)
+            (wasAlive, _isAlive) = (_isAlive, isAlive);
+        if (wasAlive == isAlive)
             return;
         if (!isAlive)
             LogExcluded(logger, peer, reason);
-        else if (before is not null)
+        else if (wasAlive is not null)
             LogIncluded(logger, peer);
-        changed();
+        onChanged();
     }
 
     [LoggerMessage(7601, LogLevel.Information, "Server {Peer:N} is excluded from service discovery: {Reason}", EventName = "LogLeftOut")]

@@ -22,7 +22,7 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
     /// <summary>Announces after startup, because the web server does not know its ports earlier.</summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
-        var text = ServiceOffer.Write(offers.Select(offer => offer.Urls.Count > 0 ? offer : offer with { Urls = GetListeningUrls(offer) }));
+        var text = ServiceOffer.Format(offers.Select(offer => offer.Urls.Count > 0 ? offer : offer with { Urls = GetListeningUrls(offer) }));
         _listener = Network.Protocols.Listen(ServerProbe.HeartbeatProtocol, static async (link, stop) =>
         {
             await foreach (var heartbeat in link.ReadAllAsync(stop).ConfigureAwait(false))
@@ -54,7 +54,7 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
     private Uri[] GetListeningUrls(ServiceOffer offer)
     {
         var addresses = provider.GetService<IServer>()?.Features.Get<IServerAddressesFeature>()?.Addresses ?? [];
-        return addresses.Select(ServiceOffer.ReadUrl).OfType<Uri>().ToArray() is { Length: > 0 } urls ? urls : throw new MosaikConfigurationException(
+        return addresses.Select(ServiceOffer.ParseUrl).OfType<Uri>().ToArray() is { Length: > 0 } urls ? urls : throw new MosaikConfigurationException(
             $"The service \"{offer.Name}\"", "has no address, because no web server of this application listens on a port. Pass its URL to AddMosaikServiceAnnouncement");
     }
 }

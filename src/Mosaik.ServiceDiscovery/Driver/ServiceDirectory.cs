@@ -29,16 +29,16 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
     private readonly Network _network;
     private readonly ILogger _logger;
     private readonly long _startedAt = TimeProvider.System.GetTimestamp();
-    private CancellationTokenSource _change = new();
+    private CancellationTokenSource _changeSource = new();
     private bool _isStarting = true;
 
     public ServiceDirectory(IServiceProvider provider, ILoggerFactory loggers)
     {
         _network = provider.GetService<Network>() ?? throw CreateMissingNodeException();
         _logger = loggers.CreateLogger("Mosaik.ServiceDiscovery");
-        var watching = WatchCatalogAsync();
+        var watchTask = WatchCatalogAsync();
         lock (_lock)
-            _tasks.Add(watching);
+            _tasks.Add(watchTask);
     }
 
     public static InvalidOperationException CreateMissingNodeException() => new(
@@ -76,7 +76,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
 
     private void Apply(CatalogUpdate update)
     {
-        var removed = new List<Server>();
+        var removedServers = new List<Server>();
         bool hasChanged;
         lock (_lock)
         {
@@ -86,17 +86,17 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
             {
                 var peer = update.Catalog.Get(id);
                 var text = peer?.Description(ServiceOffer.DescriptionKey);
-                if (_servers.TryGetValue(id, out var known) ? known.Matches(peer, text) : text is null)
+                if (_servers.TryGetValue(id, out var existingServer) ? existingServer.Matches(peer, text) : text is null)
                     continue;
                 hasChanged = true;
-                if (_servers.Remove(id, out var before))
-                    removed.Add(before);
+                if (_servers.Remove(id, out var previousServer))
+                    removedServers.Add(previousServer);
                 if (peer is not null && text is not null)
                     _servers[id] = new Server(peer, text, id == _network.Local.Id);
             }
         }
 
-        foreach (var server in removed)
+        foreach (var server in removedServers)
             server.Dispose();
         if (hasChanged)
             OnChanged();
@@ -106,7 +106,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
     {
         CancellationTokenSource change;
         lock (_lock)
-            (change, _change) = (_change, new CancellationTokenSource());
+            (change, _changeSource) = (_changeSource, new CancellationTokenSource());
         change.Cancel();
     }
 
@@ -115,64 +115,64 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         var name = query.EndpointName is { } endpoint ? $"_{endpoint}.{query.ServiceName}" : query.ServiceName;
         while (true)
         {
-            var (servers, isStarting, change) = Find(name);
-            var alive = Array.FindAll(servers, static s => s.IsAlive == true);
+            var (servers, isStarting, change) = FindAndProbeServers(name);
+            var liveServers = Array.FindAll(servers, static s => s.IsAlive == true);
             var timeout = isStarting && servers.Length == 0 ? JoinTimeout - TimeProvider.System.GetElapsedTime(_startedAt)
-                : alive.Length == 0 && servers.Any(static s => s.IsAlive is null) ? ServerProbe.ResponseTimeout
+                : liveServers.Length == 0 && servers.Any(static s => s.IsAlive is null) ? ServerProbe.ResponseTimeout
                 : TimeSpan.Zero;
             if (timeout <= TimeSpan.Zero)
             {
                 // If no server responds, the cause may be a stall in this process, so return all servers instead of none.
-                foreach (var url in UrlsOf(alive.Length > 0 ? alive : servers, name, query.IncludedSchemes))
+                foreach (var url in SelectUrls(liveServers.Length > 0 ? liveServers : servers, name, query.IncludedSchemes))
                     builder.Endpoints.Add(ServiceEndpoint.Create(new UriEndPoint(url)));
                 builder.AddChangeToken(new CancellationChangeToken(change));
                 return;
             }
 
-            var wake = new Signal();
-            await using (change.Register(wake.Set).ConfigureAwait(false))
-                await wake.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+            var changeSignal = new Signal();
+            await using (change.Register(changeSignal.Set).ConfigureAwait(false))
+                await changeSignal.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
         }
     }
 
     /// <summary>Returns the servers of a service, and starts to probe them.</summary>
-    private (Server[] Servers, bool IsStarting, CancellationToken Change) Find(string name)
+    private (Server[] Servers, bool IsStarting, CancellationToken Change) FindAndProbeServers(string name)
     {
         lock (_lock)
         {
             _stopping.Token.ThrowIfCancellationRequested();
-            Server[] servers = [.. _servers.Values.Where(server => server.UrlsOf(name).Any())];
+            Server[] servers = [.. _servers.Values.Where(server => server.GetUrls(name).Any())];
             foreach (var server in servers.Where(static server => server.IsAlive is null && !server.IsProbed))
             {
                 _tasks.RemoveAll(static task => task.IsCompletedSuccessfully);
                 _tasks.Add(server.ProbeAsync(new ServerProbe(_network, server.Peer.Id, OnChanged, _logger), _stopping.Token));
             }
 
-            return (servers, _isStarting, _change.Token);
+            return (servers, _isStarting, _changeSource.Token);
         }
     }
 
     /// <summary>Returns one URL per server, so that the load is even. Uses the first scheme that any server offers.</summary>
-    private Uri[] UrlsOf(Server[] servers, string name, IReadOnlyList<string> schemes)
+    private Uri[] SelectUrls(Server[] servers, string name, IReadOnlyList<string> schemes)
     {
-        var offered = servers.Select(server => server.UrlsOf(name).Select(LocationOf(server.Peer).Resolve).OfType<Uri>().ToArray()).ToArray();
+        var urlsByServer = servers.Select(server => server.GetUrls(name).Select(GetLocation(server.Peer).Resolve).OfType<Uri>().ToArray()).ToArray();
         return (schemes.Count > 0 ? schemes : ["https", "http"])
-            .Select(scheme => offered.Select(urls => Array.Find(urls, url => url.Scheme == scheme)).OfType<Uri>().ToArray())
+            .Select(scheme => urlsByServer.Select(urls => Array.Find(urls, url => url.Scheme == scheme)).OfType<Uri>().ToArray())
             .FirstOrDefault(static urls => urls.Length > 0) ?? [];
     }
 
-    private ServerLocation LocationOf(PeerInfo peer)
+    private ServerLocation GetLocation(PeerInfo peer)
     {
-        var addresses = peer.Address.EndPoints.Select(static at => at.Address).ToList();
-        var reached = (_network.Local.PathTo(peer.Id) as TransportAddress.Ip)?.Address;
+        var addresses = peer.Address.EndPoints.Select(static endPoint => endPoint.Address).ToList();
+        var connectedAddress = (_network.Local.PathTo(peer.Id) as TransportAddress.Ip)?.Address;
 
         // One matching address does not prove that the peer is on this host, because container bridges have the same address on many hosts.
         // Check the address of the current connection. Without a connection, all of the peer's addresses must be local.
-        var own = _network.Local.Address.EndPoints.Select(static at => at.Address).ToHashSet();
-        var isSameHost = reached is null ? addresses.Count > 0 && addresses.TrueForAll(IsOwn) : IsOwn(reached);
-        return new ServerLocation(reached is null ? addresses : [reached, .. addresses], isSameHost || peer.Id == _network.Local.Id);
+        var localAddresses = _network.Local.Address.EndPoints.Select(static endPoint => endPoint.Address).ToHashSet();
+        var isSameHost = connectedAddress is null ? addresses.Count > 0 && addresses.TrueForAll(IsLocalAddress) : IsLocalAddress(connectedAddress);
+        return new ServerLocation(connectedAddress is null ? addresses : [connectedAddress, .. addresses], isSameHost || peer.Id == _network.Local.Id);
 
-        bool IsOwn(IPAddress address) => IPAddress.IsLoopback(address) || own.Contains(address);
+        bool IsLocalAddress(IPAddress address) => IPAddress.IsLoopback(address) || localAddresses.Contains(address);
     }
 
     private sealed class Provider(ServiceDirectory directory, ServiceEndpointQuery query) : IServiceEndpointProvider

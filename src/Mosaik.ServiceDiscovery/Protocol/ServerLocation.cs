@@ -14,10 +14,10 @@ internal sealed record ServerLocation(IReadOnlyList<IPAddress> Addresses, bool I
     {
         if (url.IsLoopback)
             return IsSameHost ? url : null; // on another host, loopback would reach a different server
-        if (!IPAddress.TryParse(url.DnsSafeHost, out var bound) || !(bound.Equals(IPAddress.Any) || bound.Equals(IPAddress.IPv6Any)))
+        if (!IPAddress.TryParse(url.DnsSafeHost, out var bindAddress) || !(bindAddress.Equals(IPAddress.Any) || bindAddress.Equals(IPAddress.IPv6Any)))
             return url;
-        return Addresses.FirstOrDefault(address => bound.Equals(IPAddress.IPv6Any) || address.AddressFamily == bound.AddressFamily) is { } found
-            ? new UriBuilder(url) { Host = found.ToString() }.Uri
+        return Addresses.FirstOrDefault(address => bindAddress.Equals(IPAddress.IPv6Any) || address.AddressFamily == bindAddress.AddressFamily) is { } reachableAddress
+            ? new UriBuilder(url) { Host = reachableAddress.ToString() }.Uri
             : null;
     }
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Tickets.Driver;
 /// <summary>Fetches an identity provider's signing keys through OpenID Connect Discovery 1.0.</summary>
 internal sealed class KeyFetcher(Uri issuer, HttpClient? sharedClient) : IDisposable
 {
-    private const int MaxBytes = 1024 * 1024, MaxKeys = 64, MinRsaBits = 2048;
+    private const int MaxResponseBytes = 1024 * 1024, MaxKeys = 64, MinRsaBits = 2048;
 
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(30);
 
@@ -24,22 +24,22 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? sharedClient) : IDispos
     /// <exception cref="IdentityProviderException">A request failed, or its response is unusable.</exception>
     public async Task<(string Issuer, JwtKey[] Keys)> FetchAsync(CancellationToken cancellationToken)
     {
-        var expected = issuer.AbsoluteUri.TrimEnd('/');
-        var configurationUrl = new Uri(expected + "/.well-known/openid-configuration");
-        var settings = await GetAsync(configurationUrl, cancellationToken).ConfigureAwait(false);
-        if (GetString(settings, "issuer") is not { } name || !Uri.TryCreate(name, UriKind.Absolute, out var reportedIssuer))
+        var expectedIssuer = issuer.AbsoluteUri.TrimEnd('/');
+        var configurationUrl = new Uri(expectedIssuer + "/.well-known/openid-configuration");
+        var configuration = await GetAsync(configurationUrl, cancellationToken).ConfigureAwait(false);
+        if (GetString(configuration, "issuer") is not { } name || !Uri.TryCreate(name, UriKind.Absolute, out var reportedIssuer))
             throw new IdentityProviderException(configurationUrl, "does not specify an issuer.");
-        if (reportedIssuer.AbsoluteUri.TrimEnd('/') != expected)
+        if (reportedIssuer.AbsoluteUri.TrimEnd('/') != expectedIssuer)
             throw new IdentityProviderException(configurationUrl,
                 $"belongs to a different issuer, {reportedIssuer.AbsoluteUri}. If that is the intended provider, use its URL as "
                 + "the issuer.");
-        if (!Uri.TryCreate(GetString(settings, "jwks_uri"), UriKind.Absolute, out var address) || !IsSafe(address) || (address.IsLoopback && !issuer.IsLoopback))
+        if (!Uri.TryCreate(GetString(configuration, "jwks_uri"), UriKind.Absolute, out var address) || !IsSafe(address) || (address.IsLoopback && !issuer.IsLoopback))
             throw new IdentityProviderException(configurationUrl, "does not specify a jwks_uri that uses https.");
-        var set = await GetAsync(address, cancellationToken).ConfigureAwait(false);
-        if (!set.TryGetProperty("keys", out var keys) || keys.ValueKind != JsonValueKind.Array)
+        var keySet = await GetAsync(address, cancellationToken).ConfigureAwait(false);
+        if (!keySet.TryGetProperty("keys", out var keys) || keys.ValueKind != JsonValueKind.Array)
             throw new IdentityProviderException(address, "did not return a JSON Web Key Set.");
-        JwtKey[] usable = [.. keys.EnumerateArray().Select(ParseKey).OfType<JwtKey>().Take(MaxKeys)];
-        return usable.Length > 0 ? (name, usable) : throw new IdentityProviderException(issuer, "does not publish a supported public signing key.");
+        JwtKey[] usableKeys = [.. keys.EnumerateArray().Select(ParseKey).OfType<JwtKey>().Take(MaxKeys)];
+        return usableKeys.Length > 0 ? (name, usableKeys) : throw new IdentityProviderException(issuer, "does not publish a supported public signing key.");
     }
 
     /// <inheritdoc/>
@@ -89,7 +89,7 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? sharedClient) : IDispos
             if (!response.IsSuccessStatusCode)
                 throw new IdentityProviderException(address,
                     $"responded with HTTP status {status}.", isTransient: status is 429 or >= 500);
-            await response.Content.LoadIntoBufferAsync(MaxBytes, deadline.Token).ConfigureAwait(false);
+            await response.Content.LoadIntoBufferAsync(MaxResponseBytes, deadline.Token).ConfigureAwait(false);
             var json = JsonElement.Parse(await response.Content.ReadAsStringAsync(deadline.Token).ConfigureAwait(false));
             return json.ValueKind == JsonValueKind.Object ? json : throw new JsonException("Expected a JSON object.");
         }

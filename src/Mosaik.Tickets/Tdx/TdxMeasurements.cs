@@ -9,29 +9,29 @@ namespace Mosaik.Tickets.Tdx;
 /// </summary>
 public sealed record TdxMeasurements
 {
-    internal const int Bytes = 48;
+    internal const int RegisterLength = 48;
 
     /// <summary>The MRTD register, which measures the initial image (the firmware) of the trust domain.</summary>
-    public string? Mrtd { get; init => field = Checked(value, nameof(Mrtd)); }
+    public string? Mrtd { get; init => field = ValidateRegister(value, nameof(Mrtd)); }
 
     /// <summary>The RTMR0 register, which usually measures the firmware configuration.</summary>
-    public string? Rtmr0 { get; init => field = Checked(value, nameof(Rtmr0)); }
+    public string? Rtmr0 { get; init => field = ValidateRegister(value, nameof(Rtmr0)); }
 
     /// <summary>The RTMR1 register, which usually measures the kernel.</summary>
-    public string? Rtmr1 { get; init => field = Checked(value, nameof(Rtmr1)); }
+    public string? Rtmr1 { get; init => field = ValidateRegister(value, nameof(Rtmr1)); }
 
     /// <summary>
     /// The RTMR2 register, which usually measures the kernel command line and the initial file system.
     /// </summary>
-    public string? Rtmr2 { get; init => field = Checked(value, nameof(Rtmr2)); }
+    public string? Rtmr2 { get; init => field = ValidateRegister(value, nameof(Rtmr2)); }
 
     /// <summary>The RTMR3 register, which holds measurements made by the application.</summary>
-    public string? Rtmr3 { get; init => field = Checked(value, nameof(Rtmr3)); }
+    public string? Rtmr3 { get; init => field = ValidateRegister(value, nameof(Rtmr3)); }
 
     internal UniqueId Signature => Registers.Aggregate(
         UniqueId.From("mosaik.tee.tdx.measurements-criteria.v1"),
         static (id, register) => id.Derive(
-            register.Value is { } value ? Convert.FromHexString(value) : Enumerable.Repeat(register.Filler, Bytes).ToArray()));
+            register.Value is { } value ? Convert.FromHexString(value) : Enumerable.Repeat(register.Filler, RegisterLength).ToArray()));
 
     /// <summary>The registers. If a register is not set, its filler byte is hashed into <see cref="Signature"/> in place of the value.</summary>
     private (string Name, string? Value, byte Filler)[] Registers =>
@@ -42,9 +42,9 @@ public sealed record TdxMeasurements
         .Where(static pair => pair.First.Value is not null && pair.First.Value != pair.Second.Value)
         .Select(static pair => $"{pair.Second.Name} {pair.Second.Value}").FirstOrDefault();
 
-    private static string? Checked(string? value, string property)
+    private static string? ValidateRegister(string? value, string property)
     {
-        OptionCheck.Require(value is null || (value.Length == 2 * Bytes && value.All(char.IsAsciiHexDigit)), property, "must be 96 hexadecimal digits");
+        OptionCheck.Require(value is null || (value.Length == 2 * RegisterLength && value.All(char.IsAsciiHexDigit)), property, "must be 96 hexadecimal digits");
         return value?.ToLowerInvariant();
     }
 }

@@ -9,26 +9,26 @@ namespace Mosaik.Tickets.Tdx;
 /// </summary>
 public sealed class TdxQuote
 {
-    private const int HeaderBytes = 48, BodyBytes = 584, Body15Bytes = 648, SignatureBytes = 64, KeyBytes = 64;
-    private const int AttributesAt = 120, MrtdAt = 136, RtmrAt = 328, ReportDataAt = 520;
+    private const int HeaderBytes = 48, BodyBytes = 584, Tdx15BodyBytes = 648, SignatureBytes = 64, KeyBytes = 64;
+    private const int AttributesOffset = 120, MrtdOffset = 136, RtmrOffset = 328, ReportDataOffset = 520;
     private const int EcdsaP256 = 2, TeeTdx = 0x81;
 
     private readonly ReadOnlyMemory<byte> _body;
 
-    private TdxQuote(byte[] bytes, int bodyAt, int bodyEnd, int certificationBytes)
+    private TdxQuote(byte[] bytes, int bodyOffset, int bodyEnd, int certificationBytes)
     {
         Bytes = bytes;
-        _body = Bytes[bodyAt..bodyEnd];
+        _body = Bytes[bodyOffset..bodyEnd];
         SignedBytes = Bytes[..bodyEnd];
-        var proof = Bytes[(bodyEnd + sizeof(uint))..];
-        Signature = proof[..SignatureBytes];
-        AttestationKey = proof.Slice(SignatureBytes, KeyBytes);
-        CertificationType = BinaryPrimitives.ReadUInt16LittleEndian(proof.Span[(SignatureBytes + KeyBytes)..]);
-        Certification = proof.Slice(SignatureBytes + KeyBytes + 6, certificationBytes);
-        Measurements = new TdxMeasurements { Mrtd = Register(MrtdAt), Rtmr0 = Rtmr(0), Rtmr1 = Rtmr(1), Rtmr2 = Rtmr(2), Rtmr3 = Rtmr(3) };
+        var signatureData = Bytes[(bodyEnd + sizeof(uint))..];
+        Signature = signatureData[..SignatureBytes];
+        AttestationKey = signatureData.Slice(SignatureBytes, KeyBytes);
+        CertificationType = BinaryPrimitives.ReadUInt16LittleEndian(signatureData.Span[(SignatureBytes + KeyBytes)..]);
+        Certification = signatureData.Slice(SignatureBytes + KeyBytes + 6, certificationBytes);
+        Measurements = new TdxMeasurements { Mrtd = ReadRegister(MrtdOffset), Rtmr0 = ReadRtmr(0), Rtmr1 = ReadRtmr(1), Rtmr2 = ReadRtmr(2), Rtmr3 = ReadRtmr(3) };
 
-        string Rtmr(int index) => Register(RtmrAt + (index * TdxMeasurements.Bytes));
-        string Register(int at) => Convert.ToHexStringLower(_body.Span.Slice(at, TdxMeasurements.Bytes));
+        string ReadRtmr(int index) => ReadRegister(RtmrOffset + (index * TdxMeasurements.RegisterLength));
+        string ReadRegister(int offset) => Convert.ToHexStringLower(_body.Span.Slice(offset, TdxMeasurements.RegisterLength));
     }
 
     /// <summary>The complete quote, to pass to a verification library.</summary>
@@ -41,10 +41,10 @@ public sealed class TdxQuote
     public TdxMeasurements Measurements { get; }
 
     /// <summary>The 64 bytes of report data that the trust domain supplied when it requested the quote.</summary>
-    public ReadOnlyMemory<byte> ReportData => _body.Slice(ReportDataAt, 64);
+    public ReadOnlyMemory<byte> ReportData => _body.Slice(ReportDataOffset, 64);
 
     /// <summary>Whether the trust domain has a debug attribute that lets its host inspect or modify it.</summary>
-    public bool IsDebug => _body.Span[AttributesAt] != 0;
+    public bool IsDebug => _body.Span[AttributesOffset] != 0;
 
     /// <summary>The bytes that <see cref="Signature"/> covers: the header and the body.</summary>
     public ReadOnlyMemory<byte> SignedBytes { get; }
@@ -73,29 +73,29 @@ public sealed class TdxQuote
     /// <returns>False if the bytes are not a supported quote or are truncated.</returns>
     public static bool TryParse(ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out TdxQuote? quote)
     {
-        const int fixedProof = SignatureBytes + KeyBytes + 6;
+        const int minSignatureDataBytes = SignatureBytes + KeyBytes + 6;
         quote = null;
         if (bytes.Length < HeaderBytes + 6 || ReadUInt16(bytes, 2) != EcdsaP256 || ReadUInt32(bytes, 4) != TeeTdx)
             return false;
-        var (bodyAt, bodyBytes) = (ReadUInt16(bytes, 0), ReadUInt16(bytes, HeaderBytes), ReadUInt32(bytes, HeaderBytes + 2)) switch
+        var (bodyOffset, bodyBytes) = (ReadUInt16(bytes, 0), ReadUInt16(bytes, HeaderBytes), ReadUInt32(bytes, HeaderBytes + 2)) switch
         {
             (4, _, _) => (HeaderBytes, BodyBytes),
             (5, 2, BodyBytes) => (HeaderBytes + 6, BodyBytes),
-            (5, 3, Body15Bytes) => (HeaderBytes + 6, Body15Bytes),
+            (5, 3, Tdx15BodyBytes) => (HeaderBytes + 6, Tdx15BodyBytes),
             _ => (0, 0),
         };
-        var bodyEnd = bodyAt + bodyBytes;
-        var proofAt = bodyEnd + sizeof(uint);
-        if (bodyBytes == 0 || bytes.Length < proofAt + fixedProof)
+        var bodyEnd = bodyOffset + bodyBytes;
+        var signatureDataOffset = bodyEnd + sizeof(uint);
+        if (bodyBytes == 0 || bytes.Length < signatureDataOffset + minSignatureDataBytes)
             return false;
-        var (proofBytes, certificationBytes) = (ReadUInt32(bytes, bodyEnd), ReadUInt32(bytes, proofAt + fixedProof - sizeof(uint)));
-        if (proofBytes > bytes.Length - proofAt || certificationBytes > proofBytes - fixedProof)
+        var (signatureDataBytes, certificationBytes) = (ReadUInt32(bytes, bodyEnd), ReadUInt32(bytes, signatureDataOffset + minSignatureDataBytes - sizeof(uint)));
+        if (signatureDataBytes > bytes.Length - signatureDataOffset || certificationBytes > signatureDataBytes - minSignatureDataBytes)
             return false;
-        quote = new TdxQuote(bytes.ToArray(), bodyAt, bodyEnd, (int)certificationBytes);
+        quote = new TdxQuote(bytes.ToArray(), bodyOffset, bodyEnd, (int)certificationBytes);
         return true;
     }
 
-    private static int ReadUInt16(ReadOnlySpan<byte> bytes, int at) => BinaryPrimitives.ReadUInt16LittleEndian(bytes[at..]);
+    private static int ReadUInt16(ReadOnlySpan<byte> bytes, int offset) => BinaryPrimitives.ReadUInt16LittleEndian(bytes[offset..]);
 
-    private static long ReadUInt32(ReadOnlySpan<byte> bytes, int at) => BinaryPrimitives.ReadUInt32LittleEndian(bytes[at..]);
+    private static long ReadUInt32(ReadOnlySpan<byte> bytes, int offset) => BinaryPrimitives.ReadUInt32LittleEndian(bytes[offset..]);
 }

@@ -67,8 +67,8 @@ public sealed class TdxTicket
         writer.WriteString(FormatTime(binding.StartedAt));
         writer.WriteString(FormatTime(now));
         writer.WriteVariant(expiration.Time is null ? 0u : 1u);
-        if (expiration.Time is { } end)
-            writer.WriteString(FormatTime(end));
+        if (expiration.Time is { } expiresAt)
+            writer.WriteString(FormatTime(expiresAt));
         using var compressor = new Compressor(CompressionLevel);
         return new Ticket(Class, compressor.Wrap(writer.Written));
     }
@@ -82,32 +82,32 @@ public sealed class TdxTicket
     public static bool TryParse(ReadOnlySpan<byte> data, [NotNullWhen(true)] out TdxTicket? ticket)
     {
         ticket = null;
-        var unpacked = new byte[MaxBytes];
+        var decompressedData = new byte[MaxBytes];
         int length;
         try
         {
             using var decompressor = new Decompressor();
-            length = decompressor.Unwrap(data, unpacked);
+            length = decompressor.Unwrap(data, decompressedData);
         }
         catch (ZstdException)
         {
             return false;
         }
 
-        var reader = new PostcardReader(unpacked.AsSpan(0, length));
-        DateTimeOffset end = default;
+        var reader = new PostcardReader(decompressedData.AsSpan(0, length));
+        DateTimeOffset expiresAt = default;
         if (!reader.TryReadBytes(out var bytes) || !TdxQuote.TryParse(bytes, out var quote)
             || !reader.TryReadRaw(PeerId.Length, out var id) || !PeerId.TryFromRaw(id, out var peer)
             || !reader.TryReadRaw(UniqueId.Length, out var network)
-            || !reader.TryReadTimestamp(out var started) || !reader.TryReadTimestamp(out var quoted)
-            || !reader.TryReadVariant(2, out var expirationVariant) || (expirationVariant == 1 && !reader.TryReadTimestamp(out end)))
+            || !reader.TryReadTimestamp(out var startedAt) || !reader.TryReadTimestamp(out var quotedAt)
+            || !reader.TryReadVariant(2, out var expirationVariant) || (expirationVariant == 1 && !reader.TryReadTimestamp(out expiresAt)))
             return false;
 
         // Reject an expiration at Unix time 0. The digest uses 0 for "never expires", so both values would have the same digest.
-        if (expirationVariant == 1 && end.ToUnixTimeSeconds() == 0)
+        if (expirationVariant == 1 && expiresAt.ToUnixTimeSeconds() == 0)
             return false;
-        var expiration = expirationVariant == 1 ? Expiration.At(TruncateToSeconds(end)) : Expiration.Never;
-        var binding = new Binding(peer, NetworkId.FromRaw(network), TruncateToSeconds(started), TruncateToSeconds(quoted), expiration);
+        var expiration = expirationVariant == 1 ? Expiration.At(TruncateToSeconds(expiresAt)) : Expiration.Never;
+        var binding = new Binding(peer, NetworkId.FromRaw(network), TruncateToSeconds(startedAt), TruncateToSeconds(quotedAt), expiration);
         ticket = binding.MatchesReportData(quote) ? new TdxTicket(quote, binding) : null;
         return ticket is not null;
     }

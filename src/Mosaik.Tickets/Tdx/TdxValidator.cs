@@ -36,7 +36,7 @@ public sealed record TdxValidator : ITicketValidator
         get;
         init
         {
-            OptionCheck.NotNull(value, nameof(Baseline));
+            OptionCheck.RequireNotNull(value, nameof(Baseline));
             field = value;
         }
     } = new();
@@ -50,7 +50,7 @@ public sealed record TdxValidator : ITicketValidator
         get;
         init
         {
-            OptionCheck.NoNulls(value, nameof(Variants));
+            OptionCheck.RequireNoNulls(value, nameof(Variants));
             field = [.. value];
         }
     } = [];
@@ -83,14 +83,14 @@ public sealed record TdxValidator : ITicketValidator
 
     /// <inheritdoc/>
     public bool TryValidate(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration) =>
-        Check(ticket, peer, out expiration) is null;
+        GetRejectionReason(ticket, peer, out expiration) is null;
 
     /// <inheritdoc/>
-    public string? Explain(ReadOnlySpan<byte> ticket, PeerEntry peer) => Check(ticket, peer, out _);
+    public string? Explain(ReadOnlySpan<byte> ticket, PeerEntry peer) => GetRejectionReason(ticket, peer, out _);
 
     private static string FormatInvariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
-    private string? Check(ReadOnlySpan<byte> data, PeerEntry peer, out Expiration expiration)
+    private string? GetRejectionReason(ReadOnlySpan<byte> data, PeerEntry peer, out Expiration expiration)
     {
         ArgumentNullException.ThrowIfNull(peer);
         expiration = default;
@@ -101,13 +101,13 @@ public sealed record TdxValidator : ITicketValidator
             return "was issued for a different node or network";
         if (quote.IsDebug)
             return "comes from a trust domain in debug mode, which its host can inspect";
-        if (Baseline.FindMismatch(quote.Measurements) is { } difference)
-            return $"has {difference}, but a different value is required";
+        if (Baseline.FindMismatch(quote.Measurements) is { } mismatch)
+            return $"has {mismatch}, but a different value is required";
         if (Variants.Count > 0 && Variants.All(variant => variant.FindMismatch(quote.Measurements) is not null))
             return "has measurements that match none of the allowed variants";
         if (ticket.QuotedAt < NotBefore || (MaxAge is not null && (ticket.QuotedAt > now || now - ticket.QuotedAt > MaxAge)))
             return FormatInvariant($"was quoted at {ticket.QuotedAt:u}, which violates NotBefore or MaxAge (this node's time is {now:u})");
-        if (MaxLifetime is not null && (ticket.Expiration.Time is not { } end || end - ticket.QuotedAt > MaxLifetime))
+        if (MaxLifetime is not null && (ticket.Expiration.Time is not { } expiresAt || expiresAt - ticket.QuotedAt > MaxLifetime))
             return FormatInvariant($"exceeds the maximum lifetime of {MaxLifetime}");
         if (ticket.Expiration.IsExpired(now))
             return FormatInvariant($"expired at {ticket.Expiration.Time:u} (this node's time is {now:u})");

@@ -8,15 +8,15 @@ internal sealed class NodeScheduler : TaskScheduler
 {
     public static NodeScheduler Instance { get; } = new();
 
-    protected override void QueueTask(Task task) => new Work(task).Queue();
+    protected override void QueueTask(Task task) => new TaskWorkItem(task).Queue();
 
     protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
 
     protected override IEnumerable<Task>? GetScheduledTasks() => null;
 
-    private sealed class Work(Task task) : IPoolWork
+    private sealed class TaskWorkItem(Task task) : IChainableContinuation
     {
-        public void Queue() => new NodeWorkItem().Post(this, preferLocal: true);
+        public void Queue() => new NodeWorkSlot().Post(this, preferLocal: true);
 
         public void Execute() => ContinuationChain.Run(this);
 

@@ -8,7 +8,7 @@ internal sealed class NodeTimer : ITimer, IThreadPoolWorkItem
 {
     private readonly TimerCallback _callback;
     private readonly object? _state;
-    private readonly NodeWorkItem _item = new();
+    private readonly NodeWorkSlot _slot = new();
     private readonly TimerThread.Entry _entry; // also serves as the lock for the fields below
     private TimeSpan _period;
     private volatile bool _isDisposed;
@@ -62,10 +62,10 @@ internal sealed class NodeTimer : ITimer, IThreadPoolWorkItem
     {
         lock (_entry)
         {
-            if (_period > TimeSpan.Zero && !_isDisposed && _entry.Index < 0)
+            if (_period > TimeSpan.Zero && !_isDisposed && _entry.HeapIndex < 0)
                 TimerThread.Schedule(_entry, _period);
         }
 
-        _item.Post(this, preferLocal: false);
+        _slot.Post(this, preferLocal: false);
     }
 }

@@ -93,11 +93,11 @@ internal static class StandbyThread
         IThreadPoolWorkItem? item = null;
         lock (WorkItems)
         {
-            for (var isNeeded = true; ActiveThread == Thread.CurrentThread && !WorkItems.TryDequeue(out item);)
+            for (var wasSignaled = true; ActiveThread == Thread.CurrentThread && !WorkItems.TryDequeue(out item);)
             {
                 IsBusy = false;
-                if (isNeeded)
-                    isNeeded = Monitor.Wait(WorkItems, IdleTimeout);
+                if (wasSignaled)
+                    wasSignaled = Monitor.Wait(WorkItems, IdleTimeout);
                 else
                     ActiveThread = null;
             }

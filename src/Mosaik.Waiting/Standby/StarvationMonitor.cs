@@ -7,7 +7,7 @@ namespace Mosaik.Waiting;
 /// until the pool recovers.
 /// </summary>
 /// <remarks>
-/// Each work item is queued to the pool in a reusable slot (<see cref="NodeWorkItem"/>). The monitor checks at a fixed interval how long
+/// Each work item is queued to the pool in a reusable slot (<see cref="NodeWorkSlot"/>). The monitor checks at a fixed interval how long
 /// these slots have been waiting. The checks run on the <see cref="TimerThread"/> and stop when there is nothing to watch.
 /// </remarks>
 internal static class StarvationMonitor
@@ -27,21 +27,21 @@ internal static class StarvationMonitor
     /// </summary>
     private const int ChecksUntilReport = 200;
 
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(25);
-    private static readonly ConcurrentQueue<NodeWorkItem> NewSlots = new();
-    private static readonly List<NodeWorkItem> WatchedSlots = [];
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(25);
+    private static readonly ConcurrentQueue<NodeWorkSlot> NewSlots = new();
+    private static readonly List<NodeWorkSlot> WatchedSlots = [];
     private static readonly TimerThread.Entry NextCheck = new(Check);
     private static int IsRunning;
     private static int StarvedChecksLeft;
-    private static long CompletedByPool;
+    private static long LastCompletedCount;
     private static bool IsProbeQueued;
-    private static int ProbeChecks;
+    private static int ChecksSinceProbe;
 
     /// <summary>Raised on the standby thread when a work item has been in the thread pool's queue for <see cref="StallTime"/>.</summary>
     public static event EventHandler? Stalled;
 
     /// <summary>How long a work item must stay in the thread pool's queue before <see cref="Stalled"/> is raised.</summary>
-    public static TimeSpan StallTime => Interval * ChecksUntilReport;
+    public static TimeSpan StallTime => CheckInterval * ChecksUntilReport;
 
     /// <summary>Whether the thread pool is considered starved, in which case internal work goes directly to the standby thread.</summary>
     public static bool IsStarved => Volatile.Read(ref StarvedChecksLeft) > 0;
@@ -49,9 +49,9 @@ internal static class StarvationMonitor
     /// <summary>
     /// Starts watching a slot that was queued to the pool. The slot is watched until a check finds that its work has been taken.
     /// </summary>
-    public static void Watch(NodeWorkItem item)
+    public static void Watch(NodeWorkSlot slot)
     {
-        NewSlots.Enqueue(item);
+        NewSlots.Enqueue(slot);
         EnsureRunning();
     }
 
@@ -59,14 +59,14 @@ internal static class StarvationMonitor
     public static void EnsureRunning()
     {
         if (Interlocked.CompareExchange(ref IsRunning, 1, 0) == 0)
-            TimerThread.Schedule(NextCheck, Interval);
+            TimerThread.Schedule(NextCheck, CheckInterval);
     }
 
     private static void Check()
     {
-        var completed = ThreadPool.CompletedWorkItemCount;
-        var isStuck = completed == CompletedByPool;
-        CompletedByPool = completed;
+        var completedCount = ThreadPool.CompletedWorkItemCount;
+        var isStuck = completedCount == LastCompletedCount;
+        LastCompletedCount = completedCount;
         if (CheckSlots() >= (isStuck ? 1 : MaxWaitChecksOnBusyPool))
             Volatile.Write(ref StarvedChecksLeft, ChecksUntilRecovery);
         else if (IsStarved && !(isStuck && ThreadPool.PendingWorkItemCount > 0))
@@ -89,12 +89,12 @@ internal static class StarvationMonitor
     {
         if (Volatile.Read(ref IsProbeQueued))
         {
-            if (++ProbeChecks == ChecksUntilReport)
+            if (++ChecksSinceProbe == ChecksUntilReport)
                 StandbyThread.Enqueue(new StallNotification());
         }
         else if (IsStarved)
         {
-            (ProbeChecks, IsProbeQueued) = (0, true);
+            (ChecksSinceProbe, IsProbeQueued) = (0, true);
             ThreadPool.UnsafeQueueUserWorkItem(static _ => Volatile.Write(ref IsProbeQueued, false), null);
         }
     }
@@ -102,17 +102,17 @@ internal static class StarvationMonitor
     /// <summary>Stops watching empty slots, and returns the longest wait of the remaining slots, in check intervals.</summary>
     private static int CheckSlots()
     {
-        for (var count = NewSlots.Count; count > 0 && NewSlots.TryDequeue(out var item); count--)
-            WatchedSlots.Add(item);
-        var (kept, oldest) = (0, 0);
+        for (var count = NewSlots.Count; count > 0 && NewSlots.TryDequeue(out var slot); count--)
+            WatchedSlots.Add(slot);
+        var (retainedCount, longestWait) = (0, 0);
         for (var i = 0; i < WatchedSlots.Count; i++)
         {
             if (WatchedSlots[i].CheckWaitTime() is { } checks)
-                (WatchedSlots[kept++], oldest) = (WatchedSlots[i], Math.Max(oldest, checks));
+                (WatchedSlots[retainedCount++], longestWait) = (WatchedSlots[i], Math.Max(longestWait, checks));
         }
 
-        WatchedSlots.RemoveRange(kept, WatchedSlots.Count - kept);
-        return oldest;
+        WatchedSlots.RemoveRange(retainedCount, WatchedSlots.Count - retainedCount);
+        return longestWait;
     }
 
     /// <summary>

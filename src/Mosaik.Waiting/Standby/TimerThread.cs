@@ -20,25 +20,25 @@ internal static class TimerThread
     public static void Schedule(Entry entry, TimeSpan delay)
     {
         var now = Now;
-        var due = delay < TimeSpan.MaxValue - now ? now + delay : TimeSpan.MaxValue;
+        var dueTime = delay < TimeSpan.MaxValue - now ? now + delay : TimeSpan.MaxValue;
         lock (Heap)
         {
-            if (entry.Index < 0)
+            if (entry.HeapIndex < 0)
             {
-                entry.Index = Heap.Count;
+                entry.HeapIndex = Heap.Count;
                 Heap.Add(entry);
             }
 
-            entry.Due = due;
-            Place(entry, entry.Index);
+            entry.DueTime = dueTime;
+            InsertAndSift(entry, entry.HeapIndex);
             if (!IsStarted)
             {
                 new Thread(Run) { IsBackground = true, Name = "Mosaik timers" }.UnsafeStart();
                 IsStarted = true;
             }
-            else if (due < NextWakeUp)
+            else if (dueTime < NextWakeUp)
             {
-                NextWakeUp = due;
+                NextWakeUp = dueTime;
                 Monitor.Pulse(Heap);
             }
         }
@@ -48,13 +48,13 @@ internal static class TimerThread
     {
         lock (Heap)
         {
-            if (entry.Index < 0)
+            if (entry.HeapIndex < 0)
                 return;
             var last = Heap[^1];
             Heap.RemoveAt(Heap.Count - 1);
             if (last != entry)
-                Place(last, entry.Index);
-            entry.Index = -1;
+                InsertAndSift(last, entry.HeapIndex);
+            entry.HeapIndex = -1;
         }
     }
 
@@ -70,11 +70,11 @@ internal static class TimerThread
     {
         lock (Heap)
         {
-            for (var now = Now; Heap.Count == 0 || Heap[0].Due > now; now = Now)
+            for (var now = Now; Heap.Count == 0 || Heap[0].DueTime > now; now = Now)
             {
                 // Keep the planned wake-up time even if its entry was cancelled. Schedule wakes this thread only for an earlier due time,
                 // so repeatedly setting and cancelling timeouts causes no extra wake-ups.
-                var next = Heap.Count > 0 && Heap[0].Due - now < MaxSleep ? Heap[0].Due : now + MaxSleep;
+                var next = Heap.Count > 0 && Heap[0].DueTime - now < MaxSleep ? Heap[0].DueTime : now + MaxSleep;
                 NextWakeUp = NextWakeUp > now && NextWakeUp < next ? NextWakeUp : next;
                 Monitor.Wait(Heap, (int)Math.Ceiling((NextWakeUp - now).TotalMilliseconds));
             }
@@ -86,36 +86,36 @@ internal static class TimerThread
     }
 
     /// <summary>Inserts an entry at a vacant heap index, and sifts the entry up or down to restore the heap order.</summary>
-    private static void Place(Entry entry, int index)
+    private static void InsertAndSift(Entry entry, int index)
     {
-        while (index > 0 && Heap[(index - 1) / 2].Due > entry.Due)
+        while (index > 0 && Heap[(index - 1) / 2].DueTime > entry.DueTime)
             index = Move((index - 1) / 2, index);
         for (var child = (2 * index) + 1; child < Heap.Count; child = (2 * index) + 1)
         {
-            if (child + 1 < Heap.Count && Heap[child + 1].Due < Heap[child].Due)
+            if (child + 1 < Heap.Count && Heap[child + 1].DueTime < Heap[child].DueTime)
                 child++;
-            if (Heap[child].Due >= entry.Due)
+            if (Heap[child].DueTime >= entry.DueTime)
                 break;
             index = Move(child, index);
         }
 
-        (Heap[index], entry.Index) = (entry, index);
+        (Heap[index], entry.HeapIndex) = (entry, index);
 
         static int Move(int from, int to)
         {
-            (Heap[to] = Heap[from]).Index = to;
+            (Heap[to] = Heap[from]).HeapIndex = to;
             return from;
         }
     }
 
     /// <summary>An action that can be scheduled.</summary>
-    /// <param name="fire">Runs on the timer thread, so it must not block or throw.</param>
-    public sealed class Entry(Action fire)
+    /// <param name="callback">Runs on the timer thread, so it must not block or throw.</param>
+    public sealed class Entry(Action callback)
     {
-        public TimeSpan Due { get; set; }
+        public TimeSpan DueTime { get; set; }
 
-        public int Index { get; set; } = -1;
+        public int HeapIndex { get; set; } = -1;
 
-        public void Fire() => fire();
+        public void Fire() => callback();
     }
 }

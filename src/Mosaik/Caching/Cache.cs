@@ -31,17 +31,17 @@ namespace Mosaik.Collections;
 public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     where TKey : notnull
 {
-    private const int StackBuffer = 256;
+    private const int StackBufferSize = 256;
 
     private readonly NetworkCollections _collections;
     private readonly CacheDriver _driver;
     private readonly TimeSpan _lifetime;
-    private readonly PostcardConverter<TKey> _keys = ValueForm<TKey>.Instance.Converter;
-    private readonly ValueCodec<TValue> _values;
+    private readonly PostcardConverter<TKey> _keyConverter = CanonicalCodec<TKey>.Instance.Converter;
+    private readonly ValueCodec<TValue> _valueCodec;
     private int _disposed;
 
     internal Cache(NetworkCollections collections, CacheDriver driver, TimeSpan lifetime) =>
-        (_collections, _driver, _lifetime, _values) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Values); // type checked on opening
+        (_collections, _driver, _lifetime, _valueCodec) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Values); // type checked on opening
 
     /// <summary>Gets the name of the cache.</summary>
     public string Name => _driver.Name;
@@ -60,7 +60,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// incomplete after a minute. The cache is usable before it is warm. In a rolling update, however, entries survive only if each new
     /// node is warm before the next old node stops.
     /// </summary>
-    public bool IsWarm => _driver.Warm.IsCompletedSuccessfully;
+    public bool IsWarm => _driver.WarmupCompletion.IsCompletedSuccessfully;
 
     /// <summary>Gets awaitable conditions of the cache, as in <c>await pages.When.Online()</c>.</summary>
     public CacheWhen When => field ??= new(_driver);
@@ -68,7 +68,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <summary>Waits until <see cref="IsWarm"/> is true.</summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="NetworkClosedException">The cache was closed, or the node is shutting down.</exception>
-    public ValueTask WaitUntilWarmAsync(CancellationToken cancellationToken = default) => _driver.Warm.WaitAsync(cancellationToken);
+    public ValueTask WaitUntilWarmAsync(CancellationToken cancellationToken = default) => _driver.WarmupCompletion.WaitAsync(cancellationToken);
 
     /// <summary>Gets the value of a key from this node's memory, without locking or asking other nodes.</summary>
     /// <param name="key">The key.</param>
@@ -78,8 +78,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         var bytes = Find(key);
         if (bytes is null)
-            _driver.Metrics.Missed();
-        value = bytes is null ? default : _values.Decode(bytes);
+            _driver.Metrics.RecordMiss();
+        value = bytes is null ? default : _valueCodec.Decode(bytes);
         return bytes is not null;
     }
 
@@ -96,7 +96,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <returns>The value, or no value if none of the responding nodes has one.</returns>
     /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public ValueTask<Optional<TValue>> GetAsync(TKey key, CancellationToken cancellationToken = default) =>
-        Find(key) is { } bytes ? new(new Optional<TValue>(_values.Decode(bytes))) : FetchAsync(key, cancellationToken);
+        Find(key) is { } bytes ? new(new Optional<TValue>(_valueCodec.Decode(bytes))) : FetchAsync(key, cancellationToken);
 
     /// <summary>
     /// Gets the value of a key, and computes it if no node has it. Only one caller among all connected nodes runs the
@@ -128,8 +128,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(make);
-        var expiry = ExpiryOf(lifetime, slidingLifetime);
-        return Find(key) is { } bytes ? new(_values.Decode(bytes)) : FetchOrComputeAsync(key, make, expiry, cancellationToken);
+        var expiry = CreateExpiry(lifetime, slidingLifetime);
+        return Find(key) is { } bytes ? new(_valueCodec.Decode(bytes)) : FetchOrComputeAsync(key, make, expiry, cancellationToken);
     }
 
     /// <summary>
@@ -149,7 +149,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public void Set(TKey key, TValue value, TimeSpan? lifetime = null, TimeSpan? slidingLifetime = null)
     {
-        var (expiry, bytes) = (ExpiryOf(lifetime, slidingLifetime), EncodeKey(key));
+        var (expiry, bytes) = (CreateExpiry(lifetime, slidingLifetime), EncodeKey(key));
         _driver.Write(bytes, EncodeValue(key, bytes, value), expiry);
     }
 
@@ -175,7 +175,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     public ValueTask SetAsync(
         TKey key, TValue value, TimeSpan? lifetime = null, TimeSpan? slidingLifetime = null, CancellationToken cancellationToken = default)
     {
-        var (expiry, bytes) = (ExpiryOf(lifetime, slidingLifetime), EncodeKey(key));
+        var (expiry, bytes) = (CreateExpiry(lifetime, slidingLifetime), EncodeKey(key));
         return _driver.WriteAsync(bytes, EncodeValue(key, bytes, value), expiry, cancellationToken);
     }
 
@@ -207,8 +207,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <returns>The keys and values, which are deserialized as the enumeration advances.</returns>
     public IEnumerable<KeyValuePair<TKey, TValue>> GetLocalEntries()
     {
-        RequireOpen();
-        return Decode(_driver.Entries());
+        ThrowIfDisposed();
+        return Decode(_driver.GetLiveEntries());
     }
 
     /// <summary>Closes this handle. Other handles to the same cache stay open.</summary>
@@ -216,7 +216,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// A task that completes when the handle is closed. The last handle first sends pending writes and leaves the
     /// cache.
     /// </returns>
-    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _disposed, 1) == 0 ? _collections.ReleaseAsync(_driver) : default;
+    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _disposed, 1) == 0 ? _collections.ReleaseHandleAsync(_driver) : default;
 
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
@@ -225,21 +225,21 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     internal bool IsOpenOn(PeerId peer) => _driver.IsOpenOn(peer);
 
     /// <summary>Enumerates the entries that this node had when the cache was closed. The values may be stale.</summary>
-    internal IEnumerable<KeyValuePair<TKey, TValue>> GetFinalEntries() => Decode(_driver.Entries(evenIfClosed: true));
+    internal IEnumerable<KeyValuePair<TKey, TValue>> GetFinalEntries() => Decode(_driver.GetLiveEntries(evenIfClosed: true));
 
     internal ValueTask RemoveByPrefixAsync(byte[] prefix, CancellationToken cancellationToken)
     {
-        RequireOpen();
+        ThrowIfDisposed();
         return _driver.RemoveByPrefixAsync(prefix, cancellationToken);
     }
 
     /// <summary>Returns a lower bound on the serialized size, so that oversized input can be rejected before it is serialized.</summary>
-    private static int MinBytesOf<T>(T part) => part switch { string text => text.Length, byte[] bytes => bytes.Length, _ => 0 };
+    private static int GetMinEncodedSize<T>(T keyOrValue) => keyOrValue switch { string text => text.Length, byte[] bytes => bytes.Length, _ => 0 };
 
-    private static TimeSpan ClampLifetime(TimeSpan time, string name) =>
-        time == Timeout.InfiniteTimeSpan || time > CacheSettings.Forever ? CacheSettings.Forever
-        : time > TimeSpan.Zero ? time
-        : throw new ArgumentOutOfRangeException(name, time, "The lifetime must be positive or infinite.");
+    private static TimeSpan ClampLifetime(TimeSpan lifetime, string paramName) =>
+        lifetime == Timeout.InfiniteTimeSpan || lifetime > CacheSettings.InfiniteLifetime ? CacheSettings.InfiniteLifetime
+        : lifetime > TimeSpan.Zero ? lifetime
+        : throw new ArgumentOutOfRangeException(paramName, lifetime, "The lifetime must be positive or infinite.");
 
     private IEnumerable<KeyValuePair<TKey, TValue>> Decode(IEnumerable<CacheEntry> entries)
     {
@@ -247,25 +247,25 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
         {
             // Keys from other nodes are not validated on arrival. Skip keys that cannot be decoded, because no local caller could look them
             // up.
-            if (_keys.TryDecode(entry.Key, out var key).IsSuccess)
-                yield return new(key!, _values.Decode(entry.Value)); // decoding succeeded
+            if (_keyConverter.TryDecode(entry.Key, out var key).IsSuccess)
+                yield return new(key!, _valueCodec.Decode(entry.Value)); // decoding succeeded
         }
     }
 
-    private Expiry ExpiryOf(TimeSpan? lifetime, TimeSpan? slidingLifetime) => new(
+    private Expiry CreateExpiry(TimeSpan? lifetime, TimeSpan? slidingLifetime) => new(
         ClampLifetime(lifetime ?? _lifetime, nameof(lifetime)),
         slidingLifetime is { } sliding ? ClampLifetime(sliding, nameof(slidingLifetime)) : TimeSpan.Zero);
 
     [SkipLocalsInit]
     private byte[]? Find(TKey key)
     {
-        Require(key);
+        ValidateKeyAndState(key);
         if (key is string { Length: > CacheSettings.MaxKeyBytes })
             return null;
-        var writer = new PostcardWriter(stackalloc byte[StackBuffer]);
+        var writer = new PostcardWriter(stackalloc byte[StackBufferSize]);
         try
         {
-            _keys.Write(ref writer, in key);
+            _keyConverter.Write(ref writer, in key);
             return _driver.Find(writer.Written);
         }
         finally
@@ -276,11 +276,11 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
 
     private async ValueTask<Optional<TValue>> FetchAsync(TKey key, CancellationToken cancellationToken)
     {
-        if (MinBytesOf(key) > CacheSettings.MaxKeyBytes)
+        if (GetMinEncodedSize(key) > CacheSettings.MaxKeyBytes)
             return default;
-        var bytes = _keys.Encode(in key);
+        var bytes = _keyConverter.Encode(in key);
         return bytes.Length <= CacheSettings.MaxKeyBytes && await _driver.FetchAsync(bytes, cancellationToken).ConfigureAwait(false) is { } value
-            ? new Optional<TValue>(_values.Decode(value))
+            ? new Optional<TValue>(_valueCodec.Decode(value))
             : default;
     }
 
@@ -293,27 +293,27 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
             async () => EncodeValue(key, bytes, await make(key, cancellationToken).ConfigureAwait(false)),
             expiry,
             cancellationToken).ConfigureAwait(false);
-        return _values.Decode(value);
+        return _valueCodec.Decode(value);
     }
 
     private byte[] EncodeKey(TKey key)
     {
-        Require(key);
-        return Encode(key, key, ValueForm<TKey>.Instance, static (form, k) => form.Encode(k), Math.Min(CacheSettings.MaxKeyBytes, _driver.MaxEntryBytes));
+        ValidateKeyAndState(key);
+        return Encode(key, key, CanonicalCodec<TKey>.Instance, static (codec, k) => codec.Encode(k), Math.Min(CacheSettings.MaxKeyBytes, _driver.MaxEntryBytes));
     }
 
     private byte[] EncodeValue(TKey key, byte[] keyBytes, TValue value) =>
-        Encode(key, value, _values, static (codec, v) => codec.Encode(v), _driver.MaxEntryBytes - keyBytes.Length);
+        Encode(key, value, _valueCodec, static (codec, v) => codec.Encode(v), _driver.MaxEntryBytes - keyBytes.Length);
 
-    private byte[] Encode<T, TCodec>(TKey key, T part, TCodec codec, Func<TCodec, T, byte[]> encode, int limit)
+    private byte[] Encode<T, TCodec>(TKey key, T keyOrValue, TCodec codec, Func<TCodec, T, byte[]> encode, int maxBytes)
     {
         try
         {
             // The lower bound holds only for postcard, because other formats may compress the value.
-            var isTooLarge = MinBytesOf(part) > limit && codec is not ValueCodec { Format.IsPostcard: false };
-            var bytes = isTooLarge ? null : encode(codec, part);
-            return bytes?.Length <= limit ? bytes : throw new InvalidDataException(
-                $"The serialized size is at least {bytes?.Length ?? MinBytesOf(part)} bytes, but the limit is {limit}. A cache entry may use a "
+            var isTooLarge = GetMinEncodedSize(keyOrValue) > maxBytes && codec is not ValueCodec { Format.IsPostcard: false };
+            var bytes = isTooLarge ? null : encode(codec, keyOrValue);
+            return bytes?.Length <= maxBytes ? bytes : throw new InvalidDataException(
+                $"The serialized size is at least {bytes?.Length ?? GetMinEncodedSize(keyOrValue)} bytes, but the limit is {maxBytes}. A cache entry may use a "
                     + "quarter of MaxBytes and at most 16 MiB, and its key at most 16 KiB.");
         }
         catch (Exception e) when (e is not OutOfMemoryException)
@@ -322,15 +322,15 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
         }
     }
 
-    private void Require(TKey key)
+    private void ValidateKeyAndState(TKey key)
     {
         if (key is null)
             throw new ArgumentNullException(nameof(key));
-        RequireOpen();
+        ThrowIfDisposed();
     }
 
     [SuppressMessage("Maintainability", "CA1513", Justification = "ThrowIf would report the generic type's name instead of the cache's name")]
-    private void RequireOpen()
+    private void ThrowIfDisposed()
     {
         if (_disposed != 0)
             throw new ObjectDisposedException($"Cache {Name}");

@@ -77,20 +77,20 @@ public sealed record CacheOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.AtLeast(MaxBytes, MinBytes);
+        OptionCheck.RequireAtLeast(MaxBytes, MinBytes);
         OptionCheck.Require(Lifetime > TimeSpan.Zero || Lifetime == Timeout.InfiniteTimeSpan, nameof(Lifetime),
             "must be positive or infinite");
-        OptionCheck.PositiveUpTo(1, ResponseTimeout);
-        OptionCheck.PositiveUpTo(1, FactoryTimeout);
+        OptionCheck.RequirePositiveUpTo(1, ResponseTimeout);
+        OptionCheck.RequirePositiveUpTo(1, FactoryTimeout);
         OptionCheck.Require(InvalidationSpread >= TimeSpan.Zero && InvalidationSpread <= TimeSpan.FromDays(1), nameof(InvalidationSpread), "must be from zero to one day");
-        OptionCheck.NoNulls(Tickets);
+        OptionCheck.RequireNoNulls(Tickets);
     }
 
     internal CacheSettings ToSettings() => new()
     {
         MaxBytes = MaxBytes,
-        ResponseTicks = CacheSettings.ToTimerTicks(ResponseTimeout),
-        FactoryTicks = CacheSettings.ToTimerTicks(FactoryTimeout),
+        ResponseTimeoutTicks = CacheSettings.ToTimerTicks(ResponseTimeout),
+        FactoryTimeoutTicks = CacheSettings.ToTimerTicks(FactoryTimeout),
         InvalidationSpread = InvalidationSpread,
     };
 }

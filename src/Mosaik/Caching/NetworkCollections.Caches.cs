@@ -48,21 +48,21 @@ public sealed partial class NetworkCollections
         ArgumentException.ThrowIfNullOrEmpty(name);
         options ??= new CacheOptions();
         options.Validate();
-        RequireKey<TKey>(nameof(TKey));
-        var values = ValuesOf<TValue>(StoreId.From(name), options.Format);
-        var channel = GetCacheChannel(name, NamesOf([typeof(TKey), typeof(TValue)], values));
+        ValidateKeyType<TKey>(nameof(TKey));
+        var valueCodec = CreateValueCodec<TValue>(StoreId.From(name), options.Format);
+        var channel = GetCacheChannel(name, GetTypeNames([typeof(TKey), typeof(TValue)], valueCodec));
         lock (_lock)
         {
             if (!_caches.TryGetValue(channel, out var driver))
             {
-                var mismatch = FindPostcardVariant(name, typeof(TKey), values, usesNodeFormat: options.Format is null);
-                driver = new CacheDriver(name, channel, options, ValueForm<TKey>.Instance.Converter, values, mismatch, _streams, _context, _logger);
+                var mismatch = FindPostcardVariant(name, typeof(TKey), valueCodec, usesNodeFormat: options.Format is null);
+                driver = new CacheDriver(name, channel, options, CanonicalCodec<TKey>.Instance.Converter, valueCodec, mismatch, _streams, _context, _logger);
                 _caches.Add(channel, driver);
             }
             else if (driver.Values.Type != typeof(TValue))
             {
                 throw new MosaikConfigurationException(
-                    typeof(TValue).DisplayName(), "has the same wire name as the type that the cache is already open with, but "
+                    typeof(TValue).GetDisplayName(), "has the same wire name as the type that the cache is already open with, but "
                         + "is a different type");
             }
             else if (!driver.Options.Tickets.Select(static t => t.Class).SequenceEqual(options.Tickets.Select(static t => t.Class)))
@@ -76,13 +76,13 @@ public sealed partial class NetworkCollections
         }
     }
 
-    internal ValueTask ReleaseAsync(CacheDriver driver)
+    internal ValueTask ReleaseHandleAsync(CacheDriver driver)
     {
         lock (_lock)
         {
             if (--driver.HandleCount > 0)
                 return default;
-            _caches.Remove(driver.Channel);
+            _caches.Remove(driver.ChannelName);
             return driver.DisposeAsync(); // disposal starts under the lock, so the channel is released before the cache can be reopened
         }
     }
@@ -90,14 +90,14 @@ public sealed partial class NetworkCollections
     private static string GetCacheChannel(string name, string[] typeNames) => $"cache/1/{name}/{string.Join('/', typeNames)}";
 
     /// <summary>Identifies the channel that a cache with another format has on nodes that use postcard.</summary>
-    private static FormatMismatch? FindPostcardVariant(string name, Type keyType, ValueCodec values, bool usesNodeFormat)
+    private static FormatMismatch? FindPostcardVariant(string name, Type keyType, ValueCodec valueCodec, bool usesNodeFormat)
     {
-        if (values.Format.IsPostcard)
+        if (valueCodec.Format.IsPostcard)
             return null;
         try
         {
-            var channel = GetCacheChannel(name, [WireNames.Of(keyType), WireNames.Of(values.Type)]);
-            return new FormatMismatch(NetworkStreams.BroadcastIdOf(channel), DatumFormat.Postcard.Name, values.Format.Name, usesNodeFormat);
+            var channel = GetCacheChannel(name, [WireNames.Of(keyType), WireNames.Of(valueCodec.Type)]);
+            return new FormatMismatch(NetworkStreams.GetBroadcastId(channel), DatumFormat.Postcard.Name, valueCodec.Format.Name, usesNodeFormat);
         }
         catch (NotSupportedException)
         {

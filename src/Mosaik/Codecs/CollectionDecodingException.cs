@@ -11,7 +11,7 @@ public sealed class CollectionDecodingException : MosaikException
 {
     internal CollectionDecodingException(StoreId store, object? key, Type type, DatumFormat format, Exception cause)
         : base(
-            $"The value{(key is null ? "" : $" at '{key}'")} in the collection {store:N} cannot be decoded as {type.DisplayName()} ({format.Name}): "
+            $"The value{(key is null ? "" : $" at '{key}'")} in the collection {store:N} cannot be decoded as {type.GetDisplayName()} ({format.Name}): "
             + $"{cause.Message} Another release probably wrote it. Read it with that release, or overwrite or remove it.",
             cause) =>
         (StoreId, Key) = (store, key);

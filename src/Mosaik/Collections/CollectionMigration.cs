@@ -25,7 +25,7 @@ namespace Mosaik.Collections;
 public sealed class CollectionMigration
 {
     /// <summary>The fix that error messages suggest when the source collection exists with different types or a different format.</summary>
-    internal const string SourceFix = "give the old type the members, the [WireName] and the Format of the previous release";
+    internal const string SourceMismatchHint = "give the old type the members, the [WireName] and the Format of the previous release";
 
     private CollectionMigration(StoreId source, Type itemType) => (Source, ItemType) = (source, itemType);
 
@@ -106,15 +106,15 @@ public sealed class CollectionMigration
         where TWriter : TReader
         where TReader : CollectionReader => new(source.StoreId, typeof(TItem))
         {
-            OpenSource = (collections, settings, isWriter) => source.Open(collections, isWriter, own =>
+            OpenSource = (collections, hostOptions, isWriter) => source.Open(collections, isWriter, definitionOptions =>
             {
-                var options = own ?? settings ?? new CollectionOptions();
+                var options = definitionOptions ?? hostOptions ?? new CollectionOptions();
                 return (configure?.Invoke(options) ?? options) with
                 {
                     AffectsReadiness = false,
                     AllowsEarlyReads = true,
                     AllowEmptyStart = false, // the migration must not copy from a newly created, empty source
-                    ConflictFix = SourceFix,
+                    ConflictFix = SourceMismatchHint,
                 };
             }),
             Convert = reader => convert((TReader)reader),

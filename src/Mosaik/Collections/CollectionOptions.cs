@@ -21,8 +21,8 @@ public sealed record CollectionOptions : ReplicationOptions
     {
     }
 
-    internal CollectionOptions(ReplicationOptions shared)
-        : base(shared)
+    internal CollectionOptions(ReplicationOptions baseOptions)
+        : base(baseOptions)
     {
     }
 
@@ -94,16 +94,16 @@ public sealed record CollectionOptions : ReplicationOptions
     public bool IgnoreLateWrites { get; init; }
 
     /// <summary>Settings for a custom state machine, such as a table's limits. Only tests and the simulation set them.</summary>
-    internal object? MachineSettings { get; init; }
+    internal object? StateMachineSettings { get; init; }
 
     /// <summary>The options for the <see cref="Migration"/>'s source collection, from the .NET host's configuration.</summary>
-    internal CollectionOptions? SourceSettings { get; init; }
+    internal CollectionOptions? MigrationSourceOptions { get; init; }
 
     /// <summary>Whether an integration reads the data from the local disk before the collection is online, regardless of the node's policy.</summary>
     internal bool AllowsEarlyReads { get; init; }
 
     /// <summary>Lets the simulation observe all changes that this member applies.</summary>
-    internal Protocol.Merging.IHistoryObserver? Observer { get; init; }
+    internal Protocol.Merging.IHistoryObserver? HistoryObserver { get; init; }
 
     /// <summary>
     /// Overrides the wire names of the key and value types. The CLI uses this to open an application's collection as raw bytes.
@@ -114,12 +114,12 @@ public sealed record CollectionOptions : ReplicationOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.NotNull(Sync);
+        OptionCheck.RequireNotNull(Sync);
         Sync.Validate();
-        ConsensusOptions.ValidateInherited(ElectionTimeout);
-        OptionCheck.AtLeast(MaxCommandBytes, 1);
+        ConsensusOptions.ValidateInheritedElectionTimeout(ElectionTimeout);
+        OptionCheck.RequireAtLeast(MaxCommandBytes, 1);
         OptionCheck.Require(Enum.IsDefined(PriorityOrder), nameof(PriorityOrder), "must be ByMembers or ByComparer");
-        OptionCheck.NotNegative(WriteTimeout);
+        OptionCheck.RequireNotNegative(WriteTimeout);
         OptionCheck.Require(WriteTimeout <= TimeSpan.FromDays(1), nameof(WriteTimeout), "must be at most one day");
     }
 }

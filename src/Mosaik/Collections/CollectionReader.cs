@@ -20,10 +20,10 @@ namespace Mosaik.Collections;
 /// <remarks>Handles are thread-safe. The node leaves the collection when its last handle is disposed.</remarks>
 public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 {
-    private readonly CollectionHandle _handle;
+    private readonly CollectionHandleContext _handle;
     private int _disposed;
 
-    private protected CollectionReader(CollectionHandle handle)
+    private protected CollectionReader(CollectionHandleContext handle)
     {
         _handle = handle;
         When = new CollectionWhen(Instance);
@@ -38,7 +38,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     public GroupId GroupId => Instance.Group.Id;
 
     /// <summary>Gets the revision that local reads currently see.</summary>
-    public Revision Revision => new(Instance.Published.Revision);
+    public Revision Revision => new(Instance.PublishedState.Revision);
 
     /// <summary>Gets the number of items. It is 0 until this node has received the collection's state.</summary>
     public int Count => State.Items.Count;
@@ -65,7 +65,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     internal bool IsAwaitingReplicas => Instance.Group.IsAwaitingReplicas;
 
     /// <summary>The instance that all handles of the collection on this node share.</summary>
-    internal CollectionInstance Shared => _handle.Instance;
+    internal CollectionInstance SharedInstance => _handle.Instance;
 
     private protected CollectionInstance Instance => _handle.Instance;
 
@@ -75,14 +75,14 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// </summary>
     private protected virtual bool HasCumulativeWrites => false;
 
-    private RetrySettings Retry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: HasCumulativeWrites);
+    private RetrySettings WriteRetry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: HasCumulativeWrites);
 
-    internal CollectionState State => Instance.Read();
+    internal CollectionState State => Instance.ReadState();
 
-    private protected DecodedValues Decoded => _handle.Collections.Decoded;
+    private protected DecodedValueCache DecodedCache => _handle.Collections.DecodedCache;
 
-    /// <inheritdoc cref="ReadBarrier.Rounds"/>
-    internal long CurrentReadRounds => Instance.Barrier.Rounds;
+    /// <inheritdoc cref="ReadBarrier.RoundCount"/>
+    internal long ReadBarrierRoundCount => Instance.Barrier.RoundCount;
 
     /// <summary>Returns the layout (schema) of the types that the other members use, or null if it is unknown. The CLI uses it.</summary>
     internal ValueTask<Postcard.Layouts.Layout?> GetPeerLayoutAsync() => Instance.Group.GetPeerLayoutAsync();
@@ -103,7 +103,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// The collection was closed or has failed, or the node is shutting down.
     /// </exception>
     public async ValueTask<Revision> CatchUpAsync(CancellationToken cancellationToken = default) =>
-        new((await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Revision);
+        new((await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Revision);
 
     /// <summary>Closes this handle. Other handles to the same collection stay open.</summary>
     /// <returns>
@@ -115,7 +115,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         GC.SuppressFinalize(this);
         if (Interlocked.Exchange(ref _disposed, 1) != 0)
             return;
-        Instance.CountWriter(_handle.Preference, -1);
+        Instance.AdjustWriterCount(_handle.Preference, -1);
         await _handle.Collections.Services.ReleaseAsync(Instance).ConfigureAwait(false);
     }
 
@@ -127,11 +127,11 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     }
 
     /// <summary>Returns the value codec. Do not call it for a set, which has only keys.</summary>
-    private protected ValueCodec<T> ValuesOf<T>() => (ValueCodec<T>)Instance.Values!; // a handle has the same value type as its instance
+    private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)Instance.Codec!; // a handle has the same value type as its instance
 
     /// <summary>Waits for and returns a state that contains every write acknowledged before the call.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private protected async ValueTask<CollectionState> CurrentStateAsync(CancellationToken cancellationToken)
+    private protected async ValueTask<CollectionState> GetCurrentStateAsync(CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
@@ -147,17 +147,17 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         ExecuteAsync(Encode(encode, arguments), arguments, cancellationToken);
 
     private protected ValueTask<Revision> SubmitAsync<TArguments, TValue>(
-        Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, TArguments arguments, CancellationToken cancellationToken) =>
-        ExecuteAsync(Encode(encode, values, arguments), arguments, cancellationToken);
+        Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
+        ExecuteAsync(Encode(encode, codec, arguments), arguments, cancellationToken);
 
     /// <summary>Submits a conditional write and returns whether it took effect.</summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
-        OutcomeOf(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));
+        GetOutcomeAsync(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));
 
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments, TValue>(
-        Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, TArguments arguments, CancellationToken cancellationToken) =>
-        OutcomeOf(ExecuteWithReplyAsync(Encode(encode, values, arguments), arguments, cancellationToken));
+        Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
+        GetOutcomeAsync(ExecuteWithReplyAsync(Encode(encode, codec, arguments), arguments, cancellationToken));
 
     /// <summary>Submits a batch as one write. An empty batch is not submitted.</summary>
     private protected ValueTask<Revision> SubmitManyAsync<T>(
@@ -169,8 +169,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     }
 
     private protected ValueTask<Revision> SubmitManyAsync<T, TValue>(
-        Func<IReadOnlyList<T>, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, IEnumerable<T> items, CancellationToken cancellationToken) =>
-        SubmitManyAsync(list => encode(list, values), items, cancellationToken);
+        Func<IReadOnlyList<T>, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, IEnumerable<T> items, CancellationToken cancellationToken) =>
+        SubmitManyAsync(list => encode(list, codec), items, cancellationToken);
 
     /// <summary>Yields the current state, and then the latest state after each change, paired with the previously yielded state.</summary>
     private protected async IAsyncEnumerable<(CollectionState? Before, CollectionState After)> WatchStatesAsync(
@@ -178,38 +178,38 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     {
         if (Instance.IsLoading)
             await When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
-        CollectionState? before = null;
+        CollectionState? previousState = null;
         while (true)
         {
-            var updated = When.Updated(); // created before the state is read, so that no update is missed
+            var nextUpdate = When.Updated(); // created before the state is read, so that no update is missed
             Instance.ThrowIfFailed();
             var isMigrating = Instance.IsMigrating; // read this first: a state that is read during a migration may be incomplete
-            var after = Instance.Published;
-            if (after == CollectionState.Unloaded)
+            var currentState = Instance.PublishedState;
+            if (currentState == CollectionState.Unloaded)
             {
                 // The state was unloaded to free memory. A table's change feed can resume from its checkpoint, so it releases the previous
                 // state as well. Other watches keep the previous state, because they report old values.
-                if (Instance.Custom is not null)
-                    yield return (before = null, after);
-                await updated.WaitAsync(cancellationToken).ConfigureAwait(false);
+                if (Instance.CustomStateMachine is not null)
+                    yield return (previousState = null, currentState);
+                await nextUpdate.WaitAsync(cancellationToken).ConfigureAwait(false);
                 continue;
             }
 
             if (isMigrating || Instance.BlockingSuspension is not null)
             {
                 // A watch pauses during a suspension or migration, and continues afterwards.
-                await GroupCondition.On(Instance.Group.When.Status, s => s.Suspension is null && !Instance.IsMigrating)
+                await GroupCondition.Create(Instance.Group.When.Status, s => s.Suspension is null && !Instance.IsMigrating)
                     .WaitAsync(cancellationToken).ConfigureAwait(false);
                 continue;
             }
 
-            if (before is null || !after.HasSameItemsAs(before))
+            if (previousState is null || !currentState.HasSameItemsAs(previousState))
             {
-                yield return (before, after);
-                before = after;
+                yield return (previousState, currentState);
+                previousState = currentState;
             }
 
-            await updated.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await nextUpdate.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -220,17 +220,17 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
     }
 
-    private long Reserve(byte[] command, int items) => Instance.Group.Quota.Reserve(
+    private long ReserveQuota(byte[] command, int items) => Instance.Group.Quota.Reserve(
         command.Length + ((long)items * CollectionCore.MaxItemOverhead),
         (Instance, command),
-        static write => write.Instance.CreateCore!().GrowthOf(write.command, write.Instance.Published)); // null only for a table, which does not use this method
+        static write => write.Instance.CreateCore!().EstimateGrowth(write.command, write.Instance.PublishedState)); // null only for a table, which does not use this method
 
-    private ValueTask<T> AfterMigrationAsync<TArguments, T>(
+    private ValueTask<T> SubmitAfterMigrationAsync<TArguments, T>(
         byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, RetrySettings retry, CancellationToken cancellationToken) =>
         Instance.Gate!.RunWhenOpenAsync(arguments, () => submit(command, command, retry, cancellationToken), retry.Timeout, cancellationToken); // set while migrating
 
     private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
-        Encode(static (given, encode) => encode(given), encode, arguments);
+        Encode(static (args, encode) => encode(args), encode, arguments);
 
     private byte[] Encode<TArguments, TState>(Func<TArguments, TState, byte[]> encode, TState state, TArguments arguments)
     {
@@ -238,7 +238,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         try
         {
             var command = encode(arguments, state);
-            CommandEncoder.RequireFits(command.Length, _handle.Options.MaxCommandBytes);
+            CommandEncoder.ThrowIfTooLarge(command.Length, _handle.Options.MaxCommandBytes);
             return command;
         }
         catch (Exception e) when (e is not OutOfMemoryException)
@@ -250,12 +250,12 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<Revision> ExecuteAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken, int items = 1)
     {
-        var reserved = Reserve(command, items);
+        var reservedBytes = ReserveQuota(command, items);
         try
         {
             var write = Instance.IsMigrating
-                ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, Retry, cancellationToken)
-                : Instance.Group.ExecuteEncodedAsync(command, command, Retry, cancellationToken);
+                ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, WriteRetry, cancellationToken)
+                : Instance.Group.ExecuteEncodedAsync(command, command, WriteRetry, cancellationToken);
             return new Revision((await write.ConfigureAwait(false)).Value);
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
@@ -264,7 +264,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
         finally
         {
-            Instance.Group.Quota.Release(reserved);
+            Instance.Group.Quota.Release(reservedBytes);
         }
     }
 
@@ -272,12 +272,12 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private async ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(
         byte[] command, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null)
     {
-        var reserved = Reserve(command, items: 1);
+        var reservedBytes = ReserveQuota(command, items: 1);
         try
         {
             var write = Instance.IsMigrating
-                ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, Retry with { Rebuild = rebuild }, cancellationToken)
-                : Instance.Group.ExecuteEncodedWithReplyAsync(command, command, Retry with { Rebuild = rebuild }, cancellationToken);
+                ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, WriteRetry with { Rebuild = rebuild }, cancellationToken)
+                : Instance.Group.ExecuteEncodedWithReplyAsync(command, command, WriteRetry with { Rebuild = rebuild }, cancellationToken);
             return await write.ConfigureAwait(false);
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
@@ -286,7 +286,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
         finally
         {
-            Instance.Group.Quota.Release(reserved);
+            Instance.Group.Quota.Release(reservedBytes);
         }
     }
 

@@ -8,23 +8,23 @@ namespace Mosaik.Collections;
 public sealed class CollectionWhen
 {
     private readonly CollectionInstance _instance;
-    private readonly GroupWhen _when;
+    private readonly GroupWhen _groupConditions;
 
-    internal CollectionWhen(CollectionInstance instance) => (_instance, _when) = (instance, instance.Group.When);
+    internal CollectionWhen(CollectionInstance instance) => (_instance, _groupConditions) = (instance, instance.Group.When);
 
     /// <summary>
     /// Returns a condition that is met while the collection accepts writes: this node is the leader, or has caught up
     /// with the leader, and the collection's migration, if it has one, is complete.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Online() => _instance.IsMigrating ? On(s => s.IsOnline && !_instance.IsMigrating) : new(_when.Online(), _instance.StoreId);
+    public CollectionCondition Online() => _instance.IsMigrating ? CreateCondition(s => s.IsOnline && !_instance.IsMigrating) : new(_groupConditions.Online(), _instance.StoreId);
 
     /// <summary>
     /// Returns a condition that is met while there is no leader or this node is catching up, and after the collection
     /// is closed.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Offline() => On(s => !s.IsOnline || _instance.IsMigrating);
+    public CollectionCondition Offline() => CreateCondition(s => !s.IsOnline || _instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met when the revision differs from the revision at the time of this call.
@@ -34,8 +34,8 @@ public sealed class CollectionWhen
     {
         // Compare references instead of revisions, because the state that is installed after a partition heals can have the same revision
         // as the old state. The condition is re-evaluated on each status update, and a new state is always published before that update.
-        var start = _instance.Published;
-        return On(_ => !ReferenceEquals(_instance.Published, start) && !_instance.IsMigrating);
+        var initialState = _instance.PublishedState;
+        return CreateCondition(_ => !ReferenceEquals(_instance.PublishedState, initialState) && !_instance.IsMigrating);
     }
 
     /// <summary>
@@ -45,14 +45,14 @@ public sealed class CollectionWhen
     /// <param name="revision">The revision that a write returned, on any node.</param>
     /// <returns>The condition.</returns>
     public CollectionCondition Reaches(Revision revision) =>
-        On(s => (_instance.Custom is null ? s.Committed.Index.Value : _instance.Published.Revision) >= revision.Value && !_instance.IsMigrating);
+        CreateCondition(s => (_instance.CustomStateMachine is null ? s.Committed.Index.Value : _instance.PublishedState.Revision) >= revision.Value && !_instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met while this node's tickets satisfy the collection's validators. It is always met
     /// if the collection requires no tickets.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Authorized() => new(_when.Authorized(), _instance.StoreId);
+    public CollectionCondition Authorized() => new(_groupConditions.Authorized(), _instance.StoreId);
 
-    private CollectionCondition On(Func<GroupStatus, bool> predicate) => new(GroupCondition.On(_when.Status, predicate), _instance.StoreId);
+    private CollectionCondition CreateCondition(Func<GroupStatus, bool> predicate) => new(GroupCondition.Create(_groupConditions.Status, predicate), _instance.StoreId);
 }

@@ -11,7 +11,7 @@ public sealed partial class Map<TKey, TValue>
 {
     private const int MaxConcurrentRemovals = 4096;
 
-    private readonly KeyUpdates<TKey> _updates;
+    private readonly KeyUpdateBatcher<TKey> _updateBatcher;
 
     /// <summary>
     /// Atomically computes a key's new value from its current value. If another write changes the key first, the update
@@ -48,8 +48,8 @@ public sealed partial class Map<TKey, TValue>
         ArgumentNullException.ThrowIfNull(update);
 
         // EncodeValue turns null into a removal.
-        var newValue = await _updates.UpdateAsync(key, old => EncodeValue(key, update(ValueOf(key, old))!, old), cancellationToken).ConfigureAwait(false);
-        return ValueOf(key, newValue)!; // null only if the callback returned null
+        var newValue = await _updateBatcher.UpdateAsync(key, oldBytes => EncodeValue(key, update(DecodeOrDefault(key, oldBytes))!, oldBytes), cancellationToken).ConfigureAwait(false);
+        return DecodeOrDefault(key, newValue)!; // null only if the callback returned null
     }
 
     /// <summary>
@@ -101,21 +101,21 @@ public sealed partial class Map<TKey, TValue>
     public async ValueTask<int> RemoveManyAsync(IEnumerable<KeyValuePair<TKey, TValue>> entries, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(entries);
-        var removed = 0;
+        var removedCount = 0;
         foreach (var batch in entries.Chunk(MaxConcurrentRemovals))
         {
             cancellationToken.ThrowIfCancellationRequested();
-            removed += (await Task.WhenAll(batch.Select(RemoveIfEqualAsync)).ConfigureAwait(false)).Count(static isRemoved => isRemoved);
+            removedCount += (await Task.WhenAll(batch.Select(RemoveIfEqualAsync)).ConfigureAwait(false)).Count(static isRemoved => isRemoved);
         }
 
-        return removed;
+        return removedCount;
 
         async Task<bool> RemoveIfEqualAsync(KeyValuePair<TKey, TValue> entry) =>
             (Optional<TValue>)entry.Value is { HasValue: true } expected
             && await TryCompareExchangeAsync(entry.Key, expected, default, cancellationToken).ConfigureAwait(false);
     }
 
-    private TValue? ValueOf(TKey key, byte[]? bytes) => bytes is null ? default : Codec.Decode(bytes, key);
+    private TValue? DecodeOrDefault(TKey key, byte[]? bytes) => bytes is null ? default : Codec.Decode(bytes, key);
 
     private async ValueTask<TValue> AddIfAbsentAsync(TKey key, TValue newValue, CancellationToken cancellationToken)
     {
@@ -123,20 +123,20 @@ public sealed partial class Map<TKey, TValue>
             throw new InvalidOperationException("The value factory returned null, which a map cannot store.");
         while (!await TryCompareExchangeAsync(key, default, value, cancellationToken).ConfigureAwait(false))
         {
-            if (TryGetValue(key, out var other))
-                return other;
+            if (TryGetValue(key, out var existingValue))
+                return existingValue;
         }
 
         return newValue;
     }
 
-    private byte[]? EncodeValue(TKey key, TValue value, byte[]? old)
+    private byte[]? EncodeValue(TKey key, TValue value, byte[]? oldBytes)
     {
         if (value is null && !typeof(TValue).IsValueType)
             return null;
         try
         {
-            return old is null ? Codec.Encode(value) : Codec.KeepUnknownMembers(old, Codec.Encode(value));
+            return oldBytes is null ? Codec.Encode(value) : Codec.PreserveUnknownMembers(oldBytes, Codec.Encode(value));
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
@@ -145,13 +145,13 @@ public sealed partial class Map<TKey, TValue>
     }
 
     /// <summary>Returns the stored bytes, because decoding and re-encoding a value may produce different bytes.</summary>
-    private byte[]? EncodedValueOf(TKey key) => StoredItems.TryFind(Instance.State.Items, key, out var item) ? item.Part(1).ToArray() : null;
+    private byte[]? FindEncodedValue(TKey key) => StoredItemReader.TryFind(Instance.State.Items, key, out var item) ? item.GetPart(1).ToArray() : null;
 
-    private ValueTask<bool> ExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? isWithdrawn)
+    private ValueTask<bool> CompareExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? isWithdrawn)
     {
         byte[] command = [];
         return SubmitConditionalAsync(
-            k => command = MapCommands<TKey, TValue>.Exchange(k, expected, replacement, Codec), key, CancellationToken.None,
-            isWithdrawn is null ? null : () => [isWithdrawn() ? MapCommands<TKey, TValue>.RemoveAll([]) : command]);
+            k => command = MapCommands<TKey, TValue>.EncodeCompareExchange(k, expected, replacement, Codec), key, CancellationToken.None,
+            isWithdrawn is null ? null : () => [isWithdrawn() ? MapCommands<TKey, TValue>.EncodeRemoveMany([]) : command]);
     }
 }

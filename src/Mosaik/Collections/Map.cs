@@ -18,8 +18,8 @@ namespace Mosaik.Collections;
 public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     where TKey : notnull
 {
-    internal Map(CollectionHandle handle)
-        : base(handle) => _updates = new KeyUpdates<TKey>(handle.Collections.Context, EncodedValueOf, ExchangeEncodedAsync);
+    internal Map(CollectionHandleContext handle)
+        : base(handle) => _updateBatcher = new KeyUpdateBatcher<TKey>(handle.Collections.Context, FindEncodedValue, CompareExchangeEncodedAsync);
 
     /// <summary>
     /// Sets the value of a key. The task completes when the write is committed and visible on this node.
@@ -39,7 +39,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// </exception>
     /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
     public ValueTask<Revision> SetAsync(TKey key, TValue value, CancellationToken cancellationToken = default) =>
-        SubmitAsync(MapCommands<TKey, TValue>.SetOne, Codec, KeyValuePair.Create(key, value), cancellationToken);
+        SubmitAsync(MapCommands<TKey, TValue>.EncodeSet, Codec, KeyValuePair.Create(key, value), cancellationToken);
 
     /// <summary>Sets the values of several keys in one atomic write.</summary>
     /// <param name="entries">The keys and their values. If a key occurs more than once, its last value wins.</param>
@@ -48,7 +48,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> SetManyAsync(
         IEnumerable<KeyValuePair<TKey, TValue>> entries, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(MapCommands<TKey, TValue>.SetAll, Codec, entries, cancellationToken);
+        SubmitManyAsync(MapCommands<TKey, TValue>.EncodeSetMany, Codec, entries, cancellationToken);
 
     /// <summary>Removes a key if it exists.</summary>
     /// <param name="key">The key.</param>
@@ -56,7 +56,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
-        SubmitAsync(MapCommands<TKey, TValue>.RemoveOne, key, cancellationToken);
+        SubmitAsync(MapCommands<TKey, TValue>.EncodeRemove, key, cancellationToken);
 
     /// <summary>
     /// Removes a key and returns whether it existed. If several callers remove the same key concurrently, only one gets
@@ -67,7 +67,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <returns>True if this call removed the key.</returns>
     /// <inheritdoc cref="TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryRemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
-        SubmitConditionalAsync(MapCommands<TKey, TValue>.RemoveOne, key, cancellationToken);
+        SubmitConditionalAsync(MapCommands<TKey, TValue>.EncodeRemove, key, cancellationToken);
 
     /// <summary>Removes several keys in one atomic write.</summary>
     /// <param name="keys">The keys to remove.</param>
@@ -75,7 +75,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveManyAsync(IEnumerable<TKey> keys, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(MapCommands<TKey, TValue>.RemoveAll, keys, cancellationToken);
+        SubmitManyAsync(MapCommands<TKey, TValue>.EncodeRemoveMany, keys, cancellationToken);
 
     /// <summary>Replaces the value of a key if it equals the expected value (compare-and-swap).</summary>
     /// <remarks>Use <see cref="TryCompareExchangeAsync"/> to find out whether the value matched.</remarks>
@@ -89,7 +89,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> CompareExchangeAsync(
         TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        RevisionOf(ExchangeAsync(key, expected, replacement, cancellationToken));
+        GetRevisionAsync(CompareExchangeCoreAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>
     /// Replaces the value of a key if it equals the expected value (compare-and-swap), and returns whether it did.
@@ -111,17 +111,17 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
     public ValueTask<bool> TryCompareExchangeAsync(
         TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        OutcomeOf(ExchangeAsync(key, expected, replacement, cancellationToken));
+        GetOutcomeAsync(CompareExchangeCoreAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>Removes all items.</summary>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
-        SubmitAsync(MapCommands<TKey, TValue>.ClearAll, default(Unit), cancellationToken);
+        SubmitAsync(MapCommands<TKey, TValue>.EncodeClear, default(Unit), cancellationToken);
 
-    private ValueTask<ReplyAt<bool>> ExchangeAsync(TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken) =>
-        ExchangeAsync(
-            (key, expected, replacement), expected, replacement, () => EncodedValueOf(key),
-            (old, bytes) => MapCommands<TKey, TValue>.Exchange(key, old, bytes, Codec), cancellationToken);
+    private ValueTask<ReplyAt<bool>> CompareExchangeCoreAsync(TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken) =>
+        RunCompareExchangeAsync(
+            (key, expected, replacement), expected, replacement, () => FindEncodedValue(key),
+            (expectedBytes, replacementBytes) => MapCommands<TKey, TValue>.EncodeCompareExchange(key, expectedBytes, replacementBytes, Codec), cancellationToken);
 }

@@ -17,8 +17,8 @@ namespace Mosaik.Collections;
 public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKey, TValue>
     where TKey : notnull
 {
-    internal MapReader(CollectionHandle handle)
-        : base(handle) => Codec = ValuesOf<TValue>();
+    internal MapReader(CollectionHandleContext handle)
+        : base(handle) => Codec = GetValueCodec<TValue>();
 
     private protected ValueCodec<TValue> Codec { get; }
 
@@ -33,7 +33,7 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
 
     /// <summary>Returns an immutable snapshot of this node's current state, with its revision.</summary>
     /// <returns>An immutable map.</returns>
-    public MapSnapshot<TKey, TValue> Snapshot() => ViewOf(State);
+    public MapSnapshot<TKey, TValue> Snapshot() => GetSnapshot(State);
 
     /// <inheritdoc/>
     public bool ContainsKey(TKey key) => Snapshot().ContainsKey(key);
@@ -51,8 +51,8 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     {
         if (key is null)
             throw new ArgumentNullException(nameof(key));
-        var state = await CurrentStateAsync(cancellationToken).ConfigureAwait(false);
-        return StoredItems.TryFind(state.Items, key, out var item) ? new Optional<TValue>(Codec.Decode(item.Part(1), key)) : default;
+        var state = await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false);
+        return StoredItemReader.TryFind(state.Items, key, out var item) ? new Optional<TValue>(Codec.Decode(item.GetPart(1), key)) : default;
     }
 
     /// <summary>
@@ -67,7 +67,7 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
         await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new MapUpdate<TKey, TValue>(
-                before is null ? null : ViewOf(before), ViewOf(after));
+                before is null ? null : GetSnapshot(before), GetSnapshot(after));
         }
     }
 
@@ -81,7 +81,7 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     /// The reports. The sequence can be enumerated only once, and ends when the collection is closed.
     /// </returns>
     public IAsyncEnumerable<MapDivergence<TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.Reports.ReadAsync((report, missed) => new MapDivergence<TKey, TValue>(report, missed, Codec), cancellationToken);
+        Instance.Merger.Reports.ReadAsync((report, missedCount) => new MapDivergence<TKey, TValue>(report, missedCount, Codec), cancellationToken);
 
     /// <summary>Enumerates a snapshot of the entries. Later writes do not affect the enumeration.</summary>
     /// <returns>The entries.</returns>
@@ -89,6 +89,6 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private MapSnapshot<TKey, TValue> ViewOf(CollectionState state) =>
-        state.View(Codec, static (s, values) => new MapSnapshot<TKey, TValue>(s, values));
+    private MapSnapshot<TKey, TValue> GetSnapshot(CollectionState state) =>
+        state.GetOrCreateView(Codec, static (s, codec) => new MapSnapshot<TKey, TValue>(s, codec));
 }

@@ -27,18 +27,18 @@ public sealed partial class NetworkCollections
             "needs a quorum, or both sides of a network partition would copy. Set Replicas first, to 1 for a single process");
         OptionCheck.Require(
             migration.ItemType == plan.ItemType, nameof(options.Migration),
-            $"returns items of type {migration.ItemType.DisplayName()}, but the collection {store:N} needs {plan.ItemType.DisplayName()}");
-        var source = migration.OpenSource(this, options.SourceSettings, isWriter);
+            $"returns items of type {migration.ItemType.GetDisplayName()}, but the collection {store:N} needs {plan.ItemType.GetDisplayName()}");
+        var source = migration.OpenSource(this, options.MigrationSourceOptions, isWriter);
         try
         {
-            var sourceId = source.Shared.Group.Definition.BaseId;
+            var sourceId = source.SharedInstance.Group.Definition.BaseId;
             OptionCheck.Require(
                 sourceId != baseId, nameof(options.Migration),
                 $"has the collection {store:N} itself as its source, because the names, wire names and formats are equal. Give the new collection a new name");
-            var name = StoreId.From($"{store.Name ?? $"{store:S}"}.migration-{Convert.ToHexStringLower(((UniqueId)baseId).Derive((UniqueId)sourceId).AsSpan()[..4])}");
+            var registerName = StoreId.From($"{store.Name ?? $"{store:S}"}.migration-{Convert.ToHexStringLower(((UniqueId)baseId).Derive((UniqueId)sourceId).AsSpan()[..4])}");
 
             // A backup of the target does not include the progress register, so a restore has to bootstrap the register.
-            var recordOptions = new CollectionOptions(options)
+            var registerOptions = new CollectionOptions(options)
             {
                 Format = DatumFormat.Postcard,
                 AffectsReadiness = false,
@@ -46,18 +46,18 @@ public sealed partial class NetworkCollections
                 AllowBootstrap = true,
                 AllowsEarlyReads = true,
             };
-            return new MigrationHandles(source, isWriter ? Register<string>(name, recordOptions) : RegisterReader<string>(name, recordOptions));
+            return new MigrationHandles(source, isWriter ? Register<string>(registerName, registerOptions) : RegisterReader<string>(registerName, registerOptions));
         }
         catch
         {
-            CloseUnused(source);
+            DisposeInBackground(source);
             throw;
         }
     }
 
-    private void CloseUnused(IAsyncDisposable? handles)
+    private void DisposeInBackground(IAsyncDisposable? handles)
     {
         if (handles is not null)
-            _context.Discovery.Driver.Start(() => handles.DisposeAsync().AsTask());
+            _context.Discovery.Driver.StartBackgroundTask(() => handles.DisposeAsync().AsTask());
     }
 }

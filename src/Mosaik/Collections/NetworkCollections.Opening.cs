@@ -154,84 +154,84 @@ public sealed partial class NetworkCollections
         where TPriority : notnull
         where TKey : notnull => new(OpenQueue<TPriority, TKey, TValue>(store, capacity, options, isWriter: false), capacity);
 
-    private Driver.CollectionHandle OpenMap<TKey, TValue>(StoreId store, CollectionOptions? options, bool isWriter)
+    private Driver.CollectionHandleContext OpenMap<TKey, TValue>(StoreId store, CollectionOptions? options, bool isWriter)
     {
-        RequireKey<TKey>(nameof(TKey));
-        var values = ValuesOf<TValue>(store, options?.Format);
+        ValidateKeyType<TKey>(nameof(TKey));
+        var valueCodec = CreateValueCodec<TValue>(store, options?.Format);
         return Open(
             CollectionKind.Map, store, options, isWriter,
-            () => new MapCore(ValueForm<TKey>.Instance, values.ComparedForm), [typeof(TKey), typeof(TValue)], values, [KeyRole<TKey>("key")],
-            MigrationPlan.Of<KeyValuePair<TKey, TValue>>(entry => MapCommands<TKey, TValue>.SetOne(entry, values), MapCommands<TKey, TValue>.ClearAll));
+            () => new MapCore(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer), [typeof(TKey), typeof(TValue)], valueCodec, [CreateKeyRole<TKey>("key")],
+            MigrationPlan.Create<KeyValuePair<TKey, TValue>>(entry => MapCommands<TKey, TValue>.EncodeSet(entry, valueCodec), MapCommands<TKey, TValue>.EncodeClear));
     }
 
-    private Driver.CollectionHandle OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter)
+    private Driver.CollectionHandleContext OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter)
     {
-        var values = ValuesOf<T>(store, options?.Format);
+        var valueCodec = CreateValueCodec<T>(store, options?.Format);
         return Open(
-            CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], values, [],
-            MigrationPlan.Of<T>(element => VecCommands<T>.Append(element, values), VecCommands<T>.ClearAll));
+            CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], valueCodec, [],
+            MigrationPlan.Create<T>(element => VecCommands<T>.EncodePushBack(element, valueCodec), VecCommands<T>.EncodeClear));
     }
 
-    private Driver.CollectionHandle OpenSet<T>(StoreId store, CollectionOptions? options, bool isWriter)
+    private Driver.CollectionHandleContext OpenSet<T>(StoreId store, CollectionOptions? options, bool isWriter)
     {
         OptionCheck.Require(
             options?.Format is null or { IsPostcard: true }, nameof(options.Format),
             "must not be set for a set: its elements are keys, which always use postcard. Use a map to store values in another format");
-        RequireKey<T>(nameof(T));
+        ValidateKeyType<T>(nameof(T));
         return Open(
-            CollectionKind.Set, store, options, isWriter, static () => new SetCore(ValueForm<T>.Instance), [typeof(T)], values: null, [KeyRole<T>("element")],
-            MigrationPlan.Of<T>(SetCommands<T>.AddOne, SetCommands<T>.ClearAll) with { IgnoresDuplicates = true });
+            CollectionKind.Set, store, options, isWriter, static () => new SetCore(CanonicalCodec<T>.Instance), [typeof(T)], valueCodec: null, [CreateKeyRole<T>("element")],
+            MigrationPlan.Create<T>(SetCommands<T>.EncodeAdd, SetCommands<T>.EncodeClear) with { IgnoresDuplicates = true });
     }
 
-    private Driver.CollectionHandle OpenRegister<T>(CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter)
+    private Driver.CollectionHandleContext OpenRegister<T>(CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter)
     {
-        var values = ValuesOf<T>(store, options?.Format);
+        var valueCodec = CreateValueCodec<T>(store, options?.Format);
         return Open(
-            kind, store, options, isWriter, () => new RegisterCore(values.ComparedForm), [typeof(T)], values, [],
-            MigrationPlan.Of<T>(value => RegisterCommands<T>.Put(value, values), RegisterCommands<T>.ClearValue));
+            kind, store, options, isWriter, () => new RegisterCore(valueCodec.ComparisonNormalizer), [typeof(T)], valueCodec, [],
+            MigrationPlan.Create<T>(value => RegisterCommands<T>.EncodeWrite(value, valueCodec), RegisterCommands<T>.EncodeClear));
     }
 
-    private Driver.CollectionHandle OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter)
+    private Driver.CollectionHandleContext OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter)
     {
-        var values = ValuesOf<T>(store, options?.Format);
+        var valueCodec = CreateValueCodec<T>(store, options?.Format);
         return Open(
-            CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], values, [],
-            MigrationPlan.Of<T>(value => OnceCommands<T>.Put(value, values), clear: null));
+            CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], valueCodec, [],
+            MigrationPlan.Create<T>(value => OnceCommands<T>.EncodeWrite(value, valueCodec), encodeClear: null));
     }
 
-    private Driver.CollectionHandle OpenQueue<TPriority, TKey, TValue>(
+    private Driver.CollectionHandleContext OpenQueue<TPriority, TKey, TValue>(
         StoreId store, ulong capacity, CollectionOptions? options, bool isWriter)
     {
         if (capacity == 0)
-            Driver.CollectionsLog.NoCapacity(_logger, store);
-        RequireKey<TKey>(nameof(TKey));
-        var priorities = PrioritiesOf<TPriority, TKey>(store, options?.PriorityOrder ?? PriorityOrder.Unspecified);
-        var values = ValuesOf<TValue>(store, options?.Format);
+            Driver.CollectionsLog.ZeroCapacity(_logger, store);
+        ValidateKeyType<TKey>(nameof(TKey));
+        var priorityOrdering = CreatePriorityOrdering<TPriority, TKey>(store, options?.PriorityOrder ?? PriorityOrder.Unspecified);
+        var valueCodec = CreateValueCodec<TValue>(store, options?.Format);
         return Open(
             CollectionKind.PriorityQueue with { Capacity = capacity }, store, options, isWriter,
-            () => new QueueCore(priorities, ValueForm<TKey>.Instance, values.ComparedForm, capacity),
-            [typeof(TPriority), typeof(TKey), typeof(TValue)], values, [KeyRole<TPriority>("priority"), KeyRole<TKey>("key")],
-            MigrationPlan.Of<PriorityEntry<TPriority, TKey, TValue>>(
-                entry => QueueCommands<TPriority, TKey, TValue>.SetOne(entry, values), QueueCommands<TPriority, TKey, TValue>.ClearAll));
+            () => new QueueCore(priorityOrdering, CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer, capacity),
+            [typeof(TPriority), typeof(TKey), typeof(TValue)], valueCodec, [CreateKeyRole<TPriority>("priority"), CreateKeyRole<TKey>("key")],
+            MigrationPlan.Create<PriorityEntry<TPriority, TKey, TValue>>(
+                entry => QueueCommands<TPriority, TKey, TValue>.EncodeSet(entry, valueCodec), QueueCommands<TPriority, TKey, TValue>.EncodeClear));
     }
 
-    private static (string, LayoutUse, PostcardConverter) KeyRole<T>(string role) => (role, LayoutUse.Key, ValueForm<T>.Instance.Converter);
+    private static (string, LayoutUse, PostcardConverter) CreateKeyRole<T>(string role) => (role, LayoutUse.Key, CanonicalCodec<T>.Instance.Converter);
 
-    private static GroupLayouts? LayoutsOf((string, LayoutUse, PostcardConverter)[] keys, ValueCodec? values) =>
-        (values is null ? Layout.OfTypesWithMembers(keys) : values.LayoutWith(keys)) is { } layout ? new(layout) : null;
+    private static GroupLayouts? CreateLayouts((string, LayoutUse, PostcardConverter)[] keyRoles, ValueCodec? valueCodec) =>
+        (valueCodec is null ? Layout.CreateForCompositeTypes(keyRoles) : valueCodec.CreateLayout(keyRoles)) is { } layout ? new(layout) : null;
 
-    private ValueCodec<T> ValuesOf<T>(StoreId store, DatumFormat? format)
+    private ValueCodec<T> CreateValueCodec<T>(StoreId store, DatumFormat? format)
     {
-        var values = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
-        values.Cache = _context.Policy.CopiesMutableValues && !Immutability.IsImmutable(typeof(T)) ? null : Decoded;
-        return values;
+        var valueCodec = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
+        valueCodec.Cache = _context.Policy.CopiesMutableValues && !Immutability.IsImmutable(typeof(T)) ? null : DecodedCache;
+        return valueCodec;
     }
 
     /// <summary>
     /// Returns the type names from which the collection's id is derived. The value type comes last. If values use a format other than
     /// postcard, the format's name is used instead of the value type's name.
     /// </summary>
-    private string[] NamesOf(Type[] types, ValueCodec? values) => values?.Format.WireName is { } format
-        ? [.. types[..^1].Select(_names.Resolve), format]
-        : Array.ConvertAll(types, _names.Resolve);
+    private string[] GetTypeNames(Type[] types, ValueCodec? valueCodec) => valueCodec?.Format.WireName is { } format
+        ? [.. types[..^1].Select(_nameResolver.Resolve), format]
+        : Array.ConvertAll(types, _nameResolver.Resolve);
 }

@@ -38,120 +38,120 @@ public sealed partial class NetworkCollections
     private readonly NetworkStreams _streams;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
-    private readonly WireNameResolver _names;
+    private readonly WireNameResolver _nameResolver;
 
     internal NetworkCollections(ServiceRegistry services, NetworkStreams streams, ILogger logger)
     {
         (Services, _streams, _context, _logger) = (services, streams, services.Groups.Context, logger);
-        Decoded = new DecodedValues(_context.Memory.HeapLimit / 16);
-        _names = new WireNameResolver(logger);
+        DecodedCache = new DecodedValueCache(_context.Memory.HeapLimit / 16);
+        _nameResolver = new WireNameResolver(logger);
     }
 
     internal GroupsContext Context => _context;
 
     internal ServiceRegistry Services { get; }
 
-    /// <inheritdoc cref="DecodedValues"/>
-    internal DecodedValues Decoded { get; }
+    /// <inheritdoc cref="DecodedValueCache"/>
+    internal DecodedValueCache DecodedCache { get; }
 
     /// <summary>
     /// Returns the local content of the open collection with the given name, or null if there is none. If a migration's source and target
     /// have the same name, the target is returned.
     /// </summary>
     /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
-    internal (ItemTable Table, CollectionState State, bool IsOnline)? Browse(StoreId store) =>
-        Services.List<CollectionInstance>().Where(open => open.StoreId == store).MaxBy(static open => open.Gate is not null) is { } instance
-            ? (instance.Table.Value, instance.Read(), instance.Group.IsOnline)
+    internal (ItemRenderer Table, CollectionState State, bool IsOnline)? Browse(StoreId store) =>
+        Services.GetInstances<CollectionInstance>().Where(collection => collection.StoreId == store).MaxBy(static collection => collection.Gate is not null) is { } instance
+            ? (instance.Renderer.Value, instance.ReadState(), instance.Group.IsOnline)
             : null;
 
-    /// <inheritdoc cref="ICustomMachine.CreateScratch"/>
-    private static Func<byte[], int> CreateScratch(CollectionCore core) => command =>
+    /// <inheritdoc cref="ICustomStateMachine.CreateScratchReplica"/>
+    private static Func<byte[], int> CreateScratchReplica(CollectionCore core) => command =>
     {
         core.Apply(command);
         return core.Count;
     };
 
     // Callers pass either createCore (ordinary collections) or createMachine (data types with a custom state machine).
-    private CollectionHandle Open(
-        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types, ValueCodec? values,
-        (string Role, LayoutUse Use, PostcardConverter Converter)[] keys, MigrationPlan plan, Func<CollectionInstance, UniqueId, ICustomMachine>? createMachine = null)
+    private CollectionHandleContext Open(
+        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types, ValueCodec? valueCodec,
+        (string Role, LayoutUse Use, PostcardConverter Converter)[] keyRoles, MigrationPlan plan, Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)
     {
         (options ??= new CollectionOptions()).Validate();
-        options = options with { Safety = kind.GroupOptionsOf($"{store:N}", options, _context.DefaultSafety).Safety };
+        options = options with { Safety = kind.CreateGroupOptions($"{store:N}", options, _context.DefaultSafety).Safety };
         kind = kind with { Options = options };
-        var names = options.TypeNames ?? NamesOf(types, values);
-        var (definition, baseId) = (new ServiceDefinition(kind, store, types, names), kind.BaseIdOf(store, names, options));
+        var typeNames = options.TypeNames ?? GetTypeNames(types, valueCodec);
+        var (definition, baseId) = (new ServiceDefinition(kind, store, types, typeNames), kind.ComputeBaseId(store, typeNames, options));
         LeadershipPreference? preference = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner } ? options.Preference : null;
-        var group = new GroupOptions(options)
+        var requestedGroupOptions = new GroupOptions(options)
         {
             Role = options.Safety.Digest is null ? null : preference is null ? GroupRole.Learner : GroupRole.Voter,
-            MaxCommandBytes = RaftWire.MaxCommand, // each handle enforces its own limit
+            MaxCommandBytes = RaftWire.MaxCommandBytes, // each handle enforces its own limit
             RejoinTimeout = options.RejoinTimeout,
         };
-        var migrationHandles = options.Migration is { } declared ? OpenMigration(declared, store, baseId, options, plan, preference is not null) : null;
+        var migrationHandles = options.Migration is { } declaredMigration ? OpenMigration(declaredMigration, store, baseId, options, plan, preference is not null) : null;
         try
         {
-            return new CollectionHandle(this, Services.Open(definition, group, Create, Share), options, preference);
+            return new CollectionHandleContext(this, Services.Open(definition, requestedGroupOptions, CreateInstance, AttachToExistingInstance), options, preference);
         }
         finally
         {
-            CloseUnused(migrationHandles);
+            DisposeInBackground(migrationHandles);
         }
 
-        CollectionInstance Create(GroupOptions groupOptions)
+        CollectionInstance CreateInstance(GroupOptions groupOptions)
         {
-            var (id, signature) = (GroupIdentity.WithSafety(baseId, options.Safety), kind.SignatureOf(store, names));
+            var (id, signature) = (GroupIdentity.WithSafety(baseId, options.Safety), kind.ComputeSignature(store, typeNames));
             var instance = new CollectionInstance(definition, options)
             {
-                Values = values,
+                Codec = valueCodec,
                 CreateCore = createCore,
                 RejectsEarlyReads = _context.Policy.RejectsEarlyReads && !options.AllowsEarlyReads,
-                Table = new(() => new([.. names.Select((name, i) => (kind.Roles[i], name, i < keys.Length ? keys[i].Converter : values?.Converter))])),
+                Renderer = new(() => new([.. typeNames.Select((name, i) => (kind.Roles[i], name, i < keyRoles.Length ? keyRoles[i].Converter : valueCodec?.Converter))])),
                 Gate = migrationHandles is null ? null : new MigrationGate(store, _context),
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
             };
             instance.Merger = new Merger(instance, _context, _logger);
             instance.Barrier = new ReadBarrier(instance, _context);
-            instance.CountWriter(preference, 1);
-            IStateMachine<byte[], Unit, Unit, bool>? machine = instance.Custom = createMachine?.Invoke(instance, signature);
-            machine ??= CreateMachine(instance, createCore!, signature, kind.SyncSignatureOf(names), kind.Capacity); // no custom machine, so createCore is set
-            instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, groupOptions with { Layouts = LayoutsOf(keys, values), Service = instance });
+            instance.AdjustWriterCount(preference, 1);
+            IStateMachine<byte[], Unit, Unit, bool>? machine = instance.CustomStateMachine = createMachine?.Invoke(instance, signature);
+            machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // no custom machine, so createCore is set
+            instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, groupOptions with { Layouts = CreateLayouts(keyRoles, valueCodec), Service = instance });
             instance.Warnings = new OfflineWarnings(instance, _logger, _context);
             instance.Merger.Start();
-            instance.Custom?.Start();
+            instance.CustomStateMachine?.Start();
             if (migrationHandles is not null && options.Migration is { } migration)
             {
-                var copier = new MigrationCopier(instance, migration, plan, () => instance.Custom?.CreateScratch() ?? CreateScratch(createCore!())); // no custom machine, so createCore is set
+                var copier = new MigrationCopier(instance, migration, plan, () => instance.CustomStateMachine?.CreateScratchReplica() ?? CreateScratchReplica(createCore!())); // no custom machine, so createCore is set
                 (instance.Migrator, migrationHandles) = (new Migrator(instance, migrationHandles, copier, _context, _logger), null);
             }
 
-            CollectionsLog.Opened(_logger, kind.Name, store, WireNames.ForDisplay(string.Join(", ", names)), id);
+            CollectionsLog.Opened(_logger, kind.Name, store, WireNames.FormatForDisplay(string.Join(", ", typeNames)), id);
             return instance;
         }
 
-        void Share(CollectionInstance instance)
+        void AttachToExistingInstance(CollectionInstance instance)
         {
             OptionCheck.Require(
                 migrationHandles is null || instance.Migrator is not null, nameof(options.Migration), $"must be set on the first handle of {store:N} that this node opens");
             if (migrationHandles is not null && instance.Migrator?.TryUpgradeToWriter(migrationHandles) is true)
                 migrationHandles = null;
-            if (options.Sync != instance.Options.Sync || !Equals(values?.Format, instance.Values?.Format))
-                CollectionsLog.OpenedAgain(_logger, store);
-            instance.CountWriter(preference, 1);
-            if (group.Role == GroupRole.Voter)
+            if (options.Sync != instance.Options.Sync || !Equals(valueCodec?.Format, instance.Codec?.Format))
+                CollectionsLog.ReopenedWithDifferentOptions(_logger, store);
+            instance.AdjustWriterCount(preference, 1);
+            if (requestedGroupOptions.Role == GroupRole.Voter)
                 instance.Group.BecomeVoter(); // an earlier handle may have joined as a learner
         }
     }
 
     private CollectionMachine CreateMachine(
-        CollectionInstance instance, Func<CollectionCore> createCore, UniqueId signature, UniqueId sync, ulong? capacity)
+        CollectionInstance instance, Func<CollectionCore> createCore, UniqueId signature, UniqueId syncSignature, ulong? capacity)
     {
         const int MaxRequestAgeInTtls = 10;
         var options = instance.Options.Sync;
         var replica = new Replica(createCore(), _context.LocalId, _context.TimeProvider.GetUtcNow, MaxRequestAgeInTtls * options.SnapshotTtl)
         {
-            History = instance.Options is { Safety.Digest: null, IsPlain: false }
-                ? new History(createCore, _context.LocalId, options, instance.Merger.Run) { Observer = instance.Options.Observer }
+            History = instance.Options is { Safety.Digest: null, DisablesExtensions: false }
+                ? new MergeHistory(createCore, _context.LocalId, options, instance.Merger.StartMerge) { Observer = instance.Options.HistoryObserver }
                 : null,
             Publish = instance.Publish,
             Observer = instance.Metrics,
@@ -160,7 +160,7 @@ public sealed partial class NetworkCollections
         // A bounded queue excludes Rust members: all members must evict the same entry when it is full, and Rust uses a different order.
         var isBounded = capacity is not (null or ulong.MaxValue);
         return new CollectionMachine(
-            signature, new CollectionSync(sync, replica, options), replica, isBounded, () => instance.Preference);
+            signature, new CollectionSync(syncSignature, replica, options), replica, isBounded, () => instance.Preference);
     }
 
     /// <summary>
@@ -169,17 +169,17 @@ public sealed partial class NetworkCollections
     /// </summary>
     private static void RequireSerializable<T>() => PostcardSerializer.Default.GetConverter<T>();
 
-    private void RequireKey<T>(string name)
+    private void ValidateKeyType<T>(string name)
     {
         RequireSerializable<T>();
         if (KeyRules.FindProblem<T>() is { } reason)
-            throw new MosaikConfigurationException(name, $"cannot be {typeof(T).DisplayName()}: {reason}. Keys are compared by "
+            throw new MosaikConfigurationException(name, $"cannot be {typeof(T).GetDisplayName()}: {reason}. Keys are compared by "
                 + "their serialized bytes");
-        if (KeyRules.FindMutableMember<T>() is { } part)
-            CollectionsLog.MutableKey(_logger, typeof(T).Name, part);
+        if (KeyRules.FindMutableMember<T>() is { } mutableMember)
+            CollectionsLog.MutableKey(_logger, typeof(T).Name, mutableMember);
     }
 
-    private PriorityForm PrioritiesOf<TPriority, TKey>(StoreId store, PriorityOrder order)
+    private PriorityOrdering CreatePriorityOrdering<TPriority, TKey>(StoreId store, PriorityOrder order)
     {
         RequireSerializable<TPriority>();
         var name = typeof(TPriority).Name;
@@ -188,15 +188,15 @@ public sealed partial class NetworkCollections
             OptionCheck.Require(KeyRules.IsComparable<TPriority>(), nameof(PriorityOrder), $"is ByComparer, but {name} "
                 + $"does not implement IComparable<{name}>");
             OptionCheck.Require(
-                !KeyRules.ComparesByCulture(typeof(TPriority)), nameof(PriorityOrder),
+                !KeyRules.HasCultureSensitiveComparer(typeof(TPriority)), nameof(PriorityOrder),
                 $"is ByComparer, but {name} compares strings using the current culture, which can differ between "
                     + "nodes. Use ByMembers");
-            return new ComparedPriorityForm<TPriority>();
+            return new ComparerPriorityOrdering<TPriority>();
         }
 
         try
         {
-            ByteOrders.Of<TPriority>();
+            SortKeyEncoders.Create<TPriority>();
         }
         catch (NotSupportedException e)
         {
@@ -207,6 +207,6 @@ public sealed partial class NetworkCollections
             CollectionsLog.PriorityComparerUnused(_logger, store, priority.Name);
         if (order == PriorityOrder.Unspecified && KeyRules.FindComparableType<TKey>() is { } key)
             CollectionsLog.KeyComparerUnused(_logger, store, key.Name);
-        return PriorityForm<TPriority>.Instance;
+        return PriorityOrdering<TPriority>.Instance;
     }
 }

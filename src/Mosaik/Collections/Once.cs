@@ -10,7 +10,7 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the value.</typeparam>
 public sealed class Once<T> : OnceReader<T>
 {
-    internal Once(CollectionHandle handle)
+    internal Once(CollectionHandleContext handle)
         : base(handle)
     {
     }
@@ -22,7 +22,7 @@ public sealed class Once<T> : OnceReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> WriteAsync(T value, CancellationToken cancellationToken = default) =>
-        SubmitAsync(OnceCommands<T>.Put, Codec, value, cancellationToken);
+        SubmitAsync(OnceCommands<T>.EncodeWrite, Codec, value, cancellationToken);
 
     /// <summary>
     /// Writes the value if none has been written yet, and returns whether this write won. Only one writer gets true.
@@ -32,5 +32,5 @@ public sealed class Once<T> : OnceReader<T>
     /// <returns>True if this call wrote the value.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryWriteAsync(T value, CancellationToken cancellationToken = default) =>
-        SubmitConditionalAsync(OnceCommands<T>.Put, Codec, value, cancellationToken);
+        SubmitConditionalAsync(OnceCommands<T>.EncodeWrite, Codec, value, cancellationToken);
 }

@@ -11,7 +11,7 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the value.</typeparam>
 public class OnceReader<T> : ValueReader<T>
 {
-    internal OnceReader(CollectionHandle handle)
+    internal OnceReader(CollectionHandleContext handle)
         : base(handle)
     {
     }
@@ -27,8 +27,8 @@ public class OnceReader<T> : ValueReader<T>
     {
         await foreach (var (_, state) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
-            if (ValueOf(state) is { HasValue: true } known)
-                return known.Value!; // HasValue is true
+            if (DecodeValue(state) is { HasValue: true } result)
+                return result.Value!; // HasValue is true
         }
 
         throw new UnreachableException("A watch stops only with an exception.");

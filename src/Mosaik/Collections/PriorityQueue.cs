@@ -17,7 +17,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     where TPriority : notnull
     where TKey : notnull
 {
-    internal PriorityQueue(CollectionHandle handle, ulong capacity)
+    internal PriorityQueue(CollectionHandleContext handle, ulong capacity)
         : base(handle, capacity)
     {
     }
@@ -34,7 +34,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> SetAsync(
         TPriority priority, TKey key, TValue value, CancellationToken cancellationToken = default) => SubmitAsync(
-        QueueCommands<TPriority, TKey, TValue>.SetOne, Codec, new PriorityEntry<TPriority, TKey, TValue>(priority, key, value), cancellationToken);
+        QueueCommands<TPriority, TKey, TValue>.EncodeSet, Codec, new PriorityEntry<TPriority, TKey, TValue>(priority, key, value), cancellationToken);
 
     /// <summary>Adds or replaces several entries, in order, in one atomic write.</summary>
     /// <param name="entries">The entries.</param>
@@ -43,7 +43,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> SetManyAsync(
         IEnumerable<PriorityEntry<TPriority, TKey, TValue>> entries, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(QueueCommands<TPriority, TKey, TValue>.SetAll, Codec, entries, cancellationToken);
+        SubmitManyAsync(QueueCommands<TPriority, TKey, TValue>.EncodeSetMany, Codec, entries, cancellationToken);
 
     /// <summary>Changes the priority of a key if the key exists.</summary>
     /// <param name="key">The key.</param>
@@ -52,7 +52,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> UpdatePriorityAsync(TKey key, TPriority priority, CancellationToken cancellationToken = default) =>
-        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.SetPriority, (key, priority), cancellationToken);
+        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.EncodeUpdatePriority, (key, priority), cancellationToken);
 
     /// <summary>Changes the value of a key if the key exists.</summary>
     /// <param name="key">The key.</param>
@@ -61,7 +61,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> UpdateValueAsync(TKey key, TValue value, CancellationToken cancellationToken = default) =>
-        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.SetValue, Codec, (key, value), cancellationToken);
+        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.EncodeUpdateValue, Codec, (key, value), cancellationToken);
 
     /// <summary>
     /// Replaces the value of a key, or removes its entry, if the value equals the expected value (compare-and-swap).
@@ -75,7 +75,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> CompareExchangeValueAsync(
         TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        RevisionOf(ExchangeAsync(key, expected, replacement, cancellationToken));
+        GetRevisionAsync(CompareExchangeCoreAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>
     /// Replaces the value of a key, or removes its entry, if the value equals the expected value (compare-and-swap),
@@ -89,7 +89,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryCompareExchangeValueAsync(
         TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        OutcomeOf(ExchangeAsync(key, expected, replacement, cancellationToken));
+        GetOutcomeAsync(CompareExchangeCoreAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>Removes a key if it exists.</summary>
     /// <param name="key">The key.</param>
@@ -97,7 +97,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
-        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.RemoveOne, key, cancellationToken);
+        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.EncodeRemove, key, cancellationToken);
 
     /// <summary>
     /// Removes a key and returns whether it existed. If several workers dequeue the same entry concurrently, only one
@@ -108,7 +108,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>True if this call removed the key.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryRemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
-        SubmitConditionalAsync(QueueCommands<TPriority, TKey, TValue>.RemoveOne, key, cancellationToken);
+        SubmitConditionalAsync(QueueCommands<TPriority, TKey, TValue>.EncodeRemove, key, cancellationToken);
 
     /// <summary>Removes several keys in one atomic write.</summary>
     /// <param name="keys">The keys to remove.</param>
@@ -116,7 +116,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveManyAsync(IEnumerable<TKey> keys, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(QueueCommands<TPriority, TKey, TValue>.RemoveAll, keys, cancellationToken);
+        SubmitManyAsync(QueueCommands<TPriority, TKey, TValue>.EncodeRemoveMany, keys, cancellationToken);
 
     /// <summary>Removes all entries whose priorities are in a range.</summary>
     /// <param name="range">The range, for example <c>PriorityRange.Below(25)</c>.</param>
@@ -124,17 +124,17 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveRangeAsync(PriorityRange<TPriority> range, CancellationToken cancellationToken = default) =>
-        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.RemoveBetween, range, cancellationToken);
+        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.EncodeRemoveRange, range, cancellationToken);
 
     /// <inheritdoc cref="Map{TKey, TValue}.ClearAsync"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
-        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.ClearAll, default(Unit), cancellationToken);
+        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.EncodeClear, default(Unit), cancellationToken);
 
-    private ValueTask<ReplyAt<bool>> ExchangeAsync(TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken) =>
-        ExchangeAsync(
+    private ValueTask<ReplyAt<bool>> CompareExchangeCoreAsync(TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken) =>
+        RunCompareExchangeAsync(
             (key, expected, replacement), new Optional<TValue>(expected), replacement,
-            () => StoredItems.TryFind(Instance.State.Items, key, out var item) ? item.Part(2).ToArray() : null,
-            (old, bytes) => QueueCommands<TPriority, TKey, TValue>.Exchange(
-                key, old ?? throw new InvalidDataException("The expected value must not be null."), bytes, Codec),
+            () => StoredItemReader.TryFind(Instance.State.Items, key, out var item) ? item.GetPart(2).ToArray() : null,
+            (expectedBytes, replacementBytes) => QueueCommands<TPriority, TKey, TValue>.EncodeCompareExchange(
+                key, expectedBytes ?? throw new InvalidDataException("The expected value must not be null."), replacementBytes, Codec),
             cancellationToken);
 }

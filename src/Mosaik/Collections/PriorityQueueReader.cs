@@ -20,8 +20,8 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     where TPriority : notnull
     where TKey : notnull
 {
-    internal PriorityQueueReader(CollectionHandle handle, ulong capacity)
-        : base(handle) => (Capacity, Codec) = (capacity, ValuesOf<TValue>());
+    internal PriorityQueueReader(CollectionHandleContext handle, ulong capacity)
+        : base(handle) => (Capacity, Codec) = (capacity, GetValueCodec<TValue>());
 
     private protected ValueCodec<TValue> Codec { get; }
 
@@ -29,16 +29,16 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     public ulong Capacity { get; }
 
     /// <summary>Gets the lowest priority, or no value if the queue is empty.</summary>
-    public Optional<TPriority> MinPriority => State.ByPriority is { Count: > 0 } items ? PriorityOf(items[0]) : default(Optional<TPriority>);
+    public Optional<TPriority> MinPriority => State.ByPriority is { Count: > 0 } items ? DecodePriority(items[0]) : default(Optional<TPriority>);
 
     /// <summary>Gets the highest priority, or no value if the queue is empty.</summary>
     public Optional<TPriority> MaxPriority => State.ByPriority is { Count: > 0 } items
-        ? PriorityOf(items[items.Count - 1])
+        ? DecodePriority(items[items.Count - 1])
         : default(Optional<TPriority>);
 
     /// <summary>Returns an immutable snapshot of this node's current state, with its revision.</summary>
     /// <returns>An immutable queue.</returns>
-    public PriorityQueueSnapshot<TPriority, TKey, TValue> Snapshot() => ViewOf(State);
+    public PriorityQueueSnapshot<TPriority, TKey, TValue> Snapshot() => GetSnapshot(State);
 
     /// <inheritdoc cref="PriorityQueueSnapshot{TPriority, TKey, TValue}.ContainsKey"/>
     public bool ContainsKey(TKey key) => Snapshot().ContainsKey(key);
@@ -66,9 +66,9 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     {
         if (key is null)
             throw new ArgumentNullException(nameof(key));
-        var state = await CurrentStateAsync(cancellationToken).ConfigureAwait(false);
-        return StoredItems.TryFind(state.Items, key, out var item)
-            ? new Optional<PriorityEntry<TPriority, TKey, TValue>>(new(PriorityOf(item), key, Codec.Decode(item.Part(2), key)))
+        var state = await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false);
+        return StoredItemReader.TryFind(state.Items, key, out var item)
+            ? new Optional<PriorityEntry<TPriority, TKey, TValue>>(new(DecodePriority(item), key, Codec.Decode(item.GetPart(2), key)))
             : default;
     }
 
@@ -78,8 +78,8 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     /// <returns>True if the key exists.</returns>
     public bool TryGetPriority(TKey key, [MaybeNullWhen(false)] out TPriority priority)
     {
-        var isFound = StoredItems.TryFind(State.Items, key, out var item);
-        priority = isFound ? PriorityOf(item!) : default; // it was found
+        var isFound = StoredItemReader.TryFind(State.Items, key, out var item);
+        priority = isFound ? DecodePriority(item!) : default; // it was found
         return isFound;
     }
 
@@ -102,14 +102,14 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
         await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new PriorityQueueUpdate<TPriority, TKey, TValue>(
-                before is null ? null : ViewOf(before),
-                ViewOf(after));
+                before is null ? null : GetSnapshot(before),
+                GetSnapshot(after));
         }
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<PriorityQueueDivergence<TPriority, TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.Reports.ReadAsync((report, missed) => new PriorityQueueDivergence<TPriority, TKey, TValue>(report, missed, Codec), cancellationToken);
+        Instance.Merger.Reports.ReadAsync((report, missedCount) => new PriorityQueueDivergence<TPriority, TKey, TValue>(report, missedCount, Codec), cancellationToken);
 
     /// <summary>
     /// Enumerates a snapshot of the entries, lowest priority first. Later writes do not affect the enumeration.
@@ -119,8 +119,8 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private static TPriority PriorityOf(StoredItem item) => PriorityQueueSnapshot<TPriority, TKey, TValue>.PriorityOf(item);
+    private static TPriority DecodePriority(StoredItem item) => PriorityQueueSnapshot<TPriority, TKey, TValue>.DecodePriority(item);
 
-    private PriorityQueueSnapshot<TPriority, TKey, TValue> ViewOf(CollectionState state) =>
-        state.View(Codec, static (s, values) => new PriorityQueueSnapshot<TPriority, TKey, TValue>(s, values));
+    private PriorityQueueSnapshot<TPriority, TKey, TValue> GetSnapshot(CollectionState state) =>
+        state.GetOrCreateView(Codec, static (s, codec) => new PriorityQueueSnapshot<TPriority, TKey, TValue>(s, codec));
 }

@@ -12,7 +12,7 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the value.</typeparam>
 public sealed class Register<T> : RegisterReader<T>
 {
-    internal Register(CollectionHandle handle)
+    internal Register(CollectionHandleContext handle)
         : base(handle)
     {
     }
@@ -23,7 +23,7 @@ public sealed class Register<T> : RegisterReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> WriteAsync(T value, CancellationToken cancellationToken = default) =>
-        SubmitAsync(RegisterCommands<T>.Put, Codec, value, cancellationToken);
+        SubmitAsync(RegisterCommands<T>.EncodeWrite, Codec, value, cancellationToken);
 
     /// <summary>Replaces the value if it equals the expected value (compare-and-swap).</summary>
     /// <remarks>Use <see cref="TryCompareExchangeAsync"/> to find out whether the value matched.</remarks>
@@ -36,7 +36,7 @@ public sealed class Register<T> : RegisterReader<T>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> CompareExchangeAsync(
         Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken = default) =>
-        RevisionOf(ExchangeAsync(expected, replacement, cancellationToken));
+        GetRevisionAsync(CompareExchangeCoreAsync(expected, replacement, cancellationToken));
 
     /// <summary>
     /// Replaces the value if it equals the expected value (compare-and-swap), and returns whether it did.
@@ -50,17 +50,17 @@ public sealed class Register<T> : RegisterReader<T>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryCompareExchangeAsync(
         Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken = default) =>
-        OutcomeOf(ExchangeAsync(expected, replacement, cancellationToken));
+        GetOutcomeAsync(CompareExchangeCoreAsync(expected, replacement, cancellationToken));
 
     /// <summary>Removes the value.</summary>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
-        SubmitAsync(RegisterCommands<T>.ClearValue, default(Unit), cancellationToken);
+        SubmitAsync(RegisterCommands<T>.EncodeClear, default(Unit), cancellationToken);
 
-    private ValueTask<ReplyAt<bool>> ExchangeAsync(Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken) =>
-        ExchangeAsync(
-            (expected, replacement), expected, replacement, () => Instance.State.Items is { Count: > 0 } items ? items[0].Part(0).ToArray() : null,
-            (old, bytes) => RegisterCommands<T>.Exchange(old, bytes, Codec), cancellationToken);
+    private ValueTask<ReplyAt<bool>> CompareExchangeCoreAsync(Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken) =>
+        RunCompareExchangeAsync(
+            (expected, replacement), expected, replacement, () => Instance.State.Items is { Count: > 0 } items ? items[0].GetPart(0).ToArray() : null,
+            (expectedBytes, replacementBytes) => RegisterCommands<T>.EncodeCompareExchange(expectedBytes, replacementBytes, Codec), cancellationToken);
 }

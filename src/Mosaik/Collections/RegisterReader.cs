@@ -8,7 +8,7 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the value.</typeparam>
 public class RegisterReader<T> : ValueReader<T>
 {
-    internal RegisterReader(CollectionHandle handle)
+    internal RegisterReader(CollectionHandleContext handle)
         : base(handle)
     {
     }

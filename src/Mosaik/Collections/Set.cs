@@ -10,7 +10,7 @@ namespace Mosaik.Collections;
 public sealed class Set<T> : SetReader<T>
     where T : notnull
 {
-    internal Set(CollectionHandle handle)
+    internal Set(CollectionHandleContext handle)
         : base(handle)
     {
     }
@@ -21,7 +21,7 @@ public sealed class Set<T> : SetReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> AddAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitAsync(SetCommands<T>.AddOne, element, cancellationToken);
+        SubmitAsync(SetCommands<T>.EncodeAdd, element, cancellationToken);
 
     /// <summary>
     /// Adds an element and returns whether it was new. If several callers add the same element concurrently, only one
@@ -32,7 +32,7 @@ public sealed class Set<T> : SetReader<T>
     /// <returns>True if this call added the element.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryAddAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitConditionalAsync(SetCommands<T>.AddOne, element, cancellationToken);
+        SubmitConditionalAsync(SetCommands<T>.EncodeAdd, element, cancellationToken);
 
     /// <summary>Adds several elements in one atomic write.</summary>
     /// <param name="elements">The elements to add.</param>
@@ -40,7 +40,7 @@ public sealed class Set<T> : SetReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> AddManyAsync(IEnumerable<T> elements, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(SetCommands<T>.AddAll, elements, cancellationToken);
+        SubmitManyAsync(SetCommands<T>.EncodeAddMany, elements, cancellationToken);
 
     /// <summary>Removes an element if the set contains it.</summary>
     /// <param name="element">The element.</param>
@@ -48,7 +48,7 @@ public sealed class Set<T> : SetReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitAsync(SetCommands<T>.RemoveOne, element, cancellationToken);
+        SubmitAsync(SetCommands<T>.EncodeRemove, element, cancellationToken);
 
     /// <summary>
     /// Removes an element and returns whether it was present. If several callers remove the same element concurrently,
@@ -59,7 +59,7 @@ public sealed class Set<T> : SetReader<T>
     /// <returns>True if this call removed the element.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryRemoveAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitConditionalAsync(SetCommands<T>.RemoveOne, element, cancellationToken);
+        SubmitConditionalAsync(SetCommands<T>.EncodeRemove, element, cancellationToken);
 
     /// <summary>Removes several elements in one atomic write.</summary>
     /// <param name="elements">The elements to remove.</param>
@@ -67,9 +67,9 @@ public sealed class Set<T> : SetReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveManyAsync(IEnumerable<T> elements, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(SetCommands<T>.RemoveAll, elements, cancellationToken);
+        SubmitManyAsync(SetCommands<T>.EncodeRemoveMany, elements, cancellationToken);
 
     /// <inheritdoc cref="Map{TKey, TValue}.ClearAsync"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
-        SubmitAsync(SetCommands<T>.ClearAll, default(Unit), cancellationToken);
+        SubmitAsync(SetCommands<T>.EncodeClear, default(Unit), cancellationToken);
 }

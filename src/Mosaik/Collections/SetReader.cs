@@ -13,14 +13,14 @@ namespace Mosaik.Collections;
 public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     where T : notnull
 {
-    internal SetReader(CollectionHandle handle)
+    internal SetReader(CollectionHandleContext handle)
         : base(handle)
     {
     }
 
     /// <summary>Returns an immutable snapshot of this node's current state, with its revision.</summary>
     /// <returns>An immutable set.</returns>
-    public SetSnapshot<T> Snapshot() => ViewOf(State);
+    public SetSnapshot<T> Snapshot() => GetSnapshot(State);
 
     /// <inheritdoc/>
     public bool Contains(T item) => Snapshot().Contains(item);
@@ -37,7 +37,7 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     {
         if (item is null)
             throw new ArgumentNullException(nameof(item));
-        return ViewOf(await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Contains(item);
+        return GetSnapshot(await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Contains(item);
     }
 
     /// <inheritdoc/>
@@ -64,13 +64,13 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
         await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new SetUpdate<T>(
-                before is null ? null : ViewOf(before), ViewOf(after));
+                before is null ? null : GetSnapshot(before), GetSnapshot(after));
         }
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<CollectionDivergence> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.Reports.ReadAsync(static (report, missed) => new CollectionDivergence(report, missed), cancellationToken);
+        Instance.Merger.Reports.ReadAsync(static (report, missedCount) => new CollectionDivergence(report, missedCount), cancellationToken);
 
     /// <summary>Enumerates a snapshot of the elements. Later writes do not affect the enumeration.</summary>
     /// <returns>An enumerator over the elements.</returns>
@@ -78,5 +78,5 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private SetSnapshot<T> ViewOf(CollectionState state) => state.View(Decoded, static (s, cache) => new SetSnapshot<T>(s, cache));
+    private SetSnapshot<T> GetSnapshot(CollectionState state) => state.GetOrCreateView(DecodedCache, static (s, cache) => new SetSnapshot<T>(s, cache));
 }

@@ -72,16 +72,16 @@ public sealed record SnapshotSyncOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.AtLeast(FetchBatchSize, 1);
+        OptionCheck.RequireAtLeast(FetchBatchSize, 1);
         RequireMilliseconds(SnapshotTtl, nameof(SnapshotTtl));
         RequireMilliseconds(SnapshotRequestTimeout, nameof(SnapshotRequestTimeout));
         RequireMilliseconds(FetchTimeout, nameof(FetchTimeout));
-        OptionCheck.AtLeast(ChunkSoftLimitBytes, 1);
-        OptionCheck.AtLeast(OutstandingPerSource, 1);
-        OptionCheck.AtLeast(MaxBufferedBytes, 1);
-        OptionCheck.AtLeast(MaxRetainedSnapshots, 1);
-        OptionCheck.AtLeast(RetainedWrites, 1);
-        OptionCheck.AtLeast(RetainedBytes, 1);
+        OptionCheck.RequireAtLeast(ChunkSoftLimitBytes, 1);
+        OptionCheck.RequireAtLeast(OutstandingPerSource, 1);
+        OptionCheck.RequireAtLeast(MaxBufferedBytes, 1);
+        OptionCheck.RequireAtLeast(MaxRetainedSnapshots, 1);
+        OptionCheck.RequireAtLeast(RetainedWrites, 1);
+        OptionCheck.RequireAtLeast(RetainedBytes, 1);
     }
 
     private static void RequireMilliseconds(TimeSpan value, string property)

@@ -11,8 +11,8 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the value.</typeparam>
 public abstract class ValueReader<T> : CollectionReader
 {
-    private protected ValueReader(CollectionHandle handle)
-        : base(handle) => Codec = ValuesOf<T>();
+    private protected ValueReader(CollectionHandleContext handle)
+        : base(handle) => Codec = GetValueCodec<T>();
 
     private protected ValueCodec<T> Codec { get; }
 
@@ -23,7 +23,7 @@ public abstract class ValueReader<T> : CollectionReader
     /// Gets the value from this node's state, if there is one. A value of a reference type is shared by all readers on
     /// this node, so do not modify it.
     /// </summary>
-    public Optional<T> Value => ValueOf(State);
+    public Optional<T> Value => DecodeValue(State);
 
     /// <summary>Reads the value from this node's state.</summary>
     /// <param name="value">The value, if there is one.</param>
@@ -42,8 +42,8 @@ public abstract class ValueReader<T> : CollectionReader
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(CancellationToken cancellationToken = default)
     {
-        var items = (await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items;
-        return items.Count > 0 ? new Optional<T>(Codec.Decode(items[0].Part(0))) : default;
+        var items = (await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items;
+        return items.Count > 0 ? new Optional<T>(Codec.Decode(items[0].GetPart(0))) : default;
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
@@ -52,13 +52,13 @@ public abstract class ValueReader<T> : CollectionReader
         await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new RegisterUpdate<T>(
-                before is null, new Revision(after.Revision), before is null ? default : ValueOf(before), ValueOf(after));
+                before is null, new Revision(after.Revision), before is null ? default : DecodeValue(before), DecodeValue(after));
         }
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<ValueDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.Reports.ReadAsync((report, missed) => new ValueDivergence<T>(report, missed, Codec), cancellationToken);
+        Instance.Merger.Reports.ReadAsync((report, missedCount) => new ValueDivergence<T>(report, missedCount, Codec), cancellationToken);
 
-    private protected Optional<T> ValueOf(CollectionState state) => StoredItems.SingleValue(state.Items.Count > 0 ? state.Items[0] : null, Codec);
+    private protected Optional<T> DecodeValue(CollectionState state) => StoredItemReader.DecodeSingleValue(state.Items.Count > 0 ? state.Items[0] : null, Codec);
 }

@@ -15,7 +15,7 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class Vec<T> : VecReader<T>
 {
-    internal Vec(CollectionHandle handle)
+    internal Vec(CollectionHandleContext handle)
         : base(handle)
     {
     }
@@ -28,7 +28,7 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushBackAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitAsync(VecCommands<T>.Append, Codec, element, cancellationToken);
+        SubmitAsync(VecCommands<T>.EncodePushBack, Codec, element, cancellationToken);
 
     /// <summary>Appends several elements to the end of the list in one atomic write.</summary>
     /// <param name="elements">The elements to append.</param>
@@ -36,7 +36,7 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushBackManyAsync(IEnumerable<T> elements, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(VecCommands<T>.AppendAll, Codec, elements, cancellationToken);
+        SubmitManyAsync(VecCommands<T>.EncodePushBackMany, Codec, elements, cancellationToken);
 
     /// <summary>Inserts an element at the start of the list.</summary>
     /// <param name="element">The element.</param>
@@ -44,7 +44,7 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushFrontAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitAsync(VecCommands<T>.Prepend, Codec, element, cancellationToken);
+        SubmitAsync(VecCommands<T>.EncodePushFront, Codec, element, cancellationToken);
 
     /// <summary>Inserts an element at an index and shifts the later elements toward the end.</summary>
     /// <param name="index">The zero-based index, which may equal the length of the list.</param>
@@ -55,7 +55,7 @@ public sealed class Vec<T> : VecReader<T>
     public ValueTask<Revision> InsertAsync(long index, T element, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(index);
-        return SubmitAsync(VecCommands<T>.InsertAt, Codec, (index, element), cancellationToken);
+        return SubmitAsync(VecCommands<T>.EncodeInsert, Codec, (index, element), cancellationToken);
     }
 
     /// <summary>Removes the last element.</summary>
@@ -63,14 +63,14 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PopBackAsync(CancellationToken cancellationToken = default) =>
-        SubmitAsync(VecCommands<T>.RemoveBack, default(Unit), cancellationToken);
+        SubmitAsync(VecCommands<T>.EncodePopBack, default(Unit), cancellationToken);
 
     /// <summary>Removes the first element.</summary>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PopFrontAsync(CancellationToken cancellationToken = default) =>
-        SubmitAsync(VecCommands<T>.RemoveFront, default(Unit), cancellationToken);
+        SubmitAsync(VecCommands<T>.EncodePopFront, default(Unit), cancellationToken);
 
     /// <summary>Removes the element at an index.</summary>
     /// <param name="index">The zero-based index.</param>
@@ -80,7 +80,7 @@ public sealed class Vec<T> : VecReader<T>
     public ValueTask<Revision> RemoveAtAsync(long index, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(index);
-        return SubmitAsync(VecCommands<T>.RemoveOne, index, cancellationToken);
+        return SubmitAsync(VecCommands<T>.EncodeRemoveAt, index, cancellationToken);
     }
 
     /// <summary>Swaps two elements.</summary>
@@ -93,7 +93,7 @@ public sealed class Vec<T> : VecReader<T>
     {
         ArgumentOutOfRangeException.ThrowIfNegative(index);
         ArgumentOutOfRangeException.ThrowIfNegative(other);
-        return SubmitAsync(VecCommands<T>.SwapElements, (index, other), cancellationToken);
+        return SubmitAsync(VecCommands<T>.EncodeSwap, (index, other), cancellationToken);
     }
 
     /// <summary>Shortens the list to a maximum length by removing elements from the end.</summary>
@@ -104,10 +104,10 @@ public sealed class Vec<T> : VecReader<T>
     public ValueTask<Revision> TruncateAsync(long length, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(length);
-        return SubmitAsync(VecCommands<T>.TruncateTo, length, cancellationToken);
+        return SubmitAsync(VecCommands<T>.EncodeTruncate, length, cancellationToken);
     }
 
     /// <inheritdoc cref="Map{TKey, TValue}.ClearAsync"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
-        SubmitAsync(VecCommands<T>.ClearAll, default(Unit), cancellationToken);
+        SubmitAsync(VecCommands<T>.EncodeClear, default(Unit), cancellationToken);
 }

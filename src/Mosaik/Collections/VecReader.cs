@@ -15,8 +15,8 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the elements.</typeparam>
 public class VecReader<T> : CollectionReader, IReadOnlyList<T>
 {
-    internal VecReader(CollectionHandle handle)
-        : base(handle) => Codec = ValuesOf<T>();
+    internal VecReader(CollectionHandleContext handle)
+        : base(handle) => Codec = GetValueCodec<T>();
 
     private protected ValueCodec<T> Codec { get; }
 
@@ -25,7 +25,7 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
 
     /// <summary>Returns an immutable snapshot of this node's current state, with its revision.</summary>
     /// <returns>An immutable list.</returns>
-    public VecSnapshot<T> Snapshot() => ViewOf(State);
+    public VecSnapshot<T> Snapshot() => GetSnapshot(State);
 
     /// <inheritdoc cref="VecSnapshot{T}.TryGet"/>
     public bool TryGet(long index, [MaybeNullWhen(false)] out T element) => Snapshot().TryGet(index, out element);
@@ -60,8 +60,8 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(long index, CancellationToken cancellationToken = default)
     {
-        var items = (await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items;
-        return index >= 0 && index < items.Count ? new Optional<T>(Codec.Decode(items[(int)index].Part(0), (int)index)) : default;
+        var items = (await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items;
+        return index >= 0 && index < items.Count ? new Optional<T>(Codec.Decode(items[(int)index].GetPart(0), (int)index)) : default;
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
@@ -70,13 +70,13 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
         await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new VecUpdate<T>(
-                before is null ? null : ViewOf(before), ViewOf(after));
+                before is null ? null : GetSnapshot(before), GetSnapshot(after));
         }
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<VecDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.Reports.ReadAsync((report, missed) => new VecDivergence<T>(report, missed, Codec), cancellationToken);
+        Instance.Merger.Reports.ReadAsync((report, missedCount) => new VecDivergence<T>(report, missedCount, Codec), cancellationToken);
 
     /// <summary>Enumerates a snapshot of the elements. Later writes do not affect the enumeration.</summary>
     /// <returns>An enumerator over the elements.</returns>
@@ -84,6 +84,6 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private VecSnapshot<T> ViewOf(CollectionState state) =>
-        state.View(Codec, static (s, values) => new VecSnapshot<T>(s, values));
+    private VecSnapshot<T> GetSnapshot(CollectionState state) =>
+        state.GetOrCreateView(Codec, static (s, values) => new VecSnapshot<T>(s, values));
 }

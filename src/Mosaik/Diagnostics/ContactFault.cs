@@ -14,10 +14,10 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
     public string Detail { get; init; } = "";
 
     /// <summary>The node's uptime when the fault first occurred.</summary>
-    public TimeSpan FirstAt { get; init; }
+    public TimeSpan FirstSeenAt { get; init; }
 
     /// <summary>The node's uptime when the fault last occurred.</summary>
-    public TimeSpan LastAt { get; init; }
+    public TimeSpan LastSeenAt { get; init; }
 
     /// <summary>Whether the two nodes do not have the same network key.</summary>
     public bool IsKeyFault => Kind is >= ContactFaultKind.DifferentKey and <= ContactFaultKind.CallerRefused;

@@ -4,11 +4,11 @@ namespace Mosaik.Diagnostics;
 /// <remarks>
 /// A fault is removed when a retry of the failed operation succeeds, or when the fault has not recurred for <see cref="Lifetime"/>.
 /// </remarks>
-/// <param name="uptime">The node's clock.</param>
-internal sealed class ContactFaults(Func<TimeSpan> uptime)
+/// <param name="getUptime">The node's clock.</param>
+internal sealed class ContactFaults(Func<TimeSpan> getUptime)
 {
     /// <summary>Each kind has its own limit, so that unauthorized clients cannot evict the faults of configured peers.</summary>
-    public const int MaxPerKind = 8;
+    public const int MaxFaultsPerKind = 8;
 
     /// <summary>Exceeds the longest retry interval for a configured peer, so that a fault does not expire between attempts.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(90);
@@ -23,7 +23,7 @@ internal sealed class ContactFaults(Func<TimeSpan> uptime)
         {
             lock (_lock)
             {
-                Expire(uptime());
+                RemoveExpired(getUptime());
                 return [.. _faults.OrderBy(static fault => fault.Kind).ThenBy(static fault => fault.Target, StringComparer.Ordinal)];
             }
         }
@@ -33,22 +33,22 @@ internal sealed class ContactFaults(Func<TimeSpan> uptime)
     {
         lock (_lock)
         {
-            var now = uptime();
-            Expire(now);
-            var earlier = _faults.Find(known => known.Kind == fault.Kind && known.Target == fault.Target);
-            if (earlier is not null)
-                _faults.Remove(earlier);
-            else if (_faults.Count(known => known.Kind == fault.Kind) == MaxPerKind)
-                _faults.RemoveAt(_faults.FindIndex(known => known.Kind == fault.Kind)); // evict the least recent fault of this kind
-            _faults.Add(fault with { FirstAt = earlier?.FirstAt ?? now, LastAt = now });
+            var now = getUptime();
+            RemoveExpired(now);
+            var existingFault = _faults.Find(entry => entry.Kind == fault.Kind && entry.Target == fault.Target);
+            if (existingFault is not null)
+                _faults.Remove(existingFault);
+            else if (_faults.Count(entry => entry.Kind == fault.Kind) == MaxFaultsPerKind)
+                _faults.RemoveAt(_faults.FindIndex(entry => entry.Kind == fault.Kind)); // evict the least recent fault of this kind
+            _faults.Add(fault with { FirstSeenAt = existingFault?.FirstSeenAt ?? now, LastSeenAt = now });
         }
     }
 
-    public void Clear(Predicate<ContactFault> isResolved)
+    public void RemoveResolved(Predicate<ContactFault> isResolved)
     {
         lock (_lock)
             _faults.RemoveAll(isResolved);
     }
 
-    private void Expire(TimeSpan now) => _faults.RemoveAll(fault => now - fault.LastAt > Lifetime);
+    private void RemoveExpired(TimeSpan now) => _faults.RemoveAll(fault => now - fault.LastSeenAt > Lifetime);
 }

@@ -17,20 +17,20 @@ internal sealed class FindingSources
     public IDisposable Register(Func<IEnumerable<Finding>> source)
     {
         var registration = new Registration(this, source);
-        ImmutableInterlocked.Update(ref _registrations, all => all.Add(registration));
+        ImmutableInterlocked.Update(ref _registrations, registrations => registrations.Add(registration));
         return registration;
     }
 
     /// <summary>Returns the current findings, most severe first.</summary>
-    public IReadOnlyList<Finding> Read() =>
+    public IReadOnlyList<Finding> GetFindings() =>
     [
-        .. Volatile.Read(ref _registrations).SelectMany(static registration => registration.Read())
+        .. Volatile.Read(ref _registrations).SelectMany(static registration => registration.GetFindings())
             .OrderByDescending(static finding => finding.Level).DistinctBy(static finding => (finding.Code, finding.Summary, finding.Group)).Take(MaxFindings),
     ];
 
     private sealed class Registration(FindingSources owner, Func<IEnumerable<Finding>> source) : IDisposable
     {
-        public Finding[] Read()
+        public Finding[] GetFindings()
         {
             try
             {
@@ -48,6 +48,6 @@ internal sealed class FindingSources
             }
         }
 
-        public void Dispose() => ImmutableInterlocked.Update(ref owner._registrations, all => all.Remove(this));
+        public void Dispose() => ImmutableInterlocked.Update(ref owner._registrations, registrations => registrations.Remove(this));
     }
 }

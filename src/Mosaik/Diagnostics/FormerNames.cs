@@ -36,11 +36,11 @@ internal static class FormerNames
     };
 
     /// <summary>Returns the former name of a metric or of a JSON field ("object.field"), or null if it was never renamed.</summary>
-    public static string? Of(string name) => ByCurrentName.GetValueOrDefault(name);
+    public static string? Find(string name) => ByCurrentName.GetValueOrDefault(name);
 
     /// <summary>
     /// Returns the property names to write for a JSON field. A renamed field ("object.field") yields its current and former names. Any
     /// other name is returned unchanged.
     /// </summary>
-    public static string[] Expand(string field) => Of(field) is { } former ? [field.Split('.')[1], former] : [field];
+    public static string[] GetPropertyNames(string field) => Find(field) is { } formerName ? [field.Split('.')[1], formerName] : [field];
 }

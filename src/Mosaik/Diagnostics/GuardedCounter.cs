@@ -35,9 +35,9 @@ internal readonly struct GuardedCounter
     {
         foreach (var value in values)
         {
-            TagList labelled = [.. tags];
-            labelled.Add(label, value);
-            Add(0, labelled);
+            TagList allTags = [.. tags];
+            allTags.Add(label, value);
+            Add(0, allTags);
         }
     }
 

@@ -7,7 +7,7 @@ namespace Mosaik.Diagnostics;
 internal readonly struct GuardedHistogram
 {
     /// <summary>Buckets for durations in seconds. The default buckets of collectors assume milliseconds.</summary>
-    public static readonly InstrumentAdvice<double> Seconds = new()
+    public static readonly InstrumentAdvice<double> SecondsBuckets = new()
     {
         HistogramBucketBoundaries = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60],
     };

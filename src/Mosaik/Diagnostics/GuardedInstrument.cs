@@ -17,7 +17,7 @@ internal static class GuardedInstrument
     }
 
     /// <summary>Creates an instrument with the metric's former name. Returns null if the metric was never renamed.</summary>
-    public static Instrument<long>? CreateAlias(this Instrument<long> instrument) => FormerNames.Of(instrument.Name) switch
+    public static Instrument<long>? CreateAlias(this Instrument<long> instrument) => FormerNames.Find(instrument.Name) switch
     {
         null => null,
         var name when instrument is Counter<long> => instrument.Meter.CreateCounter<long>(name, instrument.Unit, instrument.Description),

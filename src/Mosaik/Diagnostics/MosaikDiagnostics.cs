@@ -18,5 +18,5 @@ public static class MosaikDiagnostics
 
     private static readonly Meter SharedMeter = new(Name);
 
-    internal static Meter MeterOf(IMeterFactory? factory) => factory?.Create(new MeterOptions(Name)) ?? SharedMeter;
+    internal static Meter GetMeter(IMeterFactory? factory) => factory?.Create(new MeterOptions(Name)) ?? SharedMeter;
 }

@@ -14,7 +14,7 @@ internal sealed class NodeEventLog
     private const int MaxTransientDepartures = 32;
 
     /// <summary>A peer that leaves within this time after joining is considered transient. CLI commands are a typical example.</summary>
-    private static readonly TimeSpan TransientTime = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan MaxTransientLifetime = TimeSpan.FromSeconds(15);
 
     /// <summary>The minimum interval between events for the same ongoing problem.</summary>
     private static readonly TimeSpan RepeatInterval = TimeSpan.FromSeconds(50);
@@ -33,11 +33,11 @@ internal sealed class NodeEventLog
     {
         lock (_lock)
         {
-            if (item.Kind == NodeEventKind.Left && LastOf(item, IsLivenessEvent) is { Kind: NodeEventKind.Joined } joined && item.At - joined.At < TransientTime)
+            if (item.Kind == NodeEventKind.Left && FindLastRelated(item, IsLivenessEvent) is { Kind: NodeEventKind.Joined } joinEvent && item.At - joinEvent.At < MaxTransientLifetime)
             {
                 // For a transient peer, drop the join event but keep the leave event. Without the leave event, a monitoring client that
                 // missed the peer's leave notification would report a crash.
-                _events.Remove(joined);
+                _events.Remove(joinEvent);
                 if (_events.Count(IsTransientDeparture) >= MaxTransientDepartures)
                     _events.RemoveAt(_events.FindIndex(IsTransientDeparture));
                 item = item with { Number = 1 };
@@ -52,7 +52,7 @@ internal sealed class NodeEventLog
     }
 
     /// <summary>Returns the events after a sequence number, oldest first.</summary>
-    public IReadOnlyList<NodeEvent> After(ulong sequence)
+    public IReadOnlyList<NodeEvent> GetEventsAfter(ulong sequence)
     {
         lock (_lock)
             return sequence >= _lastSequence ? [] : [.. _events.Where(item => item.Sequence > sequence)];
@@ -71,16 +71,16 @@ internal sealed class NodeEventLog
 
     private bool ShouldRecord(NodeEvent item) => item.Kind switch
     {
-        NodeEventKind.Left or NodeEventKind.Forgotten => LastOf(item, IsLivenessEvent)?.Kind != NodeEventKind.Left,
-        NodeEventKind.Silent => LastOf(item, IsLivenessEvent)?.Kind is null or NodeEventKind.Joined or NodeEventKind.Back,
-        NodeEventKind.Back => LastOf(item, IsLivenessEvent)?.Kind is NodeEventKind.Silent or NodeEventKind.Forgotten,
-        NodeEventKind.Relayed => LastOf(item, IsPathEvent)?.Kind != NodeEventKind.Relayed,
-        NodeEventKind.Direct => LastOf(item, IsPathEvent)?.Kind == NodeEventKind.Relayed,
+        NodeEventKind.Left or NodeEventKind.Forgotten => FindLastRelated(item, IsLivenessEvent)?.Kind != NodeEventKind.Left,
+        NodeEventKind.Silent => FindLastRelated(item, IsLivenessEvent)?.Kind is null or NodeEventKind.Joined or NodeEventKind.Back,
+        NodeEventKind.Back => FindLastRelated(item, IsLivenessEvent)?.Kind is NodeEventKind.Silent or NodeEventKind.Forgotten,
+        NodeEventKind.Relayed => FindLastRelated(item, IsPathEvent)?.Kind != NodeEventKind.Relayed,
+        NodeEventKind.Direct => FindLastRelated(item, IsPathEvent)?.Kind == NodeEventKind.Relayed,
         NodeEventKind.NoQuorum or NodeEventKind.TooSlow or NodeEventKind.Undecodable or NodeEventKind.ClocksDiffer or NodeEventKind.OtherNetwork =>
-            LastOf(item, kind => kind == item.Kind) is not { } last || item.At - last.At >= RepeatInterval,
+            FindLastRelated(item, kind => kind == item.Kind) is not { } lastEvent || item.At - lastEvent.At >= RepeatInterval,
         _ => true,
     };
 
-    private NodeEvent? LastOf(NodeEvent item, Func<NodeEventKind, bool> isKind) =>
-        _events.FindLast(earlier => isKind(earlier.Kind) && earlier.Peer == item.Peer && earlier.Subject == item.Subject);
+    private NodeEvent? FindLastRelated(NodeEvent item, Func<NodeEventKind, bool> isKind) =>
+        _events.FindLast(candidate => isKind(candidate.Kind) && candidate.Peer == item.Peer && candidate.Subject == item.Subject);
 }

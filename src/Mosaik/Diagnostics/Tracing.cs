@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// Records spans on the activity source <c>Mosaik</c>. Without a listener, the only overhead is the <see cref="IsOn"/> check. Exceptions
+/// Records spans on the activity source <c>Mosaik</c>. Without a listener, the only overhead is the <see cref="IsEnabled"/> check. Exceptions
 /// from listeners are ignored, and the affected span is dropped.
 /// </summary>
 /// <remarks>
@@ -11,13 +11,13 @@ namespace Mosaik.Diagnostics;
 /// </remarks>
 internal static class Tracing
 {
-    public static bool IsOn => MosaikDiagnostics.ActivitySource.HasListeners();
+    public static bool IsEnabled => MosaikDiagnostics.ActivitySource.HasListeners();
 
     /// <summary>The system time, which all spans use.</summary>
     public static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
 
     /// <summary>Starts a child span without changing <see cref="Activity.Current"/>. Returns null if it is not sampled.</summary>
-    public static Activity? Begin(
+    public static Activity? StartSpan(
         string name, ActivityKind kind, ActivityContext parent = default, IEnumerable<KeyValuePair<string, object?>>? tags = null, ActivityLink[]? links = null)
     {
         using var scope = CurrentSpanScope.Capture();
@@ -32,14 +32,14 @@ internal static class Tracing
     }
 
     /// <summary>Records a completed span with the given times. Without a parent, the span starts a new trace.</summary>
-    public static void Add(string name, ActivityContext parent, DateTimeOffset from, DateTimeOffset to, TagList tags = default)
+    public static void RecordSpan(string name, ActivityContext parent, DateTimeOffset startTime, DateTimeOffset endTime, TagList tags = default)
     {
         using var scope = CurrentSpanScope.Capture();
         try
         {
             Activity.Current = null; // prevents the current span from becoming the implicit parent
-            using var span = MosaikDiagnostics.ActivitySource.StartActivity(name, ActivityKind.Internal, parent, tags, startTime: from);
-            span?.SetEndTime(to.UtcDateTime);
+            using var span = MosaikDiagnostics.ActivitySource.StartActivity(name, ActivityKind.Internal, parent, tags, startTime: startTime);
+            span?.SetEndTime(endTime.UtcDateTime);
         }
         catch (Exception)
         {
@@ -48,7 +48,7 @@ internal static class Tracing
     }
 
     /// <summary>Stops a span and records the error, if any. Does not change <see cref="Activity.Current"/>.</summary>
-    public static void End(Activity? span, Exception? error = null)
+    public static void StopSpan(Activity? span, Exception? error = null)
     {
         if (span is null)
             return;
@@ -80,7 +80,7 @@ internal static class Tracing
         }
         finally
         {
-            End(span, error);
+            StopSpan(span, error);
         }
     }
 
@@ -99,7 +99,7 @@ internal static class Tracing
         }
         finally
         {
-            End(span, error);
+            StopSpan(span, error);
         }
     }
 

@@ -29,7 +29,7 @@ public sealed class Catalog
     public NetworkId NetworkId => State.Network;
 
     /// <summary>The id of this node.</summary>
-    public PeerId LocalId => State.Self;
+    public PeerId LocalId => State.LocalId;
 
     /// <summary>This node's own peer entry. It is always present and never expires.</summary>
     public SignedPeerEntry Local { get; }
@@ -43,15 +43,15 @@ public sealed class Catalog
         get
         {
             var now = NowMs;
-            return Known(now).Where(e => State.PassesMaxRtt(e.Id)).Select(ToInfo);
+            return GetFreshEntries(now).Where(e => State.IsWithinMaxRtt(e.Id)).Select(ToInfo);
         }
     }
 
     /// <summary>The number of <see cref="Peers"/>. This is usually faster than enumerating them.</summary>
-    public int PeersCount => State.PeersCountAt(NowMs);
+    public int PeersCount => State.CountPeers(NowMs);
 
     /// <summary>The signed entries of all other nodes, regardless of their round-trip time.</summary>
-    public IEnumerable<SignedPeerEntry> SignedPeers => FreshSigned(NowMs);
+    public IEnumerable<SignedPeerEntry> SignedPeers => GetFreshSignedEntries(NowMs);
 
     /// <summary>The number of <see cref="SignedPeers"/>.</summary>
     public int SignedPeersCount
@@ -59,12 +59,12 @@ public sealed class Catalog
         get
         {
             var now = NowMs;
-            return now <= State.EarliestExpiryMs ? State.Signed.Count : FreshSigned(now).Count();
+            return now <= State.EarliestExpiryMs ? State.SignedEntries.Count : GetFreshSignedEntries(now).Count();
         }
     }
 
     /// <summary>The entries of the nodes that are known only through <see cref="NetworkDiscovery.InsertAsync"/>.</summary>
-    public IEnumerable<PeerEntry> UnsignedPeers => FreshUnsigned(NowMs);
+    public IEnumerable<PeerEntry> UnsignedPeers => GetFreshUnsignedEntries(NowMs);
 
     /// <summary>All nodes in the catalog, including this node.</summary>
     public IEnumerable<PeerInfo> All
@@ -72,7 +72,7 @@ public sealed class Catalog
         get
         {
             var now = NowMs;
-            return WithLocal(now).Select(static e => e.Entry).Concat(FreshUnsigned(now)).Select(ToInfo);
+            return GetSignedEntriesIncludingLocal(now).Select(static e => e.Entry).Concat(GetFreshUnsignedEntries(now)).Select(ToInfo);
         }
     }
 
@@ -83,15 +83,15 @@ public sealed class Catalog
         {
             var now = NowMs;
             return now <= State.EarliestExpiryMs
-                ? State.Signed.Count + State.Unsigned.Count + 1
-                : FreshSigned(now).Count() + FreshUnsigned(now).Count() + 1;
+                ? State.SignedEntries.Count + State.UnsignedEntries.Count + 1
+                : GetFreshSignedEntries(now).Count() + GetFreshUnsignedEntries(now).Count() + 1;
         }
     }
 
     /// <summary>
     /// All signed entries, including this node's entry. This node sends these entries when it synchronizes catalogs with a peer.
     /// </summary>
-    public IEnumerable<SignedPeerEntry> AllSigned => WithLocal(NowMs);
+    public IEnumerable<SignedPeerEntry> AllSigned => GetSignedEntriesIncludingLocal(NowMs);
 
     private long NowMs => _timeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
@@ -101,7 +101,7 @@ public sealed class Catalog
     /// </summary>
     /// <param name="id">The id of a peer or of this node.</param>
     /// <returns>The peer, or null if it is unknown or its round-trip time is too long.</returns>
-    public PeerInfo? Get(PeerId id) => State.PassesMaxRtt(id) ? GetKnown(id) : null;
+    public PeerInfo? Get(PeerId id) => State.IsWithinMaxRtt(id) ? GetKnown(id) : null;
 
     /// <summary>Finds a node's signed peer entry by id.</summary>
     /// <param name="id">The id of a peer or of this node.</param>
@@ -115,7 +115,7 @@ public sealed class Catalog
     /// <param name="id">The id of a peer or of this node.</param>
     /// <returns>The peer, or null if it is unknown.</returns>
     public PeerInfo? GetKnown(PeerId id) =>
-        (id == LocalId ? Local.Entry : State.GetKnown(id, NowMs)) is { } entry ? ToInfo(entry) : null;
+        (id == LocalId ? Local.Entry : State.GetEntry(id, NowMs)) is { } entry ? ToInfo(entry) : null;
 
     /// <summary>
     /// Returns the peers that produce a stream, except those whose round-trip time exceeds
@@ -124,7 +124,7 @@ public sealed class Catalog
     /// <param name="stream">The stream.</param>
     /// <returns>The peers, ordered by id.</returns>
     public IEnumerable<PeerInfo> PeersOf(StreamId stream) =>
-        PeersOf(State.ByStream.TryGetValue(stream, out var ids) ? ids : []);
+        PeersOf(State.ProducersByStream.TryGetValue(stream, out var ids) ? ids : []);
 
     /// <summary>
     /// Returns the peers that are members of a group, except those whose round-trip time exceeds
@@ -133,32 +133,32 @@ public sealed class Catalog
     /// <param name="group">The group.</param>
     /// <returns>The peers, ordered by id.</returns>
     public IEnumerable<PeerInfo> PeersOf(GroupId group) =>
-        PeersOf(State.ByGroup.TryGetValue(group, out var ids) ? ids : []);
+        PeersOf(State.MembersByGroup.TryGetValue(group, out var ids) ? ids : []);
 
     private IEnumerable<PeerInfo> PeersOf(ImmutableSortedSet<PeerId> ids) => ids.Select(Get).OfType<PeerInfo>();
 
-    private PeerInfo ToInfo(PeerEntry entry) => new(entry, State.RttOf(entry.Id));
+    private PeerInfo ToInfo(PeerEntry entry) => new(entry, State.GetRtt(entry.Id));
 
-    private IEnumerable<PeerEntry> Known(long nowMs) => FreshSigned(nowMs).Select(static e => e.Entry).Concat(FreshUnsigned(nowMs));
+    private IEnumerable<PeerEntry> GetFreshEntries(long nowMs) => GetFreshSignedEntries(nowMs).Select(static e => e.Entry).Concat(GetFreshUnsignedEntries(nowMs));
 
-    private IEnumerable<SignedPeerEntry> FreshSigned(long nowMs) => State.Signed.Values.Where(e => State.IsFresh(e, nowMs));
+    private IEnumerable<SignedPeerEntry> GetFreshSignedEntries(long nowMs) => State.SignedEntries.Values.Where(e => State.IsFresh(e, nowMs));
 
-    private IEnumerable<PeerEntry> FreshUnsigned(long nowMs) =>
-        State.Unsigned.Values.Where(p => State.IsFresh(p, nowMs)).Select(static p => p.Entry);
+    private IEnumerable<PeerEntry> GetFreshUnsignedEntries(long nowMs) =>
+        State.UnsignedEntries.Values.Where(p => State.IsFresh(p, nowMs)).Select(static p => p.Entry);
 
-    private IEnumerable<SignedPeerEntry> WithLocal(long nowMs)
+    private IEnumerable<SignedPeerEntry> GetSignedEntriesIncludingLocal(long nowMs)
     {
-        var yielded = false;
-        foreach (var entry in FreshSigned(nowMs))
+        var hasYieldedLocal = false;
+        foreach (var entry in GetFreshSignedEntries(nowMs))
         {
-            if (!yielded && entry.Id > LocalId)
+            if (!hasYieldedLocal && entry.Id > LocalId)
             {
-                yielded = true;
+                hasYieldedLocal = true;
                 yield return Local;
             }
             yield return entry;
         }
-        if (!yielded)
+        if (!hasYieldedLocal)
             yield return Local;
     }
 }

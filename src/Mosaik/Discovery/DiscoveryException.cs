@@ -49,12 +49,12 @@ public sealed class DiscoveryException : MosaikException
             ActualPeer = actual,
         };
 
-    internal static DiscoveryException PeerIdChanged(PeerId was, PeerId attempted) =>
+    internal static DiscoveryException PeerIdChanged(PeerId currentId, PeerId newId) =>
         new(DiscoveryError.PeerIdChanged,
-            $"The peer entry of {was:S} cannot use an address of {attempted:S}. The address must have the same peer id as the entry.")
+            $"The peer entry of {currentId:S} cannot use an address of {newId:S}. The address must have the same peer id as the entry.")
         {
-            ExpectedPeer = was,
-            ActualPeer = attempted,
+            ExpectedPeer = currentId,
+            ActualPeer = newId,
         };
 
     internal static DiscoveryException DifferentNetwork(NetworkId local, NetworkId remote) =>
@@ -66,27 +66,27 @@ public sealed class DiscoveryException : MosaikException
             RemoteNetwork = remote,
         };
 
-    internal static DiscoveryException ClocksDiffer(PeerId peer, TimeSpan ahead, TimeSpan tolerance) =>
-        new(DiscoveryError.ClocksDiffer, $"The clock of {peer:N} is {PeerClocks.Describe(ahead)} that of this node. " +
-            $"Nodes ignore each other when the clock skew exceeds {TimeText.Of(tolerance)}. Synchronize both clocks with NTP.")
+    internal static DiscoveryException ClocksDiffer(PeerId peer, TimeSpan clockSkew, TimeSpan tolerance) =>
+        new(DiscoveryError.ClocksDiffer, $"The clock of {peer:N} is {ClockSkewDetector.FormatSkew(clockSkew)} that of this node. " +
+            $"Nodes ignore each other when the clock skew exceeds {TimeText.Format(tolerance)}. Synchronize both clocks with NTP.")
         {
             ExpectedPeer = peer,
-            ClockDifference = ahead,
+            ClockDifference = clockSkew,
         };
 
     internal static DiscoveryException InvalidSignature(PeerId peer) =>
         new(DiscoveryError.InvalidSignature, $"The peer entry sent by {peer:N} has an invalid signature.") { ExpectedPeer = peer };
 
-    internal static DiscoveryException Link(PeerId peer, string what, Exception? innerException = null) =>
-        new(DiscoveryError.Link, $"{what} with {peer:N} failed{(innerException is null ? "." : $": {innerException.Message}")}", innerException)
+    internal static DiscoveryException Link(PeerId peer, string operation, Exception? innerException = null) =>
+        new(DiscoveryError.Link, $"{operation} with {peer:N} failed{(innerException is null ? "." : $": {innerException.Message}")}", innerException)
         {
             ExpectedPeer = peer,
         };
 
-    internal static DiscoveryException UnexpectedPeer(PeerId dialled, PeerId answered) =>
-        new(DiscoveryError.Link, $"{dialled:S} responded with the peer entry of a different node, {answered:S}.")
+    internal static DiscoveryException UnexpectedPeer(PeerId expectedPeer, PeerId actualPeer) =>
+        new(DiscoveryError.Link, $"{expectedPeer:S} responded with the peer entry of a different node, {actualPeer:S}.")
         {
-            ExpectedPeer = dialled,
-            ActualPeer = answered,
+            ExpectedPeer = expectedPeer,
+            ActualPeer = actualPeer,
         };
 }

@@ -41,7 +41,7 @@ public sealed class NetworkDiscovery
     {
         _driver.WarnIfEmptyTag(tags);
         var copy = tags.ToArray();
-        return Change((entry, now) => entry.AddTags(now, copy));
+        return UpdateLocalEntry((entry, now) => entry.AddTags(now, copy));
     }
 
     /// <summary>Removes tags from this node. Tags that it does not have are ignored.</summary>
@@ -50,7 +50,7 @@ public sealed class NetworkDiscovery
     public bool RemoveTags(params ReadOnlySpan<Tag> tags)
     {
         var copy = tags.ToArray();
-        return Change((entry, now) => entry.RemoveTags(now, copy));
+        return UpdateLocalEntry((entry, now) => entry.RemoveTags(now, copy));
     }
 
     /// <summary>
@@ -67,7 +67,7 @@ public sealed class NetworkDiscovery
     /// </exception>
     /// <exception cref="EntryLimitException">This node's peer entry would exceed its size limit.</exception>
     public bool Describe(string name, string? text) =>
-        text is null ? RemoveTicketsOf(Descriptions.ClassOf(name)) : ReplaceTicket(Descriptions.TicketOf(name, text));
+        text is null ? RemoveTicketsOf(Descriptions.GetTicketClass(name)) : ReplaceTicket(Descriptions.CreateTicket(name, text));
 
     /// <summary>Adds a ticket to this node's peer entry, unless the entry already has a ticket with the same id.</summary>
     /// <param name="ticket">The ticket, which every node of the network can read.</param>
@@ -76,17 +76,17 @@ public sealed class NetworkDiscovery
     /// The entry would have more than 16 tickets, or more than 64 KiB of ticket data.
     /// </exception>
     /// <exception cref="EntryLimitException">This node's peer entry would exceed its size limit.</exception>
-    public bool AddTicket(Ticket ticket) => Change((entry, now) => entry.AddTicket(now, ticket));
+    public bool AddTicket(Ticket ticket) => UpdateLocalEntry((entry, now) => entry.AddTicket(now, ticket));
 
     /// <summary>Removes a ticket from this node's peer entry.</summary>
     /// <param name="ticketId">The id of the ticket.</param>
     /// <returns>True if the peer entry changed.</returns>
-    public bool RemoveTicket(UniqueId ticketId) => Change((entry, now) => entry.RemoveTicket(now, ticketId));
+    public bool RemoveTicket(UniqueId ticketId) => UpdateLocalEntry((entry, now) => entry.RemoveTicket(now, ticketId));
 
     /// <summary>Removes all tickets of a class from this node's peer entry.</summary>
     /// <param name="ticketClass">The class.</param>
     /// <returns>True if the peer entry changed.</returns>
-    public bool RemoveTicketsOf(TicketClass ticketClass) => Change((entry, now) => entry.RemoveTicketsOf(now, ticketClass));
+    public bool RemoveTicketsOf(TicketClass ticketClass) => UpdateLocalEntry((entry, now) => entry.RemoveTicketsOf(now, ticketClass));
 
     /// <summary>Atomically replaces all of this node's tickets of one class with the given ticket.</summary>
     /// <param name="ticket">The new ticket, which determines the class.</param>
@@ -95,7 +95,7 @@ public sealed class NetworkDiscovery
     /// The entry would have more than 16 tickets, or more than 64 KiB of ticket data.
     /// </exception>
     /// <exception cref="EntryLimitException">This node's peer entry would exceed its size limit.</exception>
-    public bool ReplaceTicket(Ticket ticket) => Change((entry, now) => entry.ReplaceTicket(now, ticket));
+    public bool ReplaceTicket(Ticket ticket) => UpdateLocalEntry((entry, now) => entry.ReplaceTicket(now, ticket));
 
     /// <summary>
     /// Adds a signed peer entry to the catalog. Use it for entries that the application has obtained out of band. This does not start a
@@ -107,7 +107,7 @@ public sealed class NetworkDiscovery
     public async ValueTask<bool> FeedAsync(SignedPeerEntry entry, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(entry);
-        var results = await _driver.OfferAsync([entry], EntrySource.Feed, cancellationToken).ConfigureAwait(false);
+        var results = await _driver.OfferAsync([entry], EntrySource.Application, cancellationToken).ConfigureAwait(false);
         return results[0] is UpsertResult.New or UpsertResult.Updated;
     }
 
@@ -121,7 +121,7 @@ public sealed class NetworkDiscovery
     public ValueTask<bool> InsertAsync(PeerEntry entry, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(entry);
-        return _driver.InsertAsync(entry, cancellationToken);
+        return _driver.InsertUnsignedAsync(entry, cancellationToken);
     }
 
     /// <summary>Removes an unsigned peer entry from the catalog.</summary>
@@ -154,7 +154,7 @@ public sealed class NetworkDiscovery
     {
         ArgumentNullException.ThrowIfNull(address);
         if (address.Id != _driver.Node.Id)
-            _driver.InitialSync.Expect([address.Id]);
+            _driver.InitialSync.ExpectPeers([address.Id]);
         return _driver.SyncWithAsync(address, cancellationToken);
     }
 
@@ -196,7 +196,7 @@ public sealed class NetworkDiscovery
     /// </returns>
     public IAsyncEnumerable<DiscoveryEvent> EventsAsync(
         DiscoveryEventOptions? options = null, CancellationToken cancellationToken = default) =>
-        _driver.Hub.Subscribe(options ?? new DiscoveryEventOptions()).With(cancellationToken);
+        _driver.Hub.Subscribe(options ?? new DiscoveryEventOptions()).WithCancellationToken(cancellationToken);
 
     /// <summary>
     /// Yields the current catalog, and then the latest catalog whenever it changes, until the node stops. Intermediate
@@ -210,8 +210,8 @@ public sealed class NetworkDiscovery
         var watch = _driver.Hub.Watch(() => _driver.State);
         try
         {
-            yield return watch.First(_driver.CatalogOf);
-            while (await watch.NextAsync(_driver.CatalogOf, cancellationToken).ConfigureAwait(false) is { } update)
+            yield return watch.CreateInitialUpdate(_driver.CreateCatalog);
+            while (await watch.ReadNextAsync(_driver.CreateCatalog, cancellationToken).ConfigureAwait(false) is { } update)
                 yield return update;
         }
         finally
@@ -240,26 +240,26 @@ public sealed class NetworkDiscovery
     internal bool AddStreams(params ReadOnlySpan<StreamId> streams)
     {
         var copy = streams.ToArray();
-        return Change((entry, now) => entry.AddStreams(now, copy));
+        return UpdateLocalEntry((entry, now) => entry.AddStreams(now, copy));
     }
 
     /// <summary>Removes streams that this node has stopped producing.</summary>
     internal bool RemoveStreams(params ReadOnlySpan<StreamId> streams)
     {
         var copy = streams.ToArray();
-        return Change((entry, now) => entry.RemoveStreams(now, copy));
+        return UpdateLocalEntry((entry, now) => entry.RemoveStreams(now, copy));
     }
 
     /// <summary>
-    /// Atomically updates this node's peer entry: removes the group <paramref name="before"/>, adds the group <paramref name="after"/>, and
+    /// Atomically updates this node's peer entry: removes the group <paramref name="oldGroup"/>, adds the group <paramref name="newGroup"/>, and
     /// replaces the ticket that describes this node's groups.
     /// </summary>
-    internal bool ReplaceGroup(GroupId? before, GroupId? after, Ticket? definitions) => Change((entry, now) =>
+    internal bool ReplaceGroup(GroupId? oldGroup, GroupId? newGroup, Ticket? definitions) => UpdateLocalEntry((entry, now) =>
     {
-        if (before is { } withdrawn && before != after)
-            entry = entry.RemoveGroups(now, withdrawn);
-        if (after is { } listed && before != after)
-            entry = entry.AddGroups(now, listed);
+        if (oldGroup is { } removedGroup && oldGroup != newGroup)
+            entry = entry.RemoveGroups(now, removedGroup);
+        if (newGroup is { } addedGroup && oldGroup != newGroup)
+            entry = entry.AddGroups(now, addedGroup);
         return definitions is null ? entry.RemoveTicketsOf(now, Descriptions.GroupDefinitions) : entry.ReplaceTicket(now, definitions);
     });
 
@@ -268,39 +268,39 @@ public sealed class NetworkDiscovery
     /// filtered by round-trip time; use <see cref="Catalog.Get"/> for that. Pass <paramref name="signal"/> to wait for several event
     /// sources with one signal. The caller must dispose the result.
     /// </summary>
-    internal StreamPeers FollowStream(StreamId stream, Signal? signal = null, StreamId? alias = null) => _driver.Hub.Follow(
-        alias is { } second ? [stream, second] : [stream],
+    internal StreamPeerSubscription SubscribeToProducers(StreamId stream, Signal? signal = null, StreamId? alias = null) => _driver.Hub.SubscribeToProducers(
+        alias is { } aliasId ? [stream, aliasId] : [stream],
         _driver.Node.Id,
         streams =>
         {
             var state = _driver.State;
             var now = _driver.WallMs;
             return streams
-                .SelectMany(id => state.ByStream.TryGetValue(id, out var ids) ? ids : [])
-                .Distinct().Select(id => state.GetKnown(id, now)).OfType<PeerEntry>();
+                .SelectMany(id => state.ProducersByStream.TryGetValue(id, out var ids) ? ids : [])
+                .Distinct().Select(id => state.GetEntry(id, now)).OfType<PeerEntry>();
         },
         signal);
 
     /// <summary>Creates a subscription to changes in individual peers, with no peers selected yet. The caller must dispose it.</summary>
-    internal PeerFollower FollowPeers(Signal signal) => new(_driver.Hub, signal);
+    internal PeerUpdateSubscription CreatePeerSubscription(Signal signal) => new(_driver.Hub, signal);
 
     /// <summary>Records a round-trip time measured on a connection to a peer.</summary>
-    internal void SampleRtt(PeerId peer, TimeSpan rtt) => _driver.SampleRtt(peer, rtt);
+    internal void RecordRttSample(PeerId peer, TimeSpan rtt) => _driver.RecordRttSample(peer, rtt);
 
     /// <summary>
     /// Returns what the peer's smoothed round-trip time will be once <paramref name="sample"/> is included. Does not record the sample.
     /// </summary>
-    internal TimeSpan? RttWith(PeerId peer, TimeSpan? sample)
+    internal TimeSpan? PreviewSmoothedRtt(PeerId peer, TimeSpan? sample)
     {
         if (peer == _driver.Node.Id)
             return TimeSpan.Zero;
         if (sample is not { } rtt || rtt <= TimeSpan.Zero)
-            return _driver.State.RttOf(peer);
-        var ns = rtt.Ticks * TimeSpan.NanosecondsPerTick;
-        return (_driver.State.Rtts.TryGetValue(peer, out var known) ? known.Next(ns) : RttEstimate.First(ns)).Smoothed;
+            return _driver.State.GetRtt(peer);
+        var nanoseconds = rtt.Ticks * TimeSpan.NanosecondsPerTick;
+        return (_driver.State.Rtts.TryGetValue(peer, out var estimate) ? estimate.WithSample(nanoseconds) : RttEstimate.FromFirstSample(nanoseconds)).Smoothed;
     }
 
-    private bool Change(Func<PeerEntry, DateTimeOffset, PeerEntry> change)
+    private bool UpdateLocalEntry(Func<PeerEntry, DateTimeOffset, PeerEntry> change)
     {
         var now = _driver.TimeProvider.GetUtcNow();
         return _driver.Local.Change(entry => change(entry, now));

@@ -19,7 +19,7 @@ public sealed partial class PeerEntry
     {
         ArgumentNullException.ThrowIfNull(address);
         return address.Id == Id
-            ? Encode(Decode() with { Address = address, Version = NextVersion(now) })
+            ? Encode(Decode() with { Address = address, Version = GetNextVersion(now) })
             : throw DiscoveryException.PeerIdChanged(Id, address.Id);
     }
 
@@ -28,42 +28,42 @@ public sealed partial class PeerEntry
     /// <param name="tags">The tags to add.</param>
     /// <returns>The new entry, or this entry if it already has all the tags.</returns>
     public PeerEntry AddTags(DateTimeOffset now, params ReadOnlySpan<Tag> tags) =>
-        Change(_layout.Tags, tags, static id => id, isAdded: true, now);
+        UpdateIdList(_layout.Tags, tags, static id => id, isAdded: true, now);
 
     /// <summary>Returns a copy of this entry with the given tags removed.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="tags">The tags to remove.</param>
     /// <returns>The new entry, or this entry if it has none of the tags.</returns>
     public PeerEntry RemoveTags(DateTimeOffset now, params ReadOnlySpan<Tag> tags) =>
-        Change(_layout.Tags, tags, static id => id, isAdded: false, now);
+        UpdateIdList(_layout.Tags, tags, static id => id, isAdded: false, now);
 
     /// <summary>Returns a copy of this entry with the given produced streams added.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="streams">The streams.</param>
     /// <returns>The new entry, or this entry if it already has all the streams.</returns>
     public PeerEntry AddStreams(DateTimeOffset now, params ReadOnlySpan<StreamId> streams) =>
-        Change(_layout.Streams, streams, static id => id, isAdded: true, now);
+        UpdateIdList(_layout.Streams, streams, static id => id, isAdded: true, now);
 
     /// <summary>Returns a copy of this entry with the given produced streams removed.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="streams">The streams.</param>
     /// <returns>The new entry, or this entry if it has none of the streams.</returns>
     public PeerEntry RemoveStreams(DateTimeOffset now, params ReadOnlySpan<StreamId> streams) =>
-        Change(_layout.Streams, streams, static id => id, isAdded: false, now);
+        UpdateIdList(_layout.Streams, streams, static id => id, isAdded: false, now);
 
     /// <summary>Returns a copy of this entry with the given groups added.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="groups">The groups.</param>
     /// <returns>The new entry, or this entry if it already has all the groups.</returns>
     public PeerEntry AddGroups(DateTimeOffset now, params ReadOnlySpan<GroupId> groups) =>
-        Change(_layout.Groups, groups, static id => id, isAdded: true, now);
+        UpdateIdList(_layout.Groups, groups, static id => id, isAdded: true, now);
 
     /// <summary>Returns a copy of this entry with the given groups removed.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="groups">The groups.</param>
     /// <returns>The new entry, or this entry if it has none of the groups.</returns>
     public PeerEntry RemoveGroups(DateTimeOffset now, params ReadOnlySpan<GroupId> groups) =>
-        Change(_layout.Groups, groups, static id => id, isAdded: false, now);
+        UpdateIdList(_layout.Groups, groups, static id => id, isAdded: false, now);
 
     /// <summary>Returns a copy of this entry with a ticket added.</summary>
     /// <param name="now">The current time.</param>
@@ -88,9 +88,9 @@ public sealed partial class PeerEntry
     /// <returns>The new entry, or this entry if it has no tickets of that class.</returns>
     public PeerEntry RemoveTicketsOf(DateTimeOffset now, TicketClass ticketClass)
     {
-        var remaining =
+        var remainingTickets =
             Tickets.RemoveRange(TicketsOf(ticketClass).Select(static t => t.Id).ToArray());
-        return remaining.Count == Tickets.Count ? this : WithTickets(remaining, now);
+        return remainingTickets.Count == Tickets.Count ? this : WithTickets(remainingTickets, now);
     }
 
     /// <summary>Returns a copy of this entry in which a ticket replaces all tickets of its class.</summary>
@@ -100,20 +100,20 @@ public sealed partial class PeerEntry
     public PeerEntry ReplaceTicket(DateTimeOffset now, Ticket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
-        Ticket[] old = [.. TicketsOf(ticket.Class)];
-        if (old.Length == 1 && old[0].Equals(ticket))
+        Ticket[] oldTickets = [.. TicketsOf(ticket.Class)];
+        if (oldTickets.Length == 1 && oldTickets[0].Equals(ticket))
             return this;
-        return WithTickets(Tickets.RemoveRange(old.Select(static t => t.Id)).SetItem(ticket.Id, ticket), now);
+        return WithTickets(Tickets.RemoveRange(oldTickets.Select(static t => t.Id)).SetItem(ticket.Id, ticket), now);
     }
 
     /// <summary>Adds or removes ids by splicing the encoded bytes, which avoids decoding an entry that may list thousands of streams.</summary>
-    private PeerEntry Change<T>(PeerEntryLayout.IdSpan list, ReadOnlySpan<T> items, Func<T, UniqueId> idOf, bool isAdded, DateTimeOffset now)
+    private PeerEntry UpdateIdList<T>(PeerEntryLayout.IdSpan list, ReadOnlySpan<T> items, Func<T, UniqueId> getId, bool isAdded, DateTimeOffset now)
     {
         var bytes = _bytes.Span;
         SortedSet<UniqueId>? changes = null;
         foreach (var item in items)
         {
-            var id = idOf(item);
+            var id = getId(item);
             if (list.Find(bytes, id.AsSpan()) < 0 == isAdded)
                 (changes ??= []).Add(id);
         }
@@ -121,21 +121,21 @@ public sealed partial class PeerEntry
             return this;
         var writer = new PostcardWriter(stackalloc byte[1024]);
         writer.WriteRaw(bytes[.._layout.VersionStart]);
-        NextVersion(now).Write(ref writer);
+        GetNextVersion(now).Write(ref writer);
         writer.WriteRaw(bytes[_layout.AddressStart..list.CountStart]);
         writer.WriteCount(list.Count + (isAdded ? changes.Count : -changes.Count));
-        var copied = list.Start;
+        var copiedUpTo = list.Start;
         foreach (var id in changes)
         {
             var index = list.Find(bytes, id.AsSpan());
-            var at = list.Start + ((isAdded ? ~index : index) * UniqueId.Length);
-            writer.WriteRaw(bytes[copied..at]);
+            var offset = list.Start + ((isAdded ? ~index : index) * UniqueId.Length);
+            writer.WriteRaw(bytes[copiedUpTo..offset]);
             if (isAdded)
                 writer.WriteRaw(id.AsSpan());
-            copied = isAdded ? at : at + UniqueId.Length;
+            copiedUpTo = isAdded ? offset : offset + UniqueId.Length;
         }
-        writer.WriteRaw(bytes[copied..]);
-        return OfCanonical(writer.Finish());
+        writer.WriteRaw(bytes[copiedUpTo..]);
+        return FromCanonicalBytes(writer.ToArrayAndDispose());
     }
 
     private PeerEntry WithTickets(ImmutableSortedDictionary<UniqueId, Ticket> tickets, DateTimeOffset now)
@@ -145,11 +145,11 @@ public sealed partial class PeerEntry
         var bytes = _bytes.Span;
         var writer = new PostcardWriter(stackalloc byte[1024]);
         writer.WriteRaw(bytes[.._layout.VersionStart]);
-        NextVersion(now).Write(ref writer);
+        GetNextVersion(now).Write(ref writer);
         writer.WriteRaw(bytes[_layout.AddressStart..(_layout.Groups.Start + (_layout.Groups.Count * UniqueId.Length))]);
         WriteTickets(ref writer, tickets);
-        return OfCanonical(writer.Finish());
+        return FromCanonicalBytes(writer.ToArrayAndDispose());
     }
 
-    private PeerVersion NextVersion(DateTimeOffset now) => Version.Next(now.ToUnixTimeMilliseconds());
+    private PeerVersion GetNextVersion(DateTimeOffset now) => Version.GetNext(now.ToUnixTimeMilliseconds());
 }

@@ -30,7 +30,7 @@ public sealed partial class PeerEntry
         foreach (var group in fields.Groups)
             writer.WriteRaw(group.AsSpan());
         WriteTickets(ref writer, fields.Tickets);
-        return OfCanonical(writer.Finish());
+        return FromCanonicalBytes(writer.ToArrayAndDispose());
     }
 
     internal static void WriteTickets(ref PostcardWriter writer, ImmutableSortedDictionary<UniqueId, Ticket> tickets)
@@ -44,7 +44,7 @@ public sealed partial class PeerEntry
         }
     }
 
-    private static PeerEntry OfCanonical(byte[] bytes)
+    private static PeerEntry FromCanonicalBytes(byte[] bytes)
     {
         var reader = new PostcardReader(bytes, PostcardForm.Canonical);
         return PeerEntryLayout.TryRead(ref reader, out var layout) && reader.TryReadEnd()
@@ -59,7 +59,7 @@ public sealed partial class PeerEntry
         writer.WriteRaw(bytes[.._layout.VersionStart]);
         version.Write(ref writer);
         writer.WriteRaw(bytes[_layout.AddressStart..]);
-        return OfCanonical(writer.Finish());
+        return FromCanonicalBytes(writer.ToArrayAndDispose());
     }
 
     private Fields Decode() => new(ProtocolVersion, NetworkId, Version, Address, Tags, Streams, Groups, Tickets);
@@ -87,17 +87,17 @@ public sealed partial class PeerEntry
     private ImmutableSortedDictionary<UniqueId, Ticket> DecodeTickets()
     {
         var tickets = ImmutableSortedDictionary.CreateBuilder<UniqueId, Ticket>();
-        var at = _layout.TicketsStart;
+        var offset = _layout.TicketsStart;
         for (var i = 0; i < _layout.TicketCount; i++)
         {
-            var reader = new PostcardReader(_bytes.Span[at..]);
+            var reader = new PostcardReader(_bytes.Span[offset..]);
             reader.TryReadRaw(UniqueId.Length, out var key);
             reader.TryReadRaw(UniqueId.Length, out var ticketClass);
             reader.TryReadBytes(out var data);
             var id = UniqueId.FromRaw(key);
-            var end = at + reader.Position;
-            tickets[id] = Ticket.AsStored(id, TicketClass.FromRaw(ticketClass), _bytes[(end - data.Length)..end]);
-            at = end;
+            var end = offset + reader.Position;
+            tickets[id] = Ticket.FromUncheckedId(id, TicketClass.FromRaw(ticketClass), _bytes[(end - data.Length)..end]);
+            offset = end;
         }
         return tickets.ToImmutable();
     }

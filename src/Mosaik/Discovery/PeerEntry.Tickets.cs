@@ -78,15 +78,15 @@ public sealed partial class PeerEntry
     public string? ExplainTickets(IEnumerable<ITicketValidator> validators, DateTimeOffset now)
     {
         ArgumentNullException.ThrowIfNull(validators);
-        if (validators.FirstOrDefault(v => !ValidateTicket(v, now, out _)) is not { } rejecting)
+        if (validators.FirstOrDefault(v => !ValidateTicket(v, now, out _)) is not { } rejectingValidator)
             return null;
-        var reasons = TicketsOf(rejecting.Class).Take(MaxExplainedTickets).Select(Reason).Distinct(StringComparer.Ordinal).ToList();
+        var reasons = TicketsOf(rejectingValidator.Class).Take(MaxExplainedTickets).Select(ExplainRejection).Distinct(StringComparer.Ordinal).ToList();
         return reasons.Count == 0
-            ? $"there is no ticket for {rejecting.GetType().Name}"
+            ? $"there is no ticket for {rejectingValidator.GetType().Name}"
             : "the ticket " + string.Join("; another one ", reasons);
 
-        string Reason(Ticket ticket) => rejecting.TryValidate(ticket.Data.Span, this, out var end) && end.Time is { } time
+        string ExplainRejection(Ticket ticket) => rejectingValidator.TryValidate(ticket.Data.Span, this, out var ticketExpiration) && ticketExpiration.Time is { } time
             ? string.Create(CultureInfo.InvariantCulture, $"has expired at {time:u}")
-            : rejecting.Explain(ticket.Data.Span, this) ?? $"is refused by {rejecting.GetType().Name}";
+            : rejectingValidator.Explain(ticket.Data.Span, this) ?? $"is refused by {rejectingValidator.GetType().Name}";
     }
 }

@@ -16,12 +16,12 @@ namespace Mosaik.Discovery;
 public sealed partial class PeerEntry : IEquatable<PeerEntry>
 {
     /// <summary>The wire protocol version that this implementation writes into the protocol field.</summary>
-    internal const string OwnProtocolVersion = "0.3.18";
+    internal const string LocalProtocolVersion = "0.3.18";
 
     /// <summary>
     /// The suffix of the protocol field that identifies .NET nodes. It is semver build metadata, which other implementations can ignore.
     /// </summary>
-    internal static ReadOnlySpan<byte> ImplementationMark => "+net"u8;
+    internal static ReadOnlySpan<byte> DotNetSuffix => "+net"u8;
 
     private readonly ReadOnlyMemory<byte> _bytes;
     private readonly PeerEntryLayout _layout;
@@ -101,12 +101,12 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     public static PeerEntry Create(NetworkId networkId, EndpointAddress address, PeerVersion version)
     {
         ArgumentNullException.ThrowIfNull(address);
-        return Create(OwnProtocolVersion, networkId, address, version);
+        return Create(LocalProtocolVersion, networkId, address, version);
     }
 
     /// <summary>Creates the local node's entry, with the .NET suffix in its protocol field.</summary>
-    internal static PeerEntry CreateOwn(NetworkId networkId, EndpointAddress address, PeerVersion version) =>
-        Create(OwnProtocolVersion + Encoding.ASCII.GetString(ImplementationMark), networkId, address, version);
+    internal static PeerEntry CreateLocal(NetworkId networkId, EndpointAddress address, PeerVersion version) =>
+        Create(LocalProtocolVersion + Encoding.ASCII.GetString(DotNetSuffix), networkId, address, version);
 
     private static PeerEntry Create(string protocol, NetworkId networkId, EndpointAddress address, PeerVersion version) =>
         Encode(new Fields(protocol, networkId, version, address, [], [], [], ImmutableSortedDictionary<UniqueId, Ticket>.Empty));
@@ -134,9 +134,9 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     public bool ContentEquals(PeerEntry other)
     {
         ArgumentNullException.ThrowIfNull(other);
-        ReadOnlySpan<byte> own = _bytes.Span, others = other._bytes.Span;
-        return own[.._layout.VersionStart].SequenceEqual(others[..other._layout.VersionStart])
-            && own[_layout.AddressStart..].SequenceEqual(others[other._layout.AddressStart..]);
+        ReadOnlySpan<byte> bytes = _bytes.Span, otherBytes = other._bytes.Span;
+        return bytes[.._layout.VersionStart].SequenceEqual(otherBytes[..other._layout.VersionStart])
+            && bytes[_layout.AddressStart..].SequenceEqual(otherBytes[other._layout.AddressStart..]);
     }
 
     /// <inheritdoc/>

@@ -61,13 +61,13 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     /// <summary>
     /// The version that an observer (a read-only node) uses in catalog syncs. It dates from 1970, so peers discard the entry as expired.
     /// </summary>
-    internal static PeerVersion OfObserver => new(1, 1);
+    internal static PeerVersion ObserverVersion => new(1, 1);
 
     /// <summary>The first version of a process.</summary>
-    internal static PeerVersion First(long nowMs) => new(nowMs, nowMs);
+    internal static PeerVersion CreateInitial(long nowMs) => new(nowMs, nowMs);
 
     /// <summary>Returns the next version, which is greater than this one even if the clock has moved back.</summary>
-    internal PeerVersion Next(long nowMs)
+    internal PeerVersion GetNext(long nowMs)
     {
         var floor = Math.Max(Update, nowMs);
         return new PeerVersion(Start, floor == long.MaxValue ? floor : floor + 1);
@@ -77,7 +77,7 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     /// Returns the version to use as if the process had restarted: a greater start time, and the current time as the update time. The
     /// result is always newer, even if the update time decreases, because start times are compared first.
     /// </summary>
-    internal PeerVersion NextRun(long nowMs) => new(Math.Max(Saturating.Add(Start, 1), nowMs), nowMs);
+    internal PeerVersion GetNextAfterRestart(long nowMs) => new(Math.Max(Saturating.Add(Start, 1), nowMs), nowMs);
 
     internal bool IsStale(long nowMs, long purgeAfterMs) => Update < Saturating.Subtract(nowMs, purgeAfterMs);
 
@@ -90,9 +90,9 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     internal static bool TryRead(scoped ref PostcardReader reader, out PeerVersion version)
     {
         long update = 0;
-        var read = reader.TryReadInt64(out var start) && reader.TryReadInt64(out update);
+        var success = reader.TryReadInt64(out var start) && reader.TryReadInt64(out update);
         version = new PeerVersion(start, update);
-        return read;
+        return success;
     }
 
     private static DateTimeOffset ToTime(long milliseconds) =>

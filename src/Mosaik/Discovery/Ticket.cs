@@ -9,7 +9,7 @@ namespace Mosaik.Discovery;
 /// </summary>
 public sealed class Ticket : IEquatable<Ticket>
 {
-    private const int ShownBytes = 8;
+    private const int MaxDisplayedBytes = 8;
 
     /// <summary>Creates a ticket.</summary>
     /// <param name="ticketClass">The class, which selects the validators that check the ticket.</param>
@@ -39,7 +39,7 @@ public sealed class Ticket : IEquatable<Ticket>
     public ReadOnlyMemory<byte> Data { get; }
 
     /// <summary>Creates a ticket from a received entry. As in Rust, the id is not checked against the content.</summary>
-    internal static Ticket AsStored(UniqueId id, TicketClass ticketClass, ReadOnlyMemory<byte> data) =>
+    internal static Ticket FromUncheckedId(UniqueId id, TicketClass ticketClass, ReadOnlyMemory<byte> data) =>
         new(id, ticketClass, data);
 
     /// <inheritdoc/>
@@ -56,7 +56,7 @@ public sealed class Ticket : IEquatable<Ticket>
     /// <returns>The string.</returns>
     public override string ToString()
     {
-        var start = Convert.ToHexStringLower(Data.Span[..Math.Min(ShownBytes, Data.Length)]);
-        return $"{Class:S} {Data.Length} B {start}{(Data.Length > ShownBytes ? ".." : "")}";
+        var prefix = Convert.ToHexStringLower(Data.Span[..Math.Min(MaxDisplayedBytes, Data.Length)]);
+        return $"{Class:S} {Data.Length} B {prefix}{(Data.Length > MaxDisplayedBytes ? ".." : "")}";
     }
 }

@@ -41,9 +41,9 @@ public readonly record struct ApplyContext(
     /// </summary>
     internal int FeatureLevel { get => field + 1; init => field = value - 1; }
 
-    /// <summary>Returns the context for the command that is <paramref name="commands"/> positions later in the same batch.</summary>
-    internal ApplyContext After(int commands) =>
-        commands == 0 ? this : this with { Committed = new LogCursor(Term, new LogIndex(Committed.Index.Value + (ulong)commands)) };
+    /// <summary>Returns the context for the command that is <paramref name="commandCount"/> positions later in the same batch.</summary>
+    internal ApplyContext Advance(int commandCount) =>
+        commandCount == 0 ? this : this with { Committed = new LogCursor(Term, new LogIndex(Committed.Index.Value + (ulong)commandCount)) };
 
     /// <summary>Replaces the compiler-generated method, which would throw when <see cref="Time"/> is not available.</summary>
     private bool PrintMembers(StringBuilder text)

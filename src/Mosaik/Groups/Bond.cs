@@ -27,16 +27,16 @@ public sealed class Bond
     /// <summary>
     /// Gets whether both ends support the .NET protocol extensions. This is false for members that run the Rust implementation of mosaik.
     /// </summary>
-    public bool IsExtended => _connection.IsExtended;
+    public bool IsExtended => _connection.SupportsExtensions;
 
     /// <summary>Gets the smoothed round-trip time, or null if it is unknown.</summary>
     public TimeSpan? Rtt => _connection.Rtt;
 
     /// <summary>Gets whether the bond is closed.</summary>
-    public bool IsTerminated => _connection.Ended.IsCompleted;
+    public bool IsTerminated => _connection.CloseCompletion.IsCompleted;
 
     /// <summary>Gets a task that completes with the close code when the bond closes.</summary>
-    public Task<CloseCode> Terminated => _connection.Ended.WaitAsync().AsTask();
+    public Task<CloseCode> Terminated => _connection.CloseCompletion.WaitAsync().AsTask();
 
     internal BondConnection Connection => _connection;
 
@@ -46,7 +46,7 @@ public sealed class Bond
     public async ValueTask CloseAsync(CloseCode code)
     {
         _connection.Close(code);
-        await _connection.Ended.WaitAsync().ConfigureAwait(false);
+        await _connection.CloseCompletion.WaitAsync().ConfigureAwait(false);
     }
 
     /// <inheritdoc/>

@@ -81,7 +81,7 @@ public sealed record ConsensusOptions
     /// <summary>
     /// Whether the first election may start early, because neither the election timeout nor the bootstrap delay is configured.
     /// </summary>
-    internal bool MayStartEarly => _electionTimeout is null && _bootstrapDelay is null;
+    internal bool AllowsEarlyElection => _electionTimeout is null && _bootstrapDelay is null;
 
     /// <summary>
     /// Returns a copy for a node that should rarely be the leader: the node waits longer before it starts an election.
@@ -101,24 +101,24 @@ public sealed record ConsensusOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.Positive(HeartbeatInterval);
-        OptionCheck.NotNegative(HeartbeatJitter);
-        OptionCheck.WholeMilliseconds(HeartbeatInterval);
-        OptionCheck.WholeMilliseconds(HeartbeatJitter);
+        OptionCheck.RequirePositive(HeartbeatInterval);
+        OptionCheck.RequireNotNegative(HeartbeatJitter);
+        OptionCheck.RequireWholeMilliseconds(HeartbeatInterval);
+        OptionCheck.RequireWholeMilliseconds(HeartbeatJitter);
         OptionCheck.Require(HeartbeatJitter < HeartbeatInterval, nameof(HeartbeatJitter), "must be shorter than HeartbeatInterval");
-        OptionCheck.AtLeast(MaxMissedHeartbeats, 1);
+        OptionCheck.RequireAtLeast(MaxMissedHeartbeats, 1);
         OptionCheck.Require(ElectionTimeout > HeartbeatInterval, nameof(ElectionTimeout), "must be longer than HeartbeatInterval");
-        OptionCheck.NotNegative(ElectionTimeoutJitter);
-        OptionCheck.Positive(BootstrapDelay);
-        OptionCheck.Positive(ForwardTimeout);
-        OptionCheck.Positive(QueryTimeout);
+        OptionCheck.RequireNotNegative(ElectionTimeoutJitter);
+        OptionCheck.RequirePositive(BootstrapDelay);
+        OptionCheck.RequirePositive(ForwardTimeout);
+        OptionCheck.RequirePositive(QueryTimeout);
     }
 
     /// <summary>
     /// Validates an election timeout from a node's or a collection's options. The bounds are derived from the default heartbeat interval
     /// and the default voter replacement delay.
     /// </summary>
-    internal static void ValidateInherited(TimeSpan? electionTimeout) => OptionCheck.Require(
+    internal static void ValidateInheritedElectionTimeout(TimeSpan? electionTimeout) => OptionCheck.Require(
         electionTimeout is null or { TotalSeconds: > 0.5 and <= 30 }, nameof(ElectionTimeout),
         FormattableString.Invariant($"must be longer than 500 ms and at most 30 s, but is {electionTimeout?.TotalSeconds} s"));
 }

@@ -111,7 +111,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <inheritdoc cref="GroupShutdown.Failure"/>
     internal Exception? Failure => _driver.Failure;
 
-    internal bool HasBeenOnline => Status.TimesOnline > 0;
+    internal bool HasBeenOnline => Status.OnlineTransitionCount > 0;
 
     /// <summary>
     /// Gets whether the group cannot bootstrap yet because too few replicas have opened it. This happens, for example, during the rollout
@@ -141,8 +141,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <param name="cancellationToken">Cancels the wait and further retries. The command may still be executed.</param>
     internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
-        var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.Execute, Scheduler), retry, cancellationToken);
-        return Traced(call, AwaitIndexAsync(command, call, cancellationToken));
+        var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.AppendedCall, Scheduler), retry, cancellationToken);
+        return WithTracing(call, AwaitIndexAsync(command, call, cancellationToken));
     }
 
     private protected TaskScheduler Scheduler => _groups.Context.Scheduler;
@@ -164,7 +164,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// The serialized command exceeds <see cref="GroupOptions.MaxCommandBytes"/>.
     /// </exception>
     public ValueTask<LogIndex> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default) =>
-        ObserveFirstAsync(command, SubmitMode.Execute, retry: default, cancellationToken);
+        SubmitSingleAsync(command, SubmitMode.AppendedCall, retry: default, cancellationToken);
 
     /// <summary>
     /// Executes commands as one contiguous batch. The task completes when the last command is committed and applied on
@@ -176,7 +176,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogRange> ExecuteManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
-        ObserveAsync(ToArray(commands), SubmitMode.Execute, retry: default, cancellationToken);
+        AwaitRangeAsync(ToNonEmptyArray(commands), SubmitMode.AppendedCall, retry: default, cancellationToken);
 
     /// <summary>
     /// Submits a command without waiting for the commit. The task completes when the leader has appended the command to
@@ -187,7 +187,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <returns>The log index of the command.</returns>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogIndex> FeedAsync(TCommand command, CancellationToken cancellationToken = default) =>
-        ObserveFirstAsync(command, SubmitMode.Feed, retry: default, cancellationToken);
+        SubmitSingleAsync(command, SubmitMode.Feed, retry: default, cancellationToken);
 
     /// <summary>
     /// Submits commands as one contiguous batch without waiting for the commit. The task completes when the leader has
@@ -199,7 +199,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogRange> FeedManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
-        ObserveAsync(ToArray(commands), SubmitMode.Feed, retry: default, cancellationToken);
+        AwaitRangeAsync(ToNonEmptyArray(commands), SubmitMode.Feed, retry: default, cancellationToken);
 
     /// <summary>Runs a query against the group's state.</summary>
     /// <param name="query">The query.</param>
@@ -225,12 +225,12 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
             if (!Options.AnswersBeforeOnline && IsAwaitingReplicas)
                 return ValueTask.FromException<QueryResultAt<TResult>>(new GroupQueryOfflineException<TQuery>(Id, query, OfflineReason.NotYetOnline, MissingVoters));
             var machine = _instance.Machine;
-            var local = new LocalQueryCall<TResult>(
+            var localQuery = new LocalQueryCall<TResult>(
                 () => machine.Query(query),
                 () => new GroupQueryOfflineException<TQuery>(Id, query, OfflineReason.NotYetOnline, MissingVoters),
                 Scheduler);
-            _driver.Calls.Add(local);
-            return local.Result.WaitAsync(cancellationToken);
+            _driver.Calls.Add(localQuery);
+            return localQuery.Result.WaitAsync(cancellationToken);
         }
 
         return QueryLeaderAsync(query, retry: null, cancellationToken);
@@ -267,7 +267,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         NodeWork.Block(() => DisposeAsync().AsTask());
     }
 
-    private protected static TCommand[] ToArray(IEnumerable<TCommand> commands)
+    private protected static TCommand[] ToNonEmptyArray(IEnumerable<TCommand> commands)
     {
         ArgumentNullException.ThrowIfNull(commands);
         TCommand[] array = [.. commands];
@@ -275,33 +275,33 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
             "At least one command is required.", nameof(commands));
     }
 
-    private ValueTask<LogRange> ObserveAsync(TCommand[] commands, SubmitMode mode, RetrySettings retry, CancellationToken cancellationToken)
+    private ValueTask<LogRange> AwaitRangeAsync(TCommand[] commands, SubmitMode mode, RetrySettings retry, CancellationToken cancellationToken)
     {
-        var call = Submit(commands, mode, retry, deduplicated: null, cancellationToken);
-        return Traced(call, ObserveAsync(commands, call, cancellationToken));
+        var call = Submit(commands, mode, retry, deduplicatedCall: null, cancellationToken);
+        return WithTracing(call, AwaitRangeAsync(commands, call, cancellationToken));
     }
 
-    private ValueTask<LogIndex> ObserveFirstAsync(TCommand command, SubmitMode mode, RetrySettings retry, CancellationToken cancellationToken)
+    private ValueTask<LogIndex> SubmitSingleAsync(TCommand command, SubmitMode mode, RetrySettings retry, CancellationToken cancellationToken)
     {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), mode, retry, deduplicated: null, cancellationToken);
-        return Traced(call, AwaitIndexAsync(command, call, cancellationToken));
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), mode, retry, deduplicatedCall: null, cancellationToken);
+        return WithTracing(call, AwaitIndexAsync(command, call, cancellationToken));
     }
 
     /// <summary>Wraps the result so that the call's tracing span, if any, is closed when the call completes.</summary>
-    private protected static ValueTask<T> Traced<T>(CommandCall call, ValueTask<T> result) => call.Trace?.ObserveAsync(result) ?? result;
+    private protected static ValueTask<T> WithTracing<T>(CommandCall call, ValueTask<T> result) => call.Trace?.ObserveAsync(result) ?? result;
 
     private protected CommandCall Submit(
-        ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, DeduplicatedCall? deduplicated = null, CancellationToken cancellationToken = default)
+        ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, DeduplicatedCall? deduplicatedCall = null, CancellationToken cancellationToken = default)
     {
         ThrowIfDisposed();
-        var (encoded, total) = CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, deduplicated?.Id);
-        var call = CreateCall(encoded, total, mode);
+        var (encoded, totalBytes) = CommandEncoder.Encode(_instance.Machine.CommandCodec, commands, Options, deduplicatedCall?.Id);
+        var call = CreateCall(encoded, totalBytes, mode);
         if (retry.Timeout != TimeSpan.Zero)
-            call.RetryWith(retry, _groups.Context.Now, deduplicated, cancellationToken);
-        call.Retry?.Veto = VetoOf(commands.ToArray());
-        if (FindPendingUpgrade(commands) is not { } pending)
+            call.EnableRetries(retry, _groups.Context.Now, deduplicatedCall, cancellationToken);
+        call.Retry?.GetRetryBlocker = CreateRetryVeto(commands.ToArray());
+        if (FindPendingUpgrade(commands) is not { } upgradeError)
             return Submit(call);
-        call.Fail(pending);
+        call.Fail(upgradeError);
         return call;
     }
 
@@ -309,17 +309,17 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         where TCall : CommandCall
     {
         ThrowIfDisposed();
-        call.RetryWith(retry, _groups.Context.Now, deduplicated: null, cancellationToken);
+        call.EnableRetries(retry, _groups.Context.Now, deduplicatedCall: null, cancellationToken);
         return Submit(call);
     }
 
     private protected TCall Submit<TCall>(TCall call)
         where TCall : CommandCall
     {
-        if (Tracing.IsOn && Options.IsTraced)
+        if (Tracing.IsEnabled && Options.IsTraced)
         {
-            call.Trace = CallTrace.Begin(
-                call.Mode == SubmitMode.Execute ? "execute" : "feed",
+            call.Trace = CallTrace.Start(
+                call.Mode == SubmitMode.AppendedCall ? "execute" : "feed",
                 _driver.MachineType,
                 _groups.Context.NetworkId,
                 Id,
@@ -337,24 +337,24 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     private async ValueTask<LogIndex> AwaitIndexAsync(TCommand command, CommandCall call, CancellationToken cancellationToken)
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return result is { IsDone: true, Assigned: { } range } ? range.Start : throw Failed([command], result);
+        return result is { IsSuccess: true, AssignedRange: { } range } ? range.Start : throw CreateOfflineException([command], result);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<LogRange> ObserveAsync(TCommand[] commands, CommandCall call, CancellationToken cancellationToken) =>
+    private async ValueTask<LogRange> AwaitRangeAsync(TCommand[] commands, CommandCall call, CancellationToken cancellationToken) =>
         ToRange(commands, await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false));
 
     private LogRange ToRange(TCommand[] commands, in CommandCompletion result)
     {
-        if (result is { IsDone: true, Assigned: { } range })
+        if (result is { IsSuccess: true, AssignedRange: { } range })
             return range;
-        throw Failed(commands, result);
+        throw CreateOfflineException(commands, result);
     }
 
-    private protected GroupOfflineException<TCommand> Failed(TCommand[] commands, in CommandCompletion result)
+    private protected GroupOfflineException<TCommand> CreateOfflineException(TCommand[] commands, in CommandCompletion result)
     {
         var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost); // no failure means that only the reply is missing
-        return new(Id, commands, outcome, reason, result.Assigned, MissingVoters);
+        return new(Id, commands, outcome, reason, result.AssignedRange, MissingVoters);
     }
 
     private ValueTask<QueryResultAt<TResult>> QueryLeaderAsync(TQuery query, RetrySettings? retry, CancellationToken cancellationToken)
@@ -362,10 +362,10 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (FindQueryConflict() is { } conflict)
             return ValueTask.FromException<QueryResultAt<TResult>>(conflict);
         var bytes = new ArrayBufferWriter<byte>();
-        CommandEncoder.Encode(_instance.Machine.Queries, query, bytes);
+        CommandEncoder.Encode(_instance.Machine.QueryCodec, query, bytes);
         var call = new StrongQueryCall(bytes.WrittenMemory, _groups.Context.Scheduler);
         if (retry is { } settings)
-            call.RetryWith(settings, _groups.Context.Now, cancellationToken);
+            call.EnableRetries(settings, _groups.Context.Now, cancellationToken);
         _driver.Calls.Add(call);
         return AwaitQueryResultAsync(query, call, cancellationToken);
     }
@@ -373,29 +373,29 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     private async ValueTask<QueryResultAt<TResult>> AwaitQueryResultAsync(
         TQuery query, StrongQueryCall call, CancellationToken cancellationToken)
     {
-        var answer = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
+        var response = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         if (FindQueryConflict() is { } conflict)
             throw conflict; // a leader with incompatible types took over during the call
-        if (answer.Outcome == QueryOutcome.Failed)
-            throw answer.Error ?? new InvalidOperationException("The query failed.");
-        if (answer.Outcome != QueryOutcome.Answered)
+        if (response.Outcome == QueryOutcome.Failed)
+            throw response.Error ?? new InvalidOperationException("The query failed.");
+        if (response.Outcome != QueryOutcome.Answered)
             throw new GroupQueryOfflineException<TQuery>(
                 Id, query, Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout, MissingVoters);
-        return _instance.Machine.Results.TryDecode(answer.Result.Span, out var result)
-            ? new QueryResultAt<TResult>(result, answer.Position)
-            : throw new MosaikDecodeException($"the query result is not a valid {typeof(TResult).DisplayName()}", 0);
+        return _instance.Machine.ResultCodec.TryDecode(response.Result.Span, out var result)
+            ? new QueryResultAt<TResult>(result, response.Position)
+            : throw new MosaikDecodeException($"the query result is not a valid {typeof(TResult).GetDisplayName()}", 0);
     }
 
-    private Divergence<TCommand> Decode(RaftDivergence divergence, long missed)
+    private Divergence<TCommand> Decode(RaftDivergence divergence, long missedCount)
     {
-        var lost = new List<TCommand>();
-        foreach (var entry in divergence.Lost)
+        var lostCommands = new List<TCommand>();
+        foreach (var entry in divergence.RolledBackEntries)
         {
             if (_instance.Machine.TryDecode(entry.Bytes.Span, out _, out var command))
-                lost.Add(command);
+                lostCommands.Add(command);
         }
 
-        return new Divergence<TCommand>(divergence.From, divergence.To, divergence.Leader, lost, missed);
+        return new Divergence<TCommand>(divergence.From, divergence.To, divergence.Leader, lostCommands, missedCount);
     }
 
     [SuppressMessage("Maintainability", "CA1513", Justification = "that would name the types with their assemblies, and not the group")]
@@ -404,4 +404,26 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (Volatile.Read(ref _disposed) != 0)
             throw new ObjectDisposedException($"Group {Id:S}");
     }
+
+    /// <summary>
+    /// Gets whether, as far as this node knows, all <see cref="Voters"/> persist entries before acknowledging them. If
+    /// so, no acknowledged write is lost even when all voters stop. This is always false with
+    /// <see cref="Safety.Available"/>.
+    /// </summary>
+    public bool IsDurable => Status.Core.IsDurable;
+
+    /// <summary>
+    /// Gets a human-readable explanation of why the group has no quorum or is suspended, such as "1 of 3 voters are
+    /// reachable, 2 are needed". It is null if enough voters are reachable. With <see cref="Safety.Available"/> it is
+    /// null unless the group is suspended.
+    /// </summary>
+    public string? MissingVoters => MissingVotersText.Describe(Status.Core);
+
+    /// <summary>
+    /// Gets whether this node has come online and finished joining. With <see cref="Safety.Majority(int)"/>, joining is finished when the
+    /// node has taken over the voter position of the process that it replaces, or is not needed as a voter. The value then stays true
+    /// regardless of other members, which makes it suitable for a readiness check. A rolling restart that stops the next node before this
+    /// value is true can lose the quorum.
+    /// </summary>
+    public bool HasSettled => Status.HasSettled;
 }

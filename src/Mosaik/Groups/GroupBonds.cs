@@ -13,13 +13,13 @@ namespace Mosaik.Groups;
 [SuppressMessage("Naming", "CA1710", Justification = "the domain term needs no suffix")]
 public sealed class GroupBonds : IReadOnlyCollection<Bond>
 {
-    private readonly ObservedValue<Snapshot> _value;
+    private readonly ObservedValue<Snapshot> _snapshot;
 
     internal GroupBonds(TaskScheduler scheduler, TimeProvider time) =>
-        _value = new ObservedValue<Snapshot>(new Snapshot([], 0), scheduler) { Time = time };
+        _snapshot = new ObservedValue<Snapshot>(new Snapshot([], 0), scheduler) { Time = time };
 
     /// <inheritdoc/>
-    public int Count => _value.Current.Bonds.Length;
+    public int Count => _snapshot.Current.Bonds.Length;
 
     /// <summary>Gets whether this node is connected to no other member.</summary>
     public bool IsEmpty => Count == 0;
@@ -35,7 +35,7 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
     /// <returns>True if the bond exists.</returns>
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out Bond bond)
     {
-        bond = _value.Current.Bonds.FirstOrDefault(b => b.PeerId == peer);
+        bond = _snapshot.Current.Bonds.FirstOrDefault(b => b.PeerId == peer);
         return bond is not null;
     }
 
@@ -43,8 +43,8 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
     /// <returns>The condition.</returns>
     public GroupCondition Changed()
     {
-        var version = _value.Current.Version;
-        return GroupCondition.On(_value, s => s.Version != version);
+        var version = _snapshot.Current.Version;
+        return GroupCondition.Create(_snapshot, s => s.Version != version);
     }
 
     /// <summary>Returns a condition that is met while the list of bonds satisfies a predicate.</summary>
@@ -53,11 +53,11 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
     public GroupCondition WhenAny(Func<IReadOnlyList<Bond>, bool> predicate)
     {
         ArgumentNullException.ThrowIfNull(predicate);
-        return GroupCondition.On(_value, s => predicate(s.Bonds));
+        return GroupCondition.Create(_snapshot, s => predicate(s.Bonds));
     }
 
     /// <inheritdoc/>
-    public IEnumerator<Bond> GetEnumerator() => ((IEnumerable<Bond>)_value.Current.Bonds).GetEnumerator();
+    public IEnumerator<Bond> GetEnumerator() => ((IEnumerable<Bond>)_snapshot.Current.Bonds).GetEnumerator();
 
     /// <inheritdoc/>
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
@@ -65,14 +65,14 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
     /// <summary>Adds a bond, replacing any bond with the same peer.</summary>
     internal void Add(Bond bond)
     {
-        var others = _value.Current.Bonds.RemoveAll(b => b.PeerId == bond.PeerId);
-        Publish(others.Insert(others.Count(b => b.PeerId < bond.PeerId), bond));
+        var otherBonds = _snapshot.Current.Bonds.RemoveAll(b => b.PeerId == bond.PeerId);
+        Publish(otherBonds.Insert(otherBonds.Count(b => b.PeerId < bond.PeerId), bond));
     }
 
     internal void Publish(ImmutableArray<Bond> bonds) =>
-        _value.Publish(new Snapshot(bonds, _value.Current.Version + 1));
+        _snapshot.Publish(new Snapshot(bonds, _snapshot.Current.Version + 1));
 
-    internal void Fail(Exception error) => _value.Fail(error);
+    internal void Fail(Exception error) => _snapshot.Fail(error);
 
     /// <param name="Bonds">The bonds, ordered by peer id.</param>
     /// <param name="Version">The number of changes so far.</param>

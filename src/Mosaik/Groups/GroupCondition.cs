@@ -17,25 +17,25 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
 {
     private readonly Func<bool>? _isMet;
     private readonly Func<bool, CancellationToken, ValueTask>? _wait;
-    private readonly bool _inverted;
+    private readonly bool _isInverted;
     private readonly TimeProvider? _time;
 
-    private GroupCondition(Func<bool>? isMet, Func<bool, CancellationToken, ValueTask>? wait, bool inverted, TimeProvider? time)
+    private GroupCondition(Func<bool>? isMet, Func<bool, CancellationToken, ValueTask>? wait, bool isInverted, TimeProvider? time)
     {
         _isMet = isMet;
         _wait = wait;
-        _inverted = inverted;
+        _isInverted = isInverted;
         _time = time;
     }
 
     /// <summary>Gets whether the condition is currently met.</summary>
-    public bool IsMet => _isMet is not null && _isMet() != _inverted;
+    public bool IsMet => _isMet is not null && _isMet() != _isInverted;
 
     internal TimeProvider Time => _time ?? TimeProvider.System;
 
     /// <summary>Returns the negation of this condition.</summary>
     /// <returns>A new condition.</returns>
-    public GroupCondition Not() => new(_isMet, _wait, !_inverted, _time);
+    public GroupCondition Not() => new(_isMet, _wait, !_isInverted, _time);
 
     /// <summary>Waits until the condition is met.</summary>
     /// <param name="cancellationToken">Cancels this wait.</param>
@@ -49,7 +49,7 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     public ValueTask WaitAsync(CancellationToken cancellationToken = default) => _wait is null
         ? throw new InvalidOperationException(
             "The condition is uninitialized. Get it from the When property of a group.")
-        : _wait(_inverted, cancellationToken);
+        : _wait(_isInverted, cancellationToken);
 
     /// <summary>Waits until the condition is met or the timeout expires on the node's clock.</summary>
     /// <param name="timeout">The maximum time to wait, or <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
@@ -67,41 +67,41 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     public ValueTaskAwaiter GetAwaiter() => WaitAsync().GetAwaiter();
 
     /// <inheritdoc/>
-    public bool Equals(GroupCondition other) => _isMet == other._isMet && _inverted == other._inverted;
+    public bool Equals(GroupCondition other) => _isMet == other._isMet && _isInverted == other._isInverted;
 
     /// <inheritdoc/>
-    public override int GetHashCode() => HashCode.Combine(_isMet, _inverted);
+    public override int GetHashCode() => HashCode.Combine(_isMet, _isInverted);
 
     /// <summary>Creates a condition on an observed value.</summary>
     /// <param name="value">The value.</param>
     /// <param name="predicate">Tests whether the condition is met.</param>
     /// <param name="getFailure">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
-    internal static GroupCondition On<T>(ObservedValue<T> value, Func<T, bool> predicate, Func<T, Exception?>? getFailure = null)
+    internal static GroupCondition Create<T>(ObservedValue<T> value, Func<T, bool> predicate, Func<T, Exception?>? getFailure = null)
         where T : class => new(
         () => predicate(value.Current),
-        async (inverted, token) =>
-            await value.WaitAsync(v => predicate(v) != inverted || (!inverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false),
-        inverted: false,
+        async (isInverted, token) =>
+            await value.WaitAsync(v => predicate(v) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false),
+        isInverted: false,
         value.Time);
 
     /// <summary>Throws if an unmet condition can no longer be met, and otherwise returns false.</summary>
     internal static bool ThrowIfUnreachable<T>(Func<T, Exception?>? getFailure, T value) => getFailure?.Invoke(value) is { } error ? throw error : false;
 
     /// <summary>Creates a condition that is met whenever a counter has increased since the last wait.</summary>
-    internal static GroupCondition EachTime<T>(ObservedValue<T> value, Func<T, long> count, bool isMetNow, Func<T, Exception?> getFailure)
+    internal static GroupCondition CreateRecurring<T>(ObservedValue<T> value, Func<T, long> getCount, bool isMetNow, Func<T, Exception?> getFailure)
         where T : class
     {
-        var seen = count(value.Current) - (isMetNow ? 1 : 0);
+        var lastSeenCount = getCount(value.Current) - (isMetNow ? 1 : 0);
         return new(
-            () => count(value.Current) > Volatile.Read(ref seen),
-            async (inverted, token) =>
+            () => getCount(value.Current) > Volatile.Read(ref lastSeenCount),
+            async (isInverted, token) =>
             {
-                var met = await value.WaitAsync(
-                    v => (count(v) > Volatile.Read(ref seen)) != inverted || (!inverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false);
-                if (!inverted)
-                    Volatile.Write(ref seen, count(met));
+                var matchingValue = await value.WaitAsync(
+                    v => (getCount(v) > Volatile.Read(ref lastSeenCount)) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false);
+                if (!isInverted)
+                    Volatile.Write(ref lastSeenCount, getCount(matchingValue));
             },
-            inverted: false,
+            isInverted: false,
             value.Time);
     }
 }

@@ -46,11 +46,11 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
     [OverloadResolutionPriority(-1)] // makes WaitAsync(default) bind to the CancellationToken overload
     public async ValueTask<TValue> WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default)
     {
-        var (self, met) = (this, default(TValue));
+        var (self, result) = (this, default(TValue));
         await TimeLimit.WaitAsync(
-            async token => met = await self.WaitAsync(token).ConfigureAwait(false), timeout, _time ?? TimeProvider.System, "a group",
+            async token => result = await self.WaitAsync(token).ConfigureAwait(false), timeout, _time ?? TimeProvider.System, "a group",
             cancellationToken).ConfigureAwait(false);
-        return met!; // assigned by the callback above
+        return result!; // assigned by the callback above
     }
 
     /// <summary>
@@ -68,13 +68,13 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
     /// <summary>Creates a condition on an observed value.</summary>
     /// <param name="value">The value.</param>
     /// <param name="predicate">Tests whether the condition is met.</param>
-    /// <param name="select">Selects the result of the wait.</param>
+    /// <param name="selector">Selects the result of the wait.</param>
     /// <param name="getFailure">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
-    internal static GroupCondition<TValue> On<T>(
-        ObservedValue<T> value, Func<T, bool> predicate, Func<T, TValue> select, Func<T, Exception?>? getFailure = null)
+    internal static GroupCondition<TValue> Create<T>(
+        ObservedValue<T> value, Func<T, bool> predicate, Func<T, TValue> selector, Func<T, Exception?>? getFailure = null)
         where T : class => new(
         () => predicate(value.Current),
-        async token => select(
+        async token => selector(
             await value.WaitAsync(v => predicate(v) || GroupCondition.ThrowIfUnreachable(getFailure, v), token).ConfigureAwait(false)),
         value.Time);
 }

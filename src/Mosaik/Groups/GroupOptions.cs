@@ -20,8 +20,8 @@ public sealed record GroupOptions : ReplicationOptions
     {
     }
 
-    internal GroupOptions(ReplicationOptions shared)
-        : base(shared)
+    internal GroupOptions(ReplicationOptions sharedOptions)
+        : base(sharedOptions)
     {
     }
 
@@ -164,13 +164,13 @@ public sealed record GroupOptions : ReplicationOptions
     /// Whether the state only lists running processes. Such a group is not backed up, because a restored cluster would wait for processes
     /// that are gone, and a copy for staging would contact the processes of production.
     /// </summary>
-    internal bool DescribesProcesses { get; init; }
+    internal bool ListsRunningProcesses { get; init; }
 
     /// <summary>
     /// Whether the group key alone identifies the group, as it does for the built-in data types. If so, a group with the same key but
     /// different ticket validators is reported as a configuration conflict instead of being treated as an unrelated group.
     /// </summary>
-    internal bool IsNamed { get; init; }
+    internal bool IsIdentifiedByKey { get; init; }
 
     /// <summary>The name from which the group key is derived. An operator needs both this name and the secret to recompute the key.</summary>
     internal StoreId KeyName { get; init; }
@@ -199,7 +199,7 @@ public sealed record GroupOptions : ReplicationOptions
     /// <summary>
     /// For tests: the number of call ids retained for deduplication (<see cref="RepeatableCalls"/>). All members must use the same value.
     /// </summary>
-    internal int RememberedCalls { get; init; } = AppliedCalls.Capacity;
+    internal int DeduplicationCapacity { get; init; } = AppliedCalls.DefaultCapacity;
 
     /// <summary>The role that this node announces to peers, or null if the safety mode has no roles.</summary>
     internal GroupRole? AnnouncedRole => Safety.Digest is null ? null : Role ?? GroupRole.Voter;
@@ -208,11 +208,11 @@ public sealed record GroupOptions : ReplicationOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.Name(Name, nameof(Name));
-        OptionCheck.NotNull(Consensus);
-        OptionCheck.NotNull(Safety);
-        OptionCheck.NoNulls(Tickets);
-        ConsensusOptions.ValidateInherited(ElectionTimeout);
+        OptionCheck.RequireValidName(Name, nameof(Name));
+        OptionCheck.RequireNotNull(Consensus);
+        OptionCheck.RequireNotNull(Safety);
+        OptionCheck.RequireNoNulls(Tickets);
+        ConsensusOptions.ValidateInheritedElectionTimeout(ElectionTimeout);
         Consensus.Validate();
         Safety.Validate();
         ValidateRole();
@@ -224,11 +224,11 @@ public sealed record GroupOptions : ReplicationOptions
             nameof(RejoinTimeout),
             "must be between zero and a year, or infinite");
         OptionCheck.Require(QuorumHoldTime is not { Ticks: <= 0 }, nameof(QuorumHoldTime), "must be greater than zero, or null");
-        OptionCheck.AtLeast(MaxCommandBytes, 1);
-        OptionCheck.AtLeast(MaxBatchBytes, 1);
-        OptionCheck.AtLeast(MaxBatchCommands, 1);
-        OptionCheck.AtLeast(MaxBufferedBytes, 1);
-        OptionCheck.AtLeast(CommandQueueCapacity, 1);
+        OptionCheck.RequireAtLeast(MaxCommandBytes, 1);
+        OptionCheck.RequireAtLeast(MaxBatchBytes, 1);
+        OptionCheck.RequireAtLeast(MaxBatchCommands, 1);
+        OptionCheck.RequireAtLeast(MaxBufferedBytes, 1);
+        OptionCheck.RequireAtLeast(CommandQueueCapacity, 1);
     }
 
     private void ValidateRole()

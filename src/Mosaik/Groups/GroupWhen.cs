@@ -21,7 +21,7 @@ public sealed class GroupWhen
     /// <summary>Returns a condition that is met while a leader is known, and yields the leader's id.</summary>
     /// <returns>The condition.</returns>
     public GroupCondition<PeerId> LeaderElected() =>
-        GroupCondition<PeerId>.On(_status, static s => s.Leader is not null, static s => s.Leader!.Value); // not null by the predicate
+        GroupCondition<PeerId>.Create(_status, static s => s.Leader is not null, static s => s.Leader!.Value); // not null by the predicate
 
     /// <summary>
     /// Returns a condition that is met when a leader other than the current one becomes known, and yields the new
@@ -30,34 +30,34 @@ public sealed class GroupWhen
     /// <returns>The condition.</returns>
     public GroupCondition<PeerId> LeaderChanged()
     {
-        var start = _status.Current;
-        return GroupCondition<PeerId>.On(
+        var initialStatus = _status.Current;
+        return GroupCondition<PeerId>.Create(
             _status,
-            s => start.Leader is null ? s.Elections > start.Elections : s.LeaderChanges > start.LeaderChanges,
+            s => initialStatus.Leader is null ? s.ElectionCount > initialStatus.ElectionCount : s.LeaderChangeCount > initialStatus.LeaderChangeCount,
             static s => s.LastLeader!.Value); // the predicate implies that a leader was elected
     }
 
     /// <summary>Returns a condition that is met while the given node is the leader.</summary>
     /// <param name="peer">The node.</param>
     /// <returns>The condition.</returns>
-    public GroupCondition LeaderIs(PeerId peer) => On(s => s.Leader == peer);
+    public GroupCondition LeaderIs(PeerId peer) => CreateCondition(s => s.Leader == peer);
 
     /// <summary>Returns a condition that is met while this node is the leader.</summary>
     /// <returns>The condition.</returns>
-    public GroupCondition IsLeader() => OnMember(static s => s.IsLeader);
+    public GroupCondition IsLeader() => CreateConditionFailingOnDivergence(static s => s.IsLeader);
 
     /// <summary>
     /// Returns a condition that is met while this node is not the leader, even if there is no leader.
     /// </summary>
     /// <returns>The condition.</returns>
-    public GroupCondition IsFollower() => On(static s => !s.IsLeader && s.State != GroupState.Terminated);
+    public GroupCondition IsFollower() => CreateCondition(static s => !s.IsLeader && s.State != GroupState.Terminated);
 
     /// <summary>
     /// Returns a condition that is met while this node is the leader, or follows a leader and has verified its log
     /// against the leader's.
     /// </summary>
     /// <returns>The condition.</returns>
-    public GroupCondition Online() => OnMember(static s => s.IsOnline);
+    public GroupCondition Online() => CreateConditionFailingOnDivergence(static s => s.IsOnline);
 
     /// <summary>
     /// Returns a condition that is met once each time this node comes online. The first wait completes immediately if
@@ -65,19 +65,19 @@ public sealed class GroupWhen
     /// offline.
     /// </summary>
     /// <returns>The condition.</returns>
-    public GroupCondition CameOnline() => GroupCondition.EachTime(
-        _status, static s => s.TimesOnline, _status.Current.IsOnline, GetDivergenceError);
+    public GroupCondition CameOnline() => GroupCondition.CreateRecurring(
+        _status, static s => s.OnlineTransitionCount, _status.Current.IsOnline, GetDivergenceError);
 
     /// <summary>Returns a condition that is met while this node is not online in the group.</summary>
     /// <returns>The condition.</returns>
-    public GroupCondition Offline() => On(static s => !s.IsOnline);
+    public GroupCondition Offline() => CreateCondition(static s => !s.IsOnline);
 
     /// <summary>
     /// Returns a condition that is met while this node's tickets satisfy the group's validators. It is always met if
     /// the group requires no tickets.
     /// </summary>
     /// <returns>The condition.</returns>
-    public GroupCondition Authorized() => On(static s => s.IsAuthorized && s.State != GroupState.Terminated);
+    public GroupCondition Authorized() => CreateCondition(static s => s.IsAuthorized && s.State != GroupState.Terminated);
 
     /// <summary>
     /// Returns a condition that is met while this node is online and all voters of the last committed voter set are
@@ -85,20 +85,20 @@ public sealed class GroupWhen
     /// as <see cref="Online"/>.
     /// </summary>
     /// <returns>The condition.</returns>
-    public GroupCondition RosterComplete() => OnMember(static s => s.IsVoterSetComplete);
+    public GroupCondition RosterComplete() => CreateConditionFailingOnDivergence(static s => s.IsVoterSetComplete);
 
     /// <summary>Returns a watcher for changes of the commit index after this call.</summary>
     /// <returns>The watcher.</returns>
     public PositionWatcher Committed() => new(
-        _status, static s => s.Committed.Index, static s => s.CommitChanges, static s => s.CommittedReverts, GetDivergenceError);
+        _status, static s => s.Committed.Index, static s => s.CommitChangeCount, static s => s.CommitRollbackCount, GetDivergenceError);
 
     /// <summary>Returns a watcher for changes of the last index of this node's log after this call.</summary>
     /// <returns>The watcher.</returns>
-    public PositionWatcher Log() => new(_status, static s => s.Log.Index, static s => s.LogChanges, static s => s.LogReverts, GetDivergenceError);
+    public PositionWatcher Log() => new(_status, static s => s.Log.Index, static s => s.LogChangeCount, static s => s.LogRollbackCount, GetDivergenceError);
 
-    private GroupCondition On(Func<GroupStatus, bool> predicate) => GroupCondition.On(_status, predicate);
+    private GroupCondition CreateCondition(Func<GroupStatus, bool> predicate) => GroupCondition.Create(_status, predicate);
 
-    private GroupCondition OnMember(Func<GroupStatus, bool> predicate) => GroupCondition.On(_status, predicate, GetDivergenceError);
+    private GroupCondition CreateConditionFailingOnDivergence(Func<GroupStatus, bool> predicate) => GroupCondition.Create(_status, predicate, GetDivergenceError);
 
     private GroupDivergedException? GetDivergenceError(GroupStatus status) =>
         status.State == GroupState.Diverged ? new GroupDivergedException(_group, status.Core.DivergedAt ?? status.Committed) : null;

@@ -57,14 +57,14 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     /// </exception>
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteOnceAsync(TCommand, UniqueId?, CancellationToken)"/>
     public new ValueTask<ReplyAt<TReply>> ExecuteOnceAsync(TCommand command, UniqueId? id = null, CancellationToken cancellationToken = default) =>
-        ExecuteOnceAsync(command, id, UntilCanceled, cancellationToken);
+        ExecuteOnceAsync(command, id, RetryUntilCanceled, cancellationToken);
 
     /// <returns>The state machine's reply and the log index of the command.</returns>
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync(TCommand, CallOptions, CancellationToken)" path="/summary|/param|/exception"/>
     public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CallOptions options, CancellationToken cancellationToken = default)
     {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, RetrySettings.Of(options), deduplicated: null, cancellationToken);
-        return Traced(call, FirstReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken));
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.AppendedCall, RetrySettings.FromOptions(options), deduplicatedCall: null, cancellationToken);
+        return WithTracing(call, AwaitReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken));
     }
 
     /// <returns>The state machine's reply and the log index for each command.</returns>
@@ -72,9 +72,9 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     public new ValueTask<IReadOnlyList<ReplyAt<TReply>>> ExecuteManyAsync(
         IEnumerable<TCommand> commands, CallOptions options, CancellationToken cancellationToken = default)
     {
-        var array = ToArray(commands);
-        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.Execute, RetrySettings.Of(options), deduplicated: null, cancellationToken);
-        return Traced(call, RepliesAsync(array, call, cancellationToken));
+        var array = ToNonEmptyArray(commands);
+        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.AppendedCall, RetrySettings.FromOptions(options), deduplicatedCall: null, cancellationToken);
+        return WithTracing(call, AwaitRepliesAsync(array, call, cancellationToken));
     }
 
     /// <returns>The state machine's reply and the log index of the command.</returns>
@@ -82,42 +82,42 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     public new async ValueTask<ReplyAt<TReply>> ExecuteOnceAsync(
         TCommand command, UniqueId? id, CallOptions options, CancellationToken cancellationToken = default)
     {
-        var (index, applied) = await DeduplicateAsync(command, id, options, cancellationToken).ConfigureAwait(false);
-        return applied is null
+        var (index, appliedCommand) = await ExecuteDeduplicatedAsync(command, id, options, cancellationToken).ConfigureAwait(false);
+        return appliedCommand is null
             ? throw new GroupOfflineException<TCommand>(
                 Id, [command], OfflineOutcome.Unknown, OfflineReason.ReplyLost, new LogRange(index, index))
-            : new ReplyAt<TReply>((TReply)applied.Reply!, index); // the state machine's replies are always TReply
+            : new ReplyAt<TReply>((TReply)appliedCommand.Reply!, index); // the state machine's replies are always TReply
     }
 
     /// <summary>Like <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, but returns the state machine's reply.</summary>
     internal ValueTask<ReplyAt<TReply>> ExecuteEncodedWithReplyAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler), retry, cancellationToken);
-        return Traced(call, FirstReplyAsync(command, call, cancellationToken));
+        return WithTracing(call, AwaitReplyAsync(command, call, cancellationToken));
     }
 
     private protected override CommandCall CreateCall(ReadOnlyMemory<byte>[] encoded, long bytes, SubmitMode mode) =>
-        mode == SubmitMode.Execute ? new ReplyCall<TReply>(encoded, bytes, Scheduler) : base.CreateCall(encoded, bytes, mode);
+        mode == SubmitMode.AppendedCall ? new ReplyCall<TReply>(encoded, bytes, Scheduler) : base.CreateCall(encoded, bytes, mode);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<ReplyAt<TReply>> FirstReplyAsync(
+    private async ValueTask<ReplyAt<TReply>> AwaitReplyAsync(
         TCommand command, ReplyCall<TReply> call, CancellationToken cancellationToken)
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return result is { IsDone: true, Assigned: { } range } && call.Replies is [var reply]
+        return result is { IsSuccess: true, AssignedRange: { } range } && call.Replies is [var reply]
             ? new ReplyAt<TReply>(reply, range.Start)
-            : throw Failed([command], result);
+            : throw CreateOfflineException([command], result);
     }
 
-    private async ValueTask<IReadOnlyList<ReplyAt<TReply>>> RepliesAsync(
+    private async ValueTask<IReadOnlyList<ReplyAt<TReply>>> AwaitRepliesAsync(
         TCommand[] commands, ReplyCall<TReply> call, CancellationToken cancellationToken)
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
-        if (result is not { IsDone: true, Assigned: { } range } || call.Replies is not { } replies)
-            throw Failed(commands, result);
-        var answers = new ReplyAt<TReply>[replies.Length];
-        for (var i = 0; i < answers.Length; i++)
-            answers[i] = new ReplyAt<TReply>(replies[i], new LogIndex(range.Start.Value + (ulong)i));
-        return answers;
+        if (result is not { IsSuccess: true, AssignedRange: { } range } || call.Replies is not { } replies)
+            throw CreateOfflineException(commands, result);
+        var results = new ReplyAt<TReply>[replies.Length];
+        for (var i = 0; i < results.Length; i++)
+            results[i] = new ReplyAt<TReply>(replies[i], new LogIndex(range.Start.Value + (ulong)i));
+        return results;
     }
 }

@@ -35,7 +35,7 @@ public sealed record GroupsOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.Positive(HandshakeTimeout);
-        ConsensusOptions.ValidateInherited(ElectionTimeout);
+        OptionCheck.RequirePositive(HandshakeTimeout);
+        ConsensusOptions.ValidateInheritedElectionTimeout(ElectionTimeout);
     }
 }

@@ -79,7 +79,7 @@ public interface IStateMachine<TCommand, TQuery, TResult>
     void ApplyBatch(ReadOnlySpan<TCommand> commands, in ApplyContext context)
     {
         for (var i = 0; i < commands.Length; i++)
-            Apply(commands[i], context.After(i));
+            Apply(commands[i], context.Advance(i));
     }
 
     /// <summary>Answers a query from the current state. It must not change the state.</summary>

@@ -36,7 +36,7 @@ public interface IStateMachine<TCommand, TQuery, TResult, TReply> : IStateMachin
     void ApplyBatch(ReadOnlySpan<TCommand> commands, Span<TReply> replies, in ApplyContext context)
     {
         for (var i = 0; i < commands.Length; i++)
-            replies[i] = Apply(commands[i], context.After(i));
+            replies[i] = Apply(commands[i], context.Advance(i));
     }
 
     /// <inheritdoc/>

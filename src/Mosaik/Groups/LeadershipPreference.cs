@@ -3,11 +3,11 @@ namespace Mosaik.Groups;
 /// <summary>Specifies how willing a node is to become leader. A state machine may change it at run time.</summary>
 public readonly record struct LeadershipPreference
 {
-    private readonly int _extra;
+    private readonly int _factorMinusOne;
 
-    private LeadershipPreference(int extra, bool isObserver)
+    private LeadershipPreference(int factorMinusOne, bool isObserver)
     {
-        _extra = extra;
+        _factorMinusOne = factorMinusOne;
         IsObserver = isObserver;
     }
 
@@ -27,12 +27,12 @@ public readonly record struct LeadershipPreference
     /// <summary>
     /// An observer that becomes leader only as a last resort, when every candidate is missing entries from the observer's log.
     /// </summary>
-    internal static LeadershipPreference StandIn => new(0, isObserver: true) { StandsIn = true };
+    internal static LeadershipPreference LastResort => new(0, isObserver: true) { IsLastResort = true };
 
-    internal bool StandsIn { get; private init; }
+    internal bool IsLastResort { get; private init; }
 
     /// <summary>Gets the multiplier for the node's election timeouts, which is 1 for <see cref="Normal"/>.</summary>
-    public int Factor => _extra + 1;
+    public int Factor => _factorMinusOne + 1;
 
     /// <summary>
     /// Creates the preference of a node that is less likely to become leader, because it waits longer before it starts

@@ -11,7 +11,7 @@ namespace Mosaik.Groups;
 /// <remarks>Both options and the state machine's wire name are part of the group id.</remarks>
 public sealed record LogReplaySync : IStateSync
 {
-    private static readonly UniqueId Root = UniqueId.From("mosaik_log_replay_sync");
+    private static readonly UniqueId BaseSignature = UniqueId.From("mosaik_log_replay_sync");
 
     /// <summary>Creates the log replay options for a state machine type.</summary>
     /// <param name="machine">
@@ -41,7 +41,7 @@ public sealed record LogReplaySync : IStateSync
         {
             Span<byte> number = stackalloc byte[sizeof(ulong)];
             BinaryPrimitives.WriteUInt64LittleEndian(number, (ulong)BatchSize);
-            var id = Root.Derive(MachineName).Derive(number);
+            var id = BaseSignature.Derive(MachineName).Derive(number);
             BinaryPrimitives.WriteUInt64LittleEndian(number, (ulong)(FetchTimeout.Ticks / TimeSpan.TicksPerSecond));
             return id.Derive(number);
         }
@@ -54,7 +54,7 @@ public sealed record LogReplaySync : IStateSync
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.AtLeast(BatchSize, 1);
+        OptionCheck.RequireAtLeast(BatchSize, 1);
         OptionCheck.Require(
             FetchTimeout >= TimeSpan.FromSeconds(1) && FetchTimeout.Ticks % TimeSpan.TicksPerSecond == 0,
             nameof(FetchTimeout),

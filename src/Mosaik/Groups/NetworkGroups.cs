@@ -26,9 +26,9 @@ public sealed class NetworkGroups
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<GroupId, GroupInstance> _groups = [];
-    private readonly List<Task> _leaving = [];
+    private readonly List<Task> _leaveTasks = [];
     private readonly WireNameResolver _names;
-    private bool _stopped;
+    private bool _isStopped;
 
     internal NetworkGroups(GroupsContext context)
     {
@@ -88,7 +88,7 @@ public sealed class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return new(this, Acquire(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, null, FormatOf(options)), options));
+        return new(this, Acquire(key, machine, new StateMachineAdapter<TCommand, TQuery, TResult>(machine, null, ResolveFormat(options)), options));
     }
 
     /// <summary>
@@ -113,7 +113,7 @@ public sealed class NetworkGroups
         ArgumentNullException.ThrowIfNull(machineFactory);
         var machine = machineFactory() ?? throw new ArgumentException(
             "The state machine factory returned null.", nameof(machineFactory));
-        return new(this, Acquire(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, machineFactory, FormatOf(options)), options));
+        return new(this, Acquire(key, machine, new StateMachineAdapter<TCommand, TQuery, TResult>(machine, machineFactory, ResolveFormat(options)), options));
     }
 
     /// <summary>Joins a group with a state machine that replies to commands.</summary>
@@ -126,7 +126,7 @@ public sealed class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult, TReply> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return new(this, Acquire(key, machine, new ReplyingMachine<TCommand, TQuery, TResult, TReply>(machine, null, FormatOf(options)), options));
+        return new(this, Acquire(key, machine, new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, null, ResolveFormat(options)), options));
     }
 
     /// <summary>Joins a group with a factory for a state machine that replies to commands.</summary>
@@ -142,7 +142,7 @@ public sealed class NetworkGroups
         var machine = machineFactory() ?? throw new ArgumentException(
             "The state machine factory returned null.", nameof(machineFactory));
         return new(
-            this, Acquire(key, machine, new ReplyingMachine<TCommand, TQuery, TResult, TReply>(machine, machineFactory, FormatOf(options)), options));
+            this, Acquire(key, machine, new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, machineFactory, ResolveFormat(options)), options));
     }
 
     /// <summary>Joins a group without state, for leader election only.</summary>
@@ -177,7 +177,7 @@ public sealed class NetworkGroups
     {
         lock (_lock)
         {
-            if (--instance.Handles > 0)
+            if (--instance.HandleCount > 0)
                 return;
             Context.Discovery.Driver.Readiness.Remove(instance.Readiness);
             RemoveUnderLock(instance, isGraceful: true);
@@ -205,24 +205,24 @@ public sealed class NetworkGroups
     /// <summary>Leaves all groups, and also waits for leave operations that are already in progress. May be called more than once.</summary>
     internal async ValueTask StopAsync(bool isGraceful)
     {
-        Task[] leaving;
+        Task[] leaveTasks;
         lock (_lock)
         {
-            _stopped = true;
+            _isStopped = true;
             Context.Definitions.Stop();
             foreach (var instance in _groups.Values.ToArray())
                 RemoveUnderLock(instance, isGraceful);
-            leaving = [.. _leaving];
+            leaveTasks = [.. _leaveTasks];
         }
 
-        await Task.WhenAll(leaving).ConfigureAwait(false);
+        await Task.WhenAll(leaveTasks).ConfigureAwait(false);
     }
 
     /// <summary>
     /// Lists the arguments that are ignored when a group is joined a second time. A state machine other than <see cref="NoOp"/> is always
     /// listed, because the ignored instance may have state.
     /// </summary>
-    private static List<string> Differences(Type machineType, GroupOptions first, GroupOptions second)
+    private static List<string> GetIgnoredArguments(Type machineType, GroupOptions first, GroupOptions second)
     {
         List<string> names = machineType == typeof(NoOp) ? [] : ["the state machine"];
         if (first.Consensus != second.Consensus)
@@ -238,29 +238,29 @@ public sealed class NetworkGroups
     /// key and signature. Other groups are in the same family if they differ only in the safety mode, the secret, the format or the state
     /// machine's class name.
     /// </summary>
-    private static UniqueId FamilyOf(GroupKey key, GroupId namelessId, UniqueId signature, GroupOptions options) =>
-        options.Collection is not null ? GroupDefinition.FamilyOfCollection(GroupKey.FromName(key.Secret, options.Secret))
+    private static UniqueId GetFamilyId(GroupKey key, GroupId namelessId, UniqueId signature, GroupOptions options) =>
+        options.Collection is not null ? GroupDefinition.GetCollectionFamily(GroupKey.FromName(key.Secret, options.Secret))
         : options.IsHosted ? key.Secret.Hashed().Derive("hosted").Derive(signature)
         : namelessId.Derive("group");
 
-    private static string LabelOf<TCommand, TQuery, TResult>(GroupMachine<TCommand, TQuery, TResult> adapter, GroupOptions options) =>
+    private static string GetLabel<TCommand, TQuery, TResult>(StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options) =>
         options.Label ?? (adapter.Format.IsPostcard ? adapter.MachineType.Name : $"{adapter.MachineType.Name} ({adapter.Format})");
 
     /// <summary>Adds a handle to a group, and joins the group if necessary.</summary>
     private GroupInstance<TCommand, TQuery, TResult> Acquire<TCommand, TQuery, TResult>(
         GroupKey key,
         IStateMachine<TCommand, TQuery, TResult> machine,
-        GroupMachine<TCommand, TQuery, TResult> adapter,
+        StateMachineAdapter<TCommand, TQuery, TResult> adapter,
         GroupOptions? options)
     {
         ArgumentNullException.ThrowIfNull(key);
-        options = WithSafety(options ?? new GroupOptions(), () => machine.Preference);
+        options = WithDefaultSafety(options ?? new GroupOptions(), () => machine.Preference);
         if (options.Consensus is { InheritedElectionTimeout: null } consensus)
             options = options with { Consensus = consensus with { InheritedElectionTimeout = options.ElectionTimeout ?? Context.Options.ElectionTimeout } };
         options.Validate();
-        options = ForThisNode(Context.Policy.PrepareGroup?.Invoke(options, machine is NoOp ? null : machine.StateSync) ?? options);
+        options = ApplyNodeConstraints(Context.Policy.PrepareGroup?.Invoke(options, machine is NoOp ? null : machine.StateSync) ?? options);
         OptionCheck.Require(options.Secret is null || !key.IsSecret, nameof(options.Secret), "must not be set for a group that has its own key");
-        var givenKey = key;
+        var originalKey = key;
         if (options.Secret is not null || options.Collection is not null)
             (options, key) = (options with { KeyName = (StoreId)key.Secret }, GroupKey.FromName(key.Secret, options.Secret));
         if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
@@ -284,53 +284,53 @@ public sealed class NetworkGroups
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
-        GroupId BaseIdWith(GroupKey groupKey, string? machineName, IEnumerable<ITicketValidator> tickets) => GroupIdentity.IdOf(
-            groupKey, options.Consensus, signature, TransferStore.SignatureOf(machine, MachineFormat.WithMachineName(sync, machineName)), tickets, Safety.Available);
-        var family = FamilyOf(givenKey, BaseIdWith(givenKey, "", options.IsNamed ? [] : options.Tickets), machine.Signature, options);
-        var definition = new GroupDefinition(BaseIdWith(key, adapter.Format.WireName, options.Tickets), family, options.Safety, GroupFile.DescriptionOf(LabelOf(adapter, options)))
+        GroupId ComputeBaseId(GroupKey groupKey, string? machineName, IEnumerable<ITicketValidator> tickets) => GroupIdentity.ComputeId(
+            groupKey, options.Consensus, signature, TransferStore.GetSignature(machine, MachineFormat.WithMachineName(sync, machineName)), tickets, Safety.Available);
+        var family = GetFamilyId(originalKey, ComputeBaseId(originalKey, "", options.IsIdentifiedByKey ? [] : options.Tickets), machine.Signature, options);
+        var definition = new GroupDefinition(ComputeBaseId(key, adapter.Format.WireName, options.Tickets), family, options.Safety, GroupFile.DescriptionOf(GetLabel(adapter, options)))
         {
             AllowsEmptyStart = options.AllowEmptyStart,
-            FamilyWithoutSecret = options is { Collection: not null, Secret: not null } ? GroupDefinition.FamilyOfCollection(givenKey) : default(UniqueId?),
+            FamilyWithoutSecret = options is { Collection: not null, Secret: not null } ? GroupDefinition.GetCollectionFamily(originalKey) : default(UniqueId?),
         };
         lock (_lock)
         {
-            if (_stopped)
+            if (_isStopped)
                 throw new NetworkClosedException();
             if (_groups.TryGetValue(definition.Id, out var existing))
                 return AcquireExisting(existing, adapter, options);
             var instance = RegisterAndCreate(definition, options, listing => Create(key, listing, machine, adapter, options, sync));
             _groups[definition.Id] = instance;
-            instance.Handles = 1;
+            instance.HandleCount = 1;
             instance.Readiness = new GroupReadiness(Context, instance);
             Context.Discovery.Driver.Readiness.Add(instance.Readiness);
             instance.Driver.Start();
-            Context.Budget.Changed?.Invoke(); // the group may be about to load a large state
+            Context.Budget.RequestCheck?.Invoke(); // the group may be about to load a large state
             FirstJoined.TrySetResult();
             return instance;
         }
     }
 
-    private DatumFormat FormatOf(GroupOptions? options) => options?.Format ?? Context.DefaultFormat;
+    private DatumFormat ResolveFormat(GroupOptions? options) => options?.Format ?? Context.DefaultFormat;
 
     /// <summary>
     /// Applies the node's default safety mode if the options do not specify a mode. If the default mode uses a quorum, a state machine with
     /// the Observer preference joins as a learner.
     /// </summary>
-    private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.IsSafetySet ? options : options with
+    private GroupOptions WithDefaultSafety(GroupOptions options, Func<LeadershipPreference> getPreference) => options.IsSafetySet ? options : options with
     {
         Safety = Context.DefaultSafety,
-        Role = options.Role ?? (Context.DefaultSafety.VoterCount > 0 && preference().IsObserver ? GroupRole.Learner : null),
+        Role = options.Role ?? (Context.DefaultSafety.VoterCount > 0 && getPreference().IsObserver ? GroupRole.Learner : null),
     };
 
     /// <summary>Validates and adjusts the options that depend on this node's id and data directory.</summary>
-    private GroupOptions ForThisNode(GroupOptions options)
+    private GroupOptions ApplyNodeConstraints(GroupOptions options)
     {
         if (options.IsStored == true && Context.Data is null)
             throw new MosaikConfigurationException(nameof(options.IsStored),
                 "is true, so NetworkOptions.DataDirectory must be set");
         if (options.Safety is not Safety.StrictProfile)
             return options;
-        if (!options.Safety.Admits(Context.LocalId))
+        if (!options.Safety.AllowsVoter(Context.LocalId))
             return options with { Role = GroupRole.Learner };
         return Context.Data is not null && options.IsStored != false ? options : throw new MosaikConfigurationException(
             nameof(options.Safety), "is Strict and lists this node as a voter, so the group must be persisted: set "
@@ -341,10 +341,10 @@ public sealed class NetworkGroups
     /// Adds a group to the local peer entry and then creates the group. This order ensures that no group is created if the peer entry is
     /// full.
     /// </summary>
-    private T RegisterAndCreate<T>(GroupDefinition definition, GroupOptions options, Func<GroupListing, T> create)
+    private T RegisterAndCreate<T>(GroupDefinition definition, GroupOptions options, Func<OpenGroupRegistration, T> create)
         where T : GroupInstance
     {
-        var first = DefinitionDriver.FirstAnnouncement(definition, options, isStored: options.IsStored != false && Context.Data is not null);
+        var first = DefinitionDriver.CreateInitialAnnouncement(definition, options, isStored: options.IsStored != false && Context.Data is not null);
         var listing = Context.Definitions.Add(definition, first);
         try
         {
@@ -360,10 +360,10 @@ public sealed class NetworkGroups
     }
 
     private GroupInstance<TCommand, TQuery, TResult> AcquireExisting<TCommand, TQuery, TResult>(
-        GroupInstance existing, GroupMachine<TCommand, TQuery, TResult> adapter, GroupOptions options)
+        GroupInstance existing, StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options)
     {
         var machineType = adapter.MachineType;
-        if (existing is not GroupInstance<TCommand, TQuery, TResult> same || existing.MachineType != machineType)
+        if (existing is not GroupInstance<TCommand, TQuery, TResult> typedInstance || existing.MachineType != machineType)
             throw new MosaikConfigurationException(
                 "machine", $"is a {machineType.Name}, but this node has already joined the group with a "
                     + $"{existing.MachineType.Name}");
@@ -371,18 +371,18 @@ public sealed class NetworkGroups
             throw new MosaikConfigurationException(
                 "machine", "replies to commands, but this node has already joined the group without replies; use the "
                     + "same Join overload in every call");
-        var differences = Differences(machineType, existing.Options, options);
-        if (differences.Count > 0)
-            GroupsLog.JoinedAgain(Context.Logger, existing.Id, string.Join(", ", differences));
-        existing.Handles++;
-        return same;
+        var ignoredArguments = GetIgnoredArguments(machineType, existing.Options, options);
+        if (ignoredArguments.Count > 0)
+            GroupsLog.JoinedAgain(Context.Logger, existing.Id, string.Join(", ", ignoredArguments));
+        existing.HandleCount++;
+        return typedInstance;
     }
 
     private GroupInstance<TCommand, TQuery, TResult> Create<TCommand, TQuery, TResult>(
         GroupKey key,
-        GroupListing listing,
+        OpenGroupRegistration listing,
         IStateMachine<TCommand, TQuery, TResult> machine,
-        GroupMachine<TCommand, TQuery, TResult> adapter,
+        StateMachineAdapter<TCommand, TQuery, TResult> adapter,
         GroupOptions options,
         IStateSync sync)
     {
@@ -391,46 +391,46 @@ public sealed class NetworkGroups
             RecentNames.Add(id, name);
         var context = new GroupContext(Context, key, listing.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
-            RequiresExtendedPeers = machine.RequiresExtendedPeers,
-            Label = LabelOf(adapter, options),
+            RequiresPeerExtensions = machine.RequiresExtendedPeers,
+            Label = GetLabel(adapter, options),
 
             // The identity is used to detect that a changed key would leave existing data behind. A stateless group has no data to lose.
-            Identity = options is { IsHosted: true, Name: { } hosted } && machine is not NoOp ? machine.Signature.Derive(hosted) : null,
+            Identity = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
         };
-        context.Layouts = LayoutGuard.Create(context, options.Layouts ?? GroupLayouts.Of(adapter.Commands, adapter.Queries, adapter.Results));
+        context.Layouts = LayoutGuard.Create(context, options.Layouts ?? GroupLayouts.Create(adapter.CommandCodec, adapter.QueryCodec, adapter.ResultCodec));
         adapter.Attach(context);
         var scheme = sync is SnapshotSync snapshots
-            ? new StateScheme(TransferStore.Of(machine, adapter, Context))
+            ? new StateScheme(TransferStore.Create(machine, adapter, Context))
             {
-                TailEntries = snapshots.RetainedCommands,
-                TailBytes = snapshots.RetainedBytes,
+                MaxRetainedEntries = snapshots.RetainedCommands,
+                MaxRetainedBytes = snapshots.RetainedBytes,
             }
             : (sync as ISyncSchemeSource)?.CreateScheme();
-        context.RetainsSyncMessages = scheme?.KeepsMessages ?? true;
-        adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.RememberedCalls, context.Loop) : null;
-        context.Clocks = options.AgreesOnTime ? new ClockSampler(context, machine as IFollowsCalendar) : null;
+        context.RetainsSyncMessages = scheme?.RetainsMessages ?? true;
+        adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.DeduplicationCapacity, context.Loop) : null;
+        context.Clocks = options.AgreesOnTime ? new ClockSampler(context, machine as IWallClockStateMachine) : null;
         adapter.Time = context.Clocks?.Time;
         adapter.Watchdog = context.ApplyWatchdog;
         var log = options.LogStore ?? new InMemoryLogStore();
         var data = options.IsStored == false ? null : Context.Data;
-        var settings = SettingsOf(context, sync as LogReplaySync) with { IsDurable = data is not null && context.RequiresQuorum, MaxLevel = adapter.MaxLevel };
-        var driver = new GroupDriver(context, new CoreParts(settings, log, adapter, scheme), listing, data, OnFailed);
+        var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = data is not null && context.RequiresQuorum, MaxLevel = adapter.MaxLevel };
+        var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, scheme), listing, data, OnFailed);
         adapter.Traces = driver.Traces;
         return new GroupInstance<TCommand, TQuery, TResult>(driver, listing, options, adapter);
     }
 
-    private static RaftSettings SettingsOf(GroupContext context, LogReplaySync? replay)
+    private static RaftSettings CreateRaftSettings(GroupContext context, LogReplaySync? replay)
     {
         var (options, consensus) = (context.Options, context.Options.Consensus);
         var settings = new RaftSettings
         {
-            Self = context.LocalId,
+            LocalId = context.LocalId,
             Incarnation = context.Incarnation,
-            Voters = options.Safety.VoterCount,
+            InitialVoterCount = options.Safety.VoterCount,
             DesiredVoters = options.Safety.VoterCount,
             Zone = context.Node.Profile.Zone,
             Name = context.Node.Profile.Name,
-            HoldsQuorum = options.QuorumHoldTime is not null,
+            PreservesQuorumOnShutdown = options.QuorumHoldTime is not null,
             AllowBootstrap = options.AllowBootstrap,
             RejoinTimeout = options.RejoinTimeout,
             IsVoter = options.Role != GroupRole.Learner,
@@ -438,16 +438,16 @@ public sealed class NetworkGroups
             MayQuiesce = true,
             Heap = new()
             {
-                BufferBytes = context.Node.Memory.BufferBytes,
-                RetentionBytes = context.Node.Memory.HoldBytes,
+                MaxBufferBytes = context.Node.Memory.MaxCatchUpBufferBytes,
+                MaxRetainedBytes = context.Node.Memory.MaxRetainedLogBytes,
                 IsTooFullForSnapshot = context.Node.Memory.IsTooFullForSnapshot,
             },
             ElectionTimeout = consensus.ElectionTimeout,
             FallbackElectionTimeout = consensus.FallbackElectionTimeout,
-            UsesPreVote = !options.IsPlain,
+            UsesPreVote = !options.DisablesExtensions,
             ElectionTimeoutJitter = consensus.ElectionTimeoutJitter,
             BootstrapDelay = consensus.BootstrapDelay,
-            MayStartEarly = consensus.MayStartEarly,
+            MayStartEarly = consensus.AllowsEarlyElection,
             ForwardTimeout = consensus.ForwardTimeout,
             QueryTimeout = consensus.QueryTimeout,
             VoterReplacementDelay = options.VoterReplacementDelay,
@@ -472,12 +472,12 @@ public sealed class NetworkGroups
 
     private void RemoveUnderLock(GroupInstance instance, bool isGraceful)
     {
-        var id = instance.Listing.Definition.Id;
+        var id = instance.Registration.Definition.Id;
         if (!_groups.TryGetValue(id, out var current) || current != instance)
             return;
         _groups.Remove(id);
-        Context.Definitions.Remove(instance.Listing);
-        _leaving.RemoveAll(static task => task.IsCompletedSuccessfully);
-        _leaving.Add(instance.Driver.StopAsync(isGraceful));
+        Context.Definitions.Remove(instance.Registration);
+        _leaveTasks.RemoveAll(static task => task.IsCompletedSuccessfully);
+        _leaveTasks.Add(instance.Driver.StopAsync(isGraceful));
     }
 }

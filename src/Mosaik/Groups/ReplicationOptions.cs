@@ -87,7 +87,7 @@ public record ReplicationOptions
     internal string? ConflictFix { get; init; }
 
     /// <summary>For tests and the simulation: the member neither sends nor reads .NET extensions, like a Rust node.</summary>
-    internal bool IsPlain { get; init; }
+    internal bool DisablesExtensions { get; init; }
 
     /// <summary>Formats the main options for <see cref="ToString"/>, with the secret redacted.</summary>
     /// <param name="builder">Receives the text.</param>

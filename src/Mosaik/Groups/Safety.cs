@@ -41,7 +41,7 @@ public abstract record Safety
     internal virtual int VoterCount => 0;
 
     /// <summary>The mode as it is written in the configuration.</summary>
-    internal abstract string Text { get; }
+    internal abstract string SettingValue { get; }
 
     /// <summary>
     /// Creates the mode that favors consistency. An acknowledged write survives while a majority of the
@@ -77,22 +77,22 @@ public abstract record Safety
     /// Returns the mode for the given counts. If <paramref name="voters"/> is 0, the mode is <see cref="Available"/>. If
     /// <paramref name="members"/> is 0, the default member limit applies.
     /// </summary>
-    internal static Safety Of(int voters, int members) => voters == 0 ? Available : new MajorityProfile(voters, members == 0 ? null : members);
+    internal static Safety FromCounts(int voters, int members) => voters == 0 ? Available : new MajorityProfile(voters, members == 0 ? null : members);
 
     /// <summary>
-    /// Parses the format of <see cref="Text"/>. Returns null for invalid text and for <see cref="Strict"/>, which this method does not
+    /// Parses the format of <see cref="SettingValue"/>. Returns null for invalid text and for <see cref="Strict"/>, which this method does not
     /// support.
     /// </summary>
     internal static Safety? TryParse(string text) => text.Split(':') switch
     {
         ["Available"] => Available,
-        ["Majority", var size] when int.TryParse(size, provider: null, out var voters) => Of(voters, 0),
+        ["Majority", var size] when int.TryParse(size, provider: null, out var voters) => FromCounts(voters, 0),
         ["Majority", var size, var maxMembers] when int.TryParse(size, provider: null, out var voters) && int.TryParse(maxMembers, provider: null, out var members) =>
-            Of(voters, members),
+            FromCounts(voters, members),
         _ => null,
     };
 
-    internal virtual bool Admits(PeerId peer) => true;
+    internal virtual bool AllowsVoter(PeerId peer) => true;
 
     /// <summary>Validates the mode's parameters.</summary>
     /// <exception cref="MosaikConfigurationException">A parameter is invalid.</exception>
@@ -101,9 +101,9 @@ public abstract record Safety
     }
 
     /// <summary>Hashes the parameters that all members must agree on.</summary>
-    private static UniqueId DigestOf(byte profile, int size, byte preVote, IEnumerable<PeerId> voters)
+    private static UniqueId ComputeDigest(byte modeTag, int size, byte preVote, IEnumerable<PeerId> voters)
     {
-        var bytes = new List<byte>(DigestLabel) { profile };
+        var bytes = new List<byte>(DigestLabel) { modeTag };
         Span<byte> count = stackalloc byte[sizeof(uint)];
         BinaryPrimitives.WriteUInt32LittleEndian(count, (uint)size);
         bytes.AddRange(count);
@@ -123,7 +123,7 @@ public abstract record Safety
 
         internal override UniqueId? Digest => null;
 
-        internal override string Text => "Available";
+        internal override string SettingValue => "Available";
     }
 
     /// <summary>The safety mode that <see cref="Safety.Majority(int)"/> creates.</summary>
@@ -132,7 +132,7 @@ public abstract record Safety
         internal MajorityProfile(int size, int? members)
         {
             (Size, Members) = (size, members);
-            var digest = DigestOf(1, size, 0, []);
+            var digest = ComputeDigest(1, size, 0, []);
             Digest = members is null ? digest : digest.Derive(FormattableString.Invariant($"members/{members}"));
         }
 
@@ -148,7 +148,7 @@ public abstract record Safety
 
         internal override int VoterCount => Size;
 
-        internal override string Text => FormattableString.Invariant($"Majority:{Size}:{Members}").TrimEnd(':');
+        internal override string SettingValue => FormattableString.Invariant($"Majority:{Size}:{Members}").TrimEnd(':');
 
         internal override void Validate()
         {
@@ -165,7 +165,7 @@ public abstract record Safety
         internal StrictProfile(IEnumerable<PeerId> voters)
         {
             Voters = [.. voters.Distinct().Order()];
-            Digest = DigestOf(2, Voters.Length, 1, Voters);
+            Digest = ComputeDigest(2, Voters.Length, 1, Voters);
         }
 
         /// <summary>Gets the ids of the voters in ascending order.</summary>
@@ -175,7 +175,7 @@ public abstract record Safety
 
         internal override int VoterCount => Voters.Length;
 
-        internal override string Text => "Strict:" + string.Join(',', Voters);
+        internal override string SettingValue => "Strict:" + string.Join(',', Voters);
 
         /// <inheritdoc/>
         public bool Equals(StrictProfile? other) => other is not null && Voters.SequenceEqual(other.Voters);
@@ -183,7 +183,7 @@ public abstract record Safety
         /// <inheritdoc/>
         public override int GetHashCode() => Digest.GetHashCode();
 
-        internal override bool Admits(PeerId peer) => Voters.Contains(peer);
+        internal override bool AllowsVoter(PeerId peer) => Voters.Contains(peer);
 
         internal override void Validate()
         {

@@ -13,7 +13,7 @@ namespace Mosaik.Groups;
 /// </remarks>
 public sealed record SnapshotSync : IStateSync
 {
-    private static readonly UniqueId Root = UniqueId.From("mosaik.net/groups/snapshot-sync/1");
+    private static readonly UniqueId BaseSignature = UniqueId.From("mosaik.net/groups/snapshot-sync/1");
 
     /// <summary>Creates the snapshot options for a state machine type.</summary>
     /// <param name="machine">
@@ -38,7 +38,7 @@ public sealed record SnapshotSync : IStateSync
     public long RetainedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <inheritdoc/>
-    public UniqueId Signature => Root.Derive(MachineName);
+    public UniqueId Signature => BaseSignature.Derive(MachineName);
 
     /// <summary>The name of the state machine in the signature.</summary>
     internal string MachineName { get; init; }
@@ -47,7 +47,7 @@ public sealed record SnapshotSync : IStateSync
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.AtLeast(RetainedCommands, 1);
-        OptionCheck.AtLeast(RetainedBytes, 1);
+        OptionCheck.RequireAtLeast(RetainedCommands, 1);
+        OptionCheck.RequireAtLeast(RetainedBytes, 1);
     }
 }

@@ -10,7 +10,7 @@ public sealed class DeadLetter<T>
 {
     private readonly JobRow _row;
 
-    internal DeadLetter(JobRow row, ValueCodec<T> values) => (_row, Values) = (row, values);
+    internal DeadLetter(JobRow row, ValueCodec<T> payloadCodec) => (_row, PayloadCodec) = (row, payloadCodec);
 
     /// <summary>Gets the job's sequence number in the queue.</summary>
     public long Number => _row.Job.Number;
@@ -28,15 +28,15 @@ public sealed class DeadLetter<T>
     public int Attempts => _row.Job.CountAttempts();
 
     /// <summary>Gets the time at which the job became a dead letter.</summary>
-    public DateTimeOffset FailedAt => _row.Since;
+    public DateTimeOffset FailedAt => _row.StateChangedAt;
 
     /// <summary>Gets the first 2,000 characters of the last error.</summary>
     public string Error => _row.Error;
 
-    internal ValueCodec<T> Values { get; }
+    internal ValueCodec<T> PayloadCodec { get; }
 
     /// <summary>Deserializes the payload.</summary>
     /// <returns>A new object.</returns>
     /// <exception cref="CollectionDecodingException">This release cannot deserialize the payload.</exception>
-    public T GetValue() => Values.Decode(_row.Payload, Number);
+    public T GetValue() => PayloadCodec.Decode(_row.Payload, Number);
 }

@@ -17,8 +17,8 @@ public sealed class Job<T>
     internal Job(JobExecution execution, T value)
     {
         var body = new JobBody(execution.Job.Body);
-        (_execution, Value, Id, Key) = (execution, value, JobBody.TextOf(body.Id), JobBody.TextOf(body.Key));
-        (Number, Attempt, FencingToken) = (execution.Job.Number, execution.Job.CountAttempts() + 1, execution.Attempt.Assignment.Token);
+        (_execution, Value, Id, Key) = (execution, value, JobBody.DecodeHeader(body.Id), JobBody.DecodeHeader(body.Key));
+        (Number, Attempt, FencingToken) = (execution.Job.Number, execution.Job.CountAttempts() + 1, execution.Attempt.Assignment.FencingToken);
     }
 
     /// <summary>Gets the payload.</summary>
@@ -65,7 +65,7 @@ public sealed class Job<T>
     /// <inheritdoc cref="CompleteAsync" path="/returns|/exception"/>
     public ValueTask<bool> PostponeAsync(TimeSpan delay)
     {
-        delay = JobOptions.CheckDelay(delay, nameof(delay));
+        delay = JobOptions.ValidateDelay(delay, nameof(delay));
         return _execution?.SettleAsync(Outcome.Returned, delay) ?? new(true);
     }
 
@@ -75,7 +75,7 @@ public sealed class Job<T>
     public ValueTask<bool> FailAsync(string reason)
     {
         ArgumentNullException.ThrowIfNull(reason);
-        return _execution?.SettleAsync(Outcome.Dead, error: reason) ?? new(true);
+        return _execution?.SettleAsync(Outcome.DeadLetter, error: reason) ?? new(true);
     }
 
     /// <summary>Returns the same attempt with the payload's actual type.</summary>

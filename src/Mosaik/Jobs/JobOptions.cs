@@ -12,16 +12,16 @@ public sealed record JobOptions
     /// The deduplication id, with up to 512 characters. A second job with this id is ignored while the first is in the queue, and for
     /// <see cref="WorkQueueOptions.DeduplicationWindow"/> afterwards. Null (the default) disables deduplication.
     /// </summary>
-    public string? Id { get; init => field = CheckText(value, nameof(Id)); }
+    public string? Id { get; init => field = ValidateText(value, nameof(Id)); }
 
     /// <summary>
     /// The ordering key, with up to 512 characters. Jobs with the same key run one at a time in each consumer group, in the order in which
     /// they become due. If null (the default), the job may run concurrently with any other.
     /// </summary>
-    public string? Key { get; init => field = CheckText(value, nameof(Key)); }
+    public string? Key { get; init => field = ValidateText(value, nameof(Key)); }
 
     /// <summary>The time from enqueuing until the job is due, up to ten years. A negative delay means zero. The default is zero.</summary>
-    public TimeSpan Delay { get; init => field = CheckDelay(value, nameof(Delay)); }
+    public TimeSpan Delay { get; init => field = ValidateDelay(value, nameof(Delay)); }
 
     /// <summary>What happens if the queue already knows the <see cref="Id"/>. The default is <see cref="JobConflict.Ignore"/>.</summary>
     public JobConflict IfExists
@@ -34,22 +34,22 @@ public sealed record JobOptions
     /// The type name to which consumer groups subscribe, with up to 512 characters. If null (the default), the name is the payload's
     /// discriminator in a <c>JsonDerivedType</c> attribute of the queue's type, or else the payload's class name without its namespace.
     /// </summary>
-    public string? Type { get; init => field = CheckText(value, nameof(Type)); }
+    public string? Type { get; init => field = ValidateText(value, nameof(Type)); }
 
     /// <summary>Values that accompany the payload, such as a tenant: up to 64 headers with 4,096 characters in total. The default is null.</summary>
     public IReadOnlyDictionary<string, string>? Headers { get; init => field = value is null ? null : CopyHeaders(value); }
 
     /// <summary>Validates a delay, and returns zero for a negative delay.</summary>
-    internal static TimeSpan CheckDelay(TimeSpan delay, string name) => delay.TotalMilliseconds <= JobLimits.DelayMs
+    internal static TimeSpan ValidateDelay(TimeSpan delay, string name) => delay.TotalMilliseconds <= JobLimits.MaxDelayMs
         ? TimeMath.Max(delay, TimeSpan.Zero)
         : throw new ArgumentOutOfRangeException(name, delay, "The delay must be at most 3,650 days.");
 
-    internal static string? CheckText(string? text, string name) => text is null || JobText.Fits(text, JobLimits.TextLength)
+    internal static string? ValidateText(string? text, string name) => text is null || JobText.IsValid(text, JobLimits.MaxTextLength)
         ? text
-        : throw new ArgumentException($"{name} must be null, or valid Unicode text with 1 to {JobLimits.TextLength} characters.", name);
+        : throw new ArgumentException($"{name} must be null, or valid Unicode text with 1 to {JobLimits.MaxTextLength} characters.", name);
 
     private static Dictionary<string, string> CopyHeaders(IReadOnlyDictionary<string, string> headers) => headers.Count <= MaxHeaders
-        && headers.All(static header => header is { Key.Length: > 0, Value: not null } && JobText.Fits($"{header.Key}={header.Value}", MaxHeaderCharacters + 1))
+        && headers.All(static header => header is { Key.Length: > 0, Value: not null } && JobText.IsValid($"{header.Key}={header.Value}", MaxHeaderCharacters + 1))
         && headers.Sum(static header => header.Key.Length + header.Value.Length) <= MaxHeaderCharacters
             ? new(headers, StringComparer.Ordinal)
             : throw new ArgumentException(

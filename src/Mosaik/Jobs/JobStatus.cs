@@ -28,10 +28,10 @@ public sealed class JobStatus
     public string? ConsumerGroup { get; }
 
     /// <summary>Gets the job's <see cref="JobOptions.Id"/>, or null.</summary>
-    public string? Id => JobBody.TextOf(new JobBody(_body).Id);
+    public string? Id => JobBody.DecodeHeader(new JobBody(_body).Id);
 
     /// <summary>Gets the job's <see cref="JobOptions.Key"/>, or null.</summary>
-    public string? Key => JobBody.TextOf(new JobBody(_body).Key);
+    public string? Key => JobBody.DecodeHeader(new JobBody(_body).Key);
 
     /// <summary>Gets the job's <see cref="JobOptions.Headers"/>.</summary>
     public IReadOnlyDictionary<string, string> Headers => field ??= new JobBody(_body).ReadHeaders();

@@ -20,7 +20,7 @@ public sealed class NetworkJobs
 
     internal NetworkJobs(ServiceRegistry services, ILogger logger) => (_services, _logger, _names) = (services, logger, new WireNameResolver(logger));
 
-    internal List<JobDriver> Opened => [.. _services.List<QueueInstance>().Select(static queue => queue.Driver).Where(static driver => !driver.IsClosed)];
+    internal List<JobDriver> OpenQueues => [.. _services.GetInstances<QueueInstance>().Select(static queue => queue.Driver).Where(static driver => !driver.IsClosed)];
 
     /// <summary>Opens a work queue. The method returns immediately, and the queue's calls wait until it is online.</summary>
     /// <typeparam name="T">The type of the jobs' payload.</typeparam>
@@ -36,45 +36,45 @@ public sealed class NetworkJobs
     public WorkQueue<T> WorkQueue<T>(string name, WorkQueueOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(name);
-        OptionCheck.Name(name, nameof(name));
-        options ??= Opened.Find(queue => queue.Name == name)?.Options ?? new WorkQueueOptions();
-        var values = ValueCodec.Create<T>(QueueType.Instance.FormatOf(options.Format, _services.Groups.Context.DefaultFormat), StoreId.From(name));
-        return new WorkQueue<T>(_services, Open(new QueueIdentity(name, values.Format.WireName ?? _names.Resolve(typeof(T))), options, values));
+        OptionCheck.RequireValidName(name, nameof(name));
+        options ??= OpenQueues.Find(queue => queue.Name == name)?.Options ?? new WorkQueueOptions();
+        var payloadCodec = ValueCodec.Create<T>(QueueType.Instance.ResolveFormat(options.Format, _services.Groups.Context.DefaultFormat), StoreId.From(name));
+        return new WorkQueue<T>(_services, Open(new QueueIdentity(name, payloadCodec.Format.WireName ?? _names.Resolve(typeof(T))), options, payloadCodec));
     }
 
     /// <summary>
-    /// Opens a queue, or adds a handle if the queue is already open. <paramref name="values"/> is null for the CLI, which does not know the
+    /// Opens a queue, or adds a handle if the queue is already open. <paramref name="payloadCodec"/> is null for the CLI, which does not know the
     /// payload type.
     /// </summary>
-    internal QueueInstance Open(QueueIdentity identity, WorkQueueOptions options, ValueCodec? values)
+    internal QueueInstance Open(QueueIdentity identity, WorkQueueOptions options, ValueCodec? payloadCodec)
     {
         options.Validate();
         options = options with { MaxBytes = Math.Min(options.MaxBytes, _services.Groups.Context.Budget.MaxQueueBytes) };
-        var definition = new ServiceDefinition(QueueType.Instance, identity.Name, values is null ? [] : [values.Type], [identity.Type]);
-        return _services.Open(definition, options, Create, Share);
+        var definition = new ServiceDefinition(QueueType.Instance, identity.Name, payloadCodec is null ? [] : [payloadCodec.Type], [identity.Type]);
+        return _services.Open(definition, options, Create, ValidateSharedOptions);
 
         QueueInstance Create(GroupOptions group)
         {
-            RequireSame(!Opened.Exists(queue => queue.Name == identity.Name));
+            RequireSameOptions(!OpenQueues.Exists(queue => queue.Name == identity.Name));
             if (options is { IsStored: null, Role: GroupRole.Voter } && _services.Groups.Context.Data is null)
                 JobsLog.NotStored(_logger, identity.Name);
-            var (queue, layout) = (new QueueInstance(definition, values), values?.LayoutWith([]));
+            var (queue, layout) = (new QueueInstance(definition, payloadCodec), payloadCodec?.CreateLayout([]));
             group = group with { IsTraced = false, Layouts = layout is null ? null : new GroupLayouts(layout), Collection = (identity.Name, options.Secret is null), Service = queue };
-            queue.Driver = new JobDriver(_services.Groups, identity, options, group, _logger) { PayloadForm = JsonForm.Of(identity.Type, "value", layout) };
+            queue.Driver = new JobDriver(_services.Groups, identity, options, group, _logger) { PayloadFormatter = JsonTranscoder.Create(identity.Type, "value", layout) };
             return queue;
         }
 
         // All handles share one session, which uses the first handle's options. A later handle must not list additional consumer groups,
         // because those groups would miss jobs. The safety mode and the ticket validators need no check here, because they are part of the
         // group id. The format does need a check, because the id includes only the format's name.
-        void Share(QueueInstance queue)
+        void ValidateSharedOptions(QueueInstance queue)
         {
-            var first = queue.Driver.Options;
-            RequireSame(options.ConsumerGroups.All(first.ConsumerGroups.Contains) && Equals(values?.Format, queue.Values?.Format)
-                && first == options with { ConsumerGroups = first.ConsumerGroups, Safety = first.Safety, Tickets = first.Tickets, Format = first.Format });
+            var existingOptions = queue.Driver.Options;
+            RequireSameOptions(options.ConsumerGroups.All(existingOptions.ConsumerGroups.Contains) && Equals(payloadCodec?.Format, queue.PayloadCodec?.Format)
+                && existingOptions == options with { ConsumerGroups = existingOptions.ConsumerGroups, Safety = existingOptions.Safety, Tickets = existingOptions.Tickets, Format = existingOptions.Format });
         }
 
-        void RequireSame(bool isSame) => OptionCheck.Require(
+        void RequireSameOptions(bool isSame) => OptionCheck.Require(
             isSame, nameof(WorkQueueOptions), $"and the payload type must be those that the work queue \"{identity.Name}\" is open with on this node. Pass null to use its options");
     }
 }

@@ -12,12 +12,12 @@ public sealed partial class WorkQueue<T>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>Null if the id is unknown. A finished job is known for <see cref="WorkQueueOptions.DeduplicationWindow"/>.</returns>
     /// <exception cref="GroupOfflineException">The queue had no quorum, or a member must be upgraded before the queue can use this feature.</exception>
-    public ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken = default) => OpenDriver.GetStatusAsync(id, cancellationToken);
+    public ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken = default) => DriverOrThrow.GetStatusAsync(id, cancellationToken);
 
     /// <summary>Waits until a job has left the queue or is a dead letter, in every consumer group. The wait follows a replacement of the job.</summary>
     /// <returns>The final status, which is not necessarily <see cref="JobState.Completed"/>, or null if the id is unknown.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/param|/exception"/>
-    public ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken = default) => OpenDriver.WaitAsync(id, cancellationToken);
+    public ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken = default) => DriverOrThrow.WaitAsync(id, cancellationToken);
 
     /// <summary>
     /// Cancels a job in all consumer groups, so that no further attempt is assigned. A running handler is signaled through its token, and
@@ -26,7 +26,7 @@ public sealed partial class WorkQueue<T>
     /// <returns>False if the job is unknown, has finished or was already canceled.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/param|/exception"/>
     public async ValueTask<bool> CancelAsync(string id, CancellationToken cancellationToken = default) =>
-        await OpenDriver.CancelAsync(id, cancellationToken).ConfigureAwait(false) > 0;
+        await DriverOrThrow.CancelAsync(id, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <summary>Lists the jobs in one state from the local replica, which may be stale. Finished jobs are listed only while their id is known.</summary>
     /// <param name="state">The state.</param>
@@ -42,8 +42,8 @@ public sealed partial class WorkQueue<T>
     /// <returns>A new object.</returns>
     /// <exception cref="InvalidOperationException">The job had already left the queue.</exception>
     /// <exception cref="CollectionDecodingException">This release cannot deserialize the payload.</exception>
-    public T GetValue(JobStatus job) => CheckQueue(job).State <= JobState.DeadLetter
-        ? _values.Decode(job.Payload, job.Number)
+    public T GetValue(JobStatus job) => ValidateSameQueue(job).State <= JobState.DeadLetter
+        ? _payloadCodec.Decode(job.Payload, job.Number)
         : throw new InvalidOperationException($"The job is in the state {job.State}, so the queue no longer has its payload.");
 
     /// <summary>Cancels a listed job in its consumer group, or deletes a dead letter. The job needs no id.</summary>
@@ -52,13 +52,13 @@ public sealed partial class WorkQueue<T>
     /// <returns>False if the job has changed its state since it was read, or if the call does not apply to that state.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/exception"/>
     public async ValueTask<bool> CancelAsync(JobStatus job, CancellationToken cancellationToken = default) =>
-        CheckQueue(job).State <= JobState.DeadLetter && await OpenDriver.RemoveAsync(job.State, job.ConsumerGroup, job.Number, cancellationToken).ConfigureAwait(false) > 0;
+        ValidateSameQueue(job).State <= JobState.DeadLetter && await DriverOrThrow.RemoveAsync(job.State, job.ConsumerGroup, job.Number, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <summary>Makes a delayed job due immediately, or runs a dead letter again with a new attempt count.</summary>
     /// <inheritdoc cref="CancelAsync(JobStatus, CancellationToken)" path="/param|/returns|/exception"/>
     public async ValueTask<bool> RequeueAsync(JobStatus job, CancellationToken cancellationToken = default) =>
-        CheckQueue(job).State is JobState.Delayed or JobState.DeadLetter
-        && await OpenDriver.RequeueAsync(job.State, job.ConsumerGroup, job.Number, cancellationToken).ConfigureAwait(false) > 0;
+        ValidateSameQueue(job).State is JobState.Delayed or JobState.DeadLetter
+        && await DriverOrThrow.RequeueAsync(job.State, job.ConsumerGroup, job.Number, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <summary>Cancels all delayed, waiting or running jobs, or deletes all dead letters.</summary>
     /// <param name="state">The state of the jobs.</param>
@@ -67,12 +67,12 @@ public sealed partial class WorkQueue<T>
     /// <returns>The number of jobs, counted once for each consumer group.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/exception"/>
     public ValueTask<int> PurgeAsync(JobState state, string? consumerGroup = null, CancellationToken cancellationToken = default) =>
-        OpenDriver.RemoveAsync(state, consumerGroup, 0, cancellationToken);
+        DriverOrThrow.RemoveAsync(state, consumerGroup, 0, cancellationToken);
 
     /// <summary>Makes all delayed jobs due immediately, or runs all dead letters again.</summary>
     /// <inheritdoc cref="PurgeAsync" path="/param|/returns|/exception"/>
     public ValueTask<int> RequeueAllAsync(JobState state, string? consumerGroup = null, CancellationToken cancellationToken = default) =>
-        OpenDriver.RequeueAsync(state, consumerGroup, 0, cancellationToken);
+        DriverOrThrow.RequeueAsync(state, consumerGroup, 0, cancellationToken);
 
     /// <summary>Stops assigning jobs on all nodes. Running jobs and enqueuing continue, and the pause survives restarts.</summary>
     /// <param name="consumerGroup">The consumer group, or null for all current and future groups.</param>
@@ -81,21 +81,21 @@ public sealed partial class WorkQueue<T>
     /// <exception cref="InvalidOperationException">The consumer group does not exist.</exception>
     /// <exception cref="GroupOfflineException">The queue had no quorum, or a member must be upgraded before the queue can use this feature.</exception>
     public ValueTask PauseAsync(string? consumerGroup = null, CancellationToken cancellationToken = default) =>
-        OpenDriver.SetPausedAsync(isPaused: true, consumerGroup, cancellationToken);
+        DriverOrThrow.SetPausedAsync(isPaused: true, consumerGroup, cancellationToken);
 
     /// <summary>Assigns jobs again after <see cref="PauseAsync"/>.</summary>
     /// <inheritdoc cref="PauseAsync" path="/param|/returns|/exception"/>
     public ValueTask ResumeAsync(string? consumerGroup = null, CancellationToken cancellationToken = default) =>
-        OpenDriver.SetPausedAsync(isPaused: false, consumerGroup, cancellationToken);
+        DriverOrThrow.SetPausedAsync(isPaused: false, consumerGroup, cancellationToken);
 
     /// <summary>Limits how many jobs each consumer group runs at a time across all nodes. Jobs that are already running continue.</summary>
     /// <param name="limit">A positive number, or null for no limit.</param>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>A task that completes when a quorum has stored the limit.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/exception"/>
-    public ValueTask SetConcurrencyLimitAsync(int? limit, CancellationToken cancellationToken = default) => OpenDriver.SetConcurrencyLimitAsync(limit, cancellationToken);
+    public ValueTask SetConcurrencyLimitAsync(int? limit, CancellationToken cancellationToken = default) => DriverOrThrow.SetConcurrencyLimitAsync(limit, cancellationToken);
 
-    private JobStatus CheckQueue(JobStatus job)
+    private JobStatus ValidateSameQueue(JobStatus job)
     {
         ArgumentNullException.ThrowIfNull(job);
         return job.QueueName == Name ? job : throw new ArgumentException("The job must have been read from this queue.", nameof(job));

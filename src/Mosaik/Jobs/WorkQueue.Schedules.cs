@@ -23,9 +23,9 @@ public sealed partial class WorkQueue<T>
         string name, string cron, T value, TimeZoneInfo? timeZone = null, ScheduleOptions? options = null, CancellationToken cancellationToken = default)
     {
         var schedule = ScheduleDeclaration.Create(name, cron, timeZone, options);
-        if (timeZone is not null && !(TimeZoneInfo.TryFindSystemTimeZoneById(timeZone.Id, out var system) && system.HasSameRules(timeZone)))
+        if (timeZone is not null && !(TimeZoneInfo.TryFindSystemTimeZoneById(timeZone.Id, out var systemZone) && systemZone.HasSameRules(timeZone)))
             throw new ArgumentException("The time zone must be a system time zone, because only its id is stored.", nameof(timeZone));
-        return OpenDriver.Schedules.SetAsync(schedule, PrepareJob(value, AddAmbientHeaders(schedule.JobOptions), span: null), cancellationToken);
+        return DriverOrThrow.Schedules.SetAsync(schedule, PrepareJob(value, AddAmbientHeaders(schedule.JobOptions), span: null), cancellationToken);
     }
 
     /// <summary>Reads the stored and the declared schedules from the local replica, which may be stale.</summary>
@@ -37,23 +37,23 @@ public sealed partial class WorkQueue<T>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>False if the schedule does not exist.</returns>
     /// <exception cref="GroupOfflineException">The queue has no quorum, or a member runs an older version of Mosaik.</exception>
-    public ValueTask<bool> TriggerScheduleAsync(string name, CancellationToken cancellationToken = default) => OpenDriver.Schedules.TriggerAsync(name, cancellationToken);
+    public ValueTask<bool> TriggerScheduleAsync(string name, CancellationToken cancellationToken = default) => DriverOrThrow.Schedules.TriggerAsync(name, cancellationToken);
 
     /// <summary>Pauses a schedule. The pause survives restarts and deployments.</summary>
     /// <inheritdoc cref="TriggerScheduleAsync" path="/param|/returns|/exception"/>
-    public ValueTask<bool> PauseScheduleAsync(string name, CancellationToken cancellationToken = default) => OpenDriver.Schedules.PauseAsync(name, cancellationToken);
+    public ValueTask<bool> PauseScheduleAsync(string name, CancellationToken cancellationToken = default) => DriverOrThrow.Schedules.PauseAsync(name, cancellationToken);
 
     /// <summary>Resumes a schedule. The occurrences during the pause are skipped.</summary>
     /// <inheritdoc cref="TriggerScheduleAsync" path="/param|/returns|/exception"/>
-    public ValueTask<bool> ResumeScheduleAsync(string name, CancellationToken cancellationToken = default) => OpenDriver.Schedules.ResumeAsync(name, cancellationToken);
+    public ValueTask<bool> ResumeScheduleAsync(string name, CancellationToken cancellationToken = default) => DriverOrThrow.Schedules.ResumeAsync(name, cancellationToken);
 
     /// <summary>Deletes a schedule. The jobs that the schedule has already enqueued still run.</summary>
     /// <exception cref="InvalidOperationException">A running application declares the schedule with <c>AddRecurringJob</c>.</exception>
     /// <inheritdoc cref="TriggerScheduleAsync" path="/param|/returns|/exception"/>
-    public ValueTask<bool> RemoveScheduleAsync(string name, CancellationToken cancellationToken = default) => OpenDriver.Schedules.RemoveAsync(name, cancellationToken);
+    public ValueTask<bool> RemoveScheduleAsync(string name, CancellationToken cancellationToken = default) => DriverOrThrow.Schedules.RemoveAsync(name, cancellationToken);
 
     /// <inheritdoc cref="ScheduleCore.Declare"/>
     internal void DeclareSchedules(string? application, params IEnumerable<(ScheduleDeclaration Schedule, Func<DateTimeOffset, T> CreateValue)> declarations) =>
         Driver.Schedules.Declare(
-            application, declarations.Select(item => item.Schedule with { CreateJob = at => PrepareJob(item.CreateValue(at), AddAmbientHeaders(item.Schedule.JobOptions), span: null) }));
+            application, declarations.Select(item => item.Schedule with { CreateJob = scheduledAt => PrepareJob(item.CreateValue(scheduledAt), AddAmbientHeaders(item.Schedule.JobOptions), span: null) }));
 }

@@ -31,19 +31,19 @@ public sealed partial class WorkQueue<T>
         if (Driver.Context.Policy.IsSoleNode && options.MaxCrashes == new WorkerOptions().MaxCrashes)
             options = options with { MaxCrashes = int.MaxValue };
         ConcurrentDictionary<string, bool> skippedTypes = new(StringComparer.Ordinal);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closing.Token);
-        await OpenDriver.ProcessAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler) { Owner = this, Services = _services }, stop.Token).ConfigureAwait(false);
+        using var stopSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposeSource.Token);
+        await DriverOrThrow.ProcessAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler) { Owner = this, Services = _services }, stopSource.Token).ConfigureAwait(false);
 
         PreparedHandler Prepare(JobExecution execution)
         {
-            var job = new Job<T>(execution, _values.Decode(new JobBody(execution.Job.Body).Payload, execution.Job.Number));
+            var job = new Job<T>(execution, _payloadCodec.Decode(new JobBody(execution.Job.Body).Payload, execution.Job.Number));
             if (findRoute(job.Value) is { } route)
                 return new(route.Policy, token => route.RunAsync(job, token));
 
             // The group may hold jobs that it received before it had a subscription; those are skipped. A job must not be skipped if any
             // release has subscribed to its type, including a release that was rolled back.
-            var type = JobTypeNames<T>.Get(job.Value?.GetType() ?? typeof(T));
-            if (Driver.Read(table => table.FindGroup(options.ConsumerGroup)?.Policy.IsOrWasSubscribedTo(type)) != false)
+            var type = JobTypeNames<T>.GetName(job.Value?.GetType() ?? typeof(T));
+            if (Driver.Read(replica => replica.FindGroup(options.ConsumerGroup)?.Policy.IsOrWasSubscribedTo(type)) != false)
                 throw new InvalidOperationException($"The consumer group \"{options.ConsumerGroup}\" has no handler for the type {type} in this release. Add it with AddHandler.");
             if (skippedTypes.TryAdd(type, true))
                 JobsLog.TypeSkipped(Driver.Logger, Name, options.ConsumerGroup, type);

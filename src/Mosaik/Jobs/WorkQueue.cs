@@ -20,16 +20,16 @@ namespace Mosaik.Jobs;
 [SuppressMessage("Naming", "CA1711", Justification = "work queue is the field's term")]
 public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
 {
-    private readonly ValueCodec<T> _values;
+    private readonly ValueCodec<T> _payloadCodec;
     private readonly ServiceRegistry _services;
     private readonly QueueInstance _instance;
 
     [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and workers use its token after the handle is disposed.")]
-    private readonly CancellationTokenSource _closing = new();
+    private readonly CancellationTokenSource _disposeSource = new();
     private int _isDisposed;
 
     internal WorkQueue(ServiceRegistry services, QueueInstance instance) =>
-        (_services, _instance, _values) = (services, instance, (ValueCodec<T>)instance.Values!); // the type was checked on opening
+        (_services, _instance, _payloadCodec) = (services, instance, (ValueCodec<T>)instance.PayloadCodec!); // the type was checked on opening
 
     /// <summary>Gets the name of the queue.</summary>
     public string Name => Driver.Name;
@@ -42,7 +42,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <summary>Adds headers from the caller's context, such as the tenant, to each new job. The .NET host sets this property.</summary>
     internal Action<IDictionary<string, string>>? HeaderSource { get; set; }
 
-    private JobDriver OpenDriver => Volatile.Read(ref _isDisposed) == 0 ? Driver : throw new ObjectDisposedException($"Work queue \"{Name}\"");
+    private JobDriver DriverOrThrow => Volatile.Read(ref _isDisposed) == 0 ? Driver : throw new ObjectDisposedException($"Work queue \"{Name}\"");
 
     /// <summary>Enqueues a job. The task completes when a quorum has stored it. A failover never duplicates the job.</summary>
     /// <remarks>Jobs from one node are enqueued in call order, and concurrent calls are batched into one consensus round trip.</remarks>
@@ -62,8 +62,8 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         {
             var (body, delayMs, details) = PrepareJob(value, AddAmbientHeaders(options), span ?? Activity.Current);
             var job = new NewJob(body, delayMs, null);
-            var reply = OpenDriver.Group.Quota.AdmitAsync(
-                Driver.Read(table => table.BytesOf(job, details.Type)), (Driver, job, details, cancellationToken),
+            var reply = DriverOrThrow.Group.Quota.AdmitAsync(
+                Driver.Read(replica => replica.GetRequiredBytes(job, details.Type)), (Driver, job, details, cancellationToken),
                 static call => call.Driver.EnqueueAsync(call.job, call.details, call.cancellationToken));
             return await reply.ConfigureAwait(false) == JobReply.Accepted;
         }
@@ -89,7 +89,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     public IReadOnlyList<DeadLetter<T>> GetDeadLetters(string? consumerGroup = null, int limit = 100)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(limit);
-        return Array.ConvertAll(Driver.Read(table => JobReports.Dead(table, consumerGroup, limit)), row => new DeadLetter<T>(row, _values));
+        return Array.ConvertAll(Driver.Read(replica => JobReports.GetDeadLetters(replica, consumerGroup, limit)), row => new DeadLetter<T>(row, _payloadCodec));
     }
 
     /// <summary>Moves a dead letter to the end of its consumer group's backlog, and resets the job's attempt count.</summary>
@@ -98,12 +98,12 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <returns>False if the job is no longer a dead letter.</returns>
     /// <exception cref="GroupOfflineException">The queue had no quorum within <see cref="WorkQueueOptions.WriteTimeout"/>.</exception>
     public ValueTask<bool> RequeueAsync(DeadLetter<T> deadLetter, CancellationToken cancellationToken = default) =>
-        OperateAsync(Verb.Requeue, deadLetter, cancellationToken);
+        ExecuteOnDeadLetterAsync(Verb.Requeue, deadLetter, cancellationToken);
 
     /// <summary>Deletes a dead letter.</summary>
     /// <inheritdoc cref="RequeueAsync(DeadLetter{T}, CancellationToken)" path="/param|/returns|/exception"/>
     public ValueTask<bool> RemoveAsync(DeadLetter<T> deadLetter, CancellationToken cancellationToken = default) =>
-        OperateAsync(Verb.Remove, deadLetter, cancellationToken);
+        ExecuteOnDeadLetterAsync(Verb.Remove, deadLetter, cancellationToken);
 
     /// <summary>Deletes a consumer group with its backlog and its dead letters.</summary>
     /// <param name="consumerGroup">
@@ -116,8 +116,8 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     public async ValueTask<bool> RemoveConsumerGroupAsync(string consumerGroup, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(consumerGroup);
-        OptionCheck.Name(consumerGroup, nameof(consumerGroup));
-        return await OpenDriver.OperateAsync(new Operation(Verb.RemoveGroup, consumerGroup, 0, ""), cancellationToken).ConfigureAwait(false) > 0;
+        OptionCheck.RequireValidName(consumerGroup, nameof(consumerGroup));
+        return await DriverOrThrow.ExecuteOperationAsync(new QueueOperation(Verb.RemoveGroup, consumerGroup, 0, ""), cancellationToken).ConfigureAwait(false) > 0;
     }
 
     /// <summary>
@@ -129,7 +129,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return default;
-        _closing.Cancel();
+        _disposeSource.Cancel();
         return new(Task.WhenAll(Driver.WaitForWorkersAsync(this), _services.ReleaseAsync(_instance).AsTask()));
     }
 
@@ -140,7 +140,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     internal byte[] EncodeJob(T value, JobOptions? options)
     {
         var job = PrepareJob(value, AddAmbientHeaders(options), Activity.Current);
-        var limit = Driver.Read(table => table.GetMaxJobBytes(job.Details.Type, Driver.Options.MaxBytes - JobIds.BytesOf(options?.Id) - table.Receipts.Bytes));
+        var limit = Driver.Read(replica => replica.GetMaxJobBytes(job.Details.Type, Driver.Options.MaxBytes - JobIds.GetSize(options?.Id) - replica.Receipts.Bytes));
         return job.Body.Length <= limit ? job.Encode() : throw new DatumTooLargeException(job.Body.Length, (int)Math.Max(0, limit), nameof(WorkQueueOptions.MaxBytes));
     }
 
@@ -160,19 +160,19 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         if (options is { Id: null, IfExists: not JobConflict.Ignore })
             throw new ArgumentException("IfExists has no effect without an Id. Set the Id of the job that should be replaced.", nameof(options));
         var trace = span is { IdFormat: ActivityIdFormat.W3C } ? span : null;
-        var type = options?.Type ?? JobOptions.CheckText(JobTypeNames<T>.Get(value?.GetType() ?? typeof(T)), nameof(JobOptions.Type));
+        var type = options?.Type ?? JobOptions.ValidateText(JobTypeNames<T>.GetName(value?.GetType() ?? typeof(T)), nameof(JobOptions.Type));
         return new(
-            JobBody.Encode(Encode(value), options?.Id, options?.Key, trace?.Id, trace is null ? null : JobBaggage.HeaderOf(trace), options?.Headers),
+            JobBody.Encode(Encode(value), options?.Id, options?.Key, trace?.Id, trace is null ? null : JobBaggage.CreateHeader(trace), options?.Headers),
             (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0),
             new JobDetails(options?.IfExists ?? JobConflict.Ignore, type));
     }
 
-    private async ValueTask<bool> OperateAsync(Verb verb, DeadLetter<T> deadLetter, CancellationToken cancellationToken)
+    private async ValueTask<bool> ExecuteOnDeadLetterAsync(Verb verb, DeadLetter<T> deadLetter, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(deadLetter);
-        if (deadLetter.Values != _values)
+        if (deadLetter.PayloadCodec != _payloadCodec)
             throw new ArgumentException("The dead letter must have been read from this queue.", nameof(deadLetter));
-        return await OpenDriver.OperateAsync(new Operation(verb, deadLetter.ConsumerGroup, deadLetter.Number, ""), cancellationToken).ConfigureAwait(false) > 0;
+        return await DriverOrThrow.ExecuteOperationAsync(new QueueOperation(verb, deadLetter.ConsumerGroup, deadLetter.Number, ""), cancellationToken).ConfigureAwait(false) > 0;
     }
 
     private byte[] Encode(T value)
@@ -180,13 +180,13 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         byte[] payload;
         try
         {
-            payload = _values.Encode(value);
+            payload = _payloadCodec.Encode(value);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             throw new DatumEncodingException(value, error);
         }
 
-        return payload.Length <= JobLimits.PayloadBytes ? payload : throw new DatumTooLargeException(payload.Length, JobLimits.PayloadBytes, setting: null);
+        return payload.Length <= JobLimits.MaxPayloadBytes ? payload : throw new DatumTooLargeException(payload.Length, JobLimits.MaxPayloadBytes, setting: null);
     }
 }

@@ -14,11 +14,11 @@ public sealed class WorkQueueFullException : MosaikException
         : base(string.Create(
             CultureInfo.InvariantCulture,
             $"The job was not enqueued, because it would exceed the MaxBytes of the work queue \"{queue}\" ({statistics.Bytes:N0} of {statistics.MaxBytes:N0} bytes are used). "
-            + $"{Largest(statistics)}Add workers, remove dead letters and unused consumer groups, or raise MaxBytes, which is capped at three quarters of the memory quota."))
+            + $"{DescribeLargestGroup(statistics)}Add workers, remove dead letters and unused consumer groups, or raise MaxBytes, which is capped at three quarters of the memory quota."))
     {
     }
 
-    internal WorkQueueFullException(string queue, Backlog? group)
+    internal WorkQueueFullException(string queue, ConsumerGroupState? group)
         : base(string.Create(
             CultureInfo.InvariantCulture,
             $"The job was not enqueued, because it would exceed the quota of the consumer group \"{group?.Name}\" in the work queue \"{queue}\" ({group?.Bytes:N0} bytes are used). "
@@ -29,7 +29,7 @@ public sealed class WorkQueueFullException : MosaikException
     /// <inheritdoc/>
     public override bool IsTransient => true;
 
-    private static string Largest(WorkQueueStatistics statistics) =>
+    private static string DescribeLargestGroup(WorkQueueStatistics statistics) =>
         statistics.ConsumerGroups.MaxBy(static group => group.Waiting + group.Delayed + group.DeadLetters) is { Name.Length: > 0 } group
             ? $"The consumer group \"{group.Name}\" has {group.Waiting + group.Delayed} jobs, {group.DeadLetters} dead letters and {group.Workers} workers. "
             : "";

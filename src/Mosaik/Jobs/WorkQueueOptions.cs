@@ -57,13 +57,13 @@ public sealed record WorkQueueOptions : ReplicationOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.AtLeast(MaxBytes, 1024);
-        OptionCheck.NoNulls(ConsumerGroups);
-        OptionCheck.Require(ConsumerGroups.Count <= JobLimits.Groups, nameof(ConsumerGroups), $"must have at most {JobLimits.Groups} names");
+        OptionCheck.RequireAtLeast(MaxBytes, 1024);
+        OptionCheck.RequireNoNulls(ConsumerGroups);
+        OptionCheck.Require(ConsumerGroups.Count <= JobLimits.MaxGroups, nameof(ConsumerGroups), $"must have at most {JobLimits.MaxGroups} names");
         foreach (var group in ConsumerGroups)
-            OptionCheck.Name(group, nameof(ConsumerGroups));
+            OptionCheck.RequireValidName(group, nameof(ConsumerGroups));
         OptionCheck.Require(DeduplicationWindow.TotalDays is >= 0 and <= 365, nameof(DeduplicationWindow), "must be between zero and a year");
-        OptionCheck.Require(Lease.TotalMilliseconds is >= 1000 and <= JobLimits.LeaseMs, nameof(Lease), "must be between one second and one day");
-        OptionCheck.PositiveUpTo(1, WriteTimeout);
+        OptionCheck.Require(Lease.TotalMilliseconds is >= 1000 and <= JobLimits.MaxLeaseMs, nameof(Lease), "must be between one second and one day");
+        OptionCheck.RequirePositiveUpTo(1, WriteTimeout);
     }
 }

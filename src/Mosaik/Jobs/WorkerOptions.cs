@@ -77,22 +77,22 @@ public sealed record WorkerOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.NotNull(ConsumerGroup);
-        OptionCheck.Name(ConsumerGroup, nameof(ConsumerGroup));
-        OptionCheck.NoNulls(Types);
+        OptionCheck.RequireNotNull(ConsumerGroup);
+        OptionCheck.RequireValidName(ConsumerGroup, nameof(ConsumerGroup));
+        OptionCheck.RequireNoNulls(Types);
         OptionCheck.Require(
-            Types.Count <= JobLimits.Types && Types.All(static type => JobText.Fits(type, JobLimits.TextLength)),
-            nameof(Types), $"must have at most {JobLimits.Types} names of 1 to {JobLimits.TextLength} characters");
+            Types.Count <= JobLimits.MaxTypes && Types.All(static type => JobText.IsValid(type, JobLimits.MaxTextLength)),
+            nameof(Types), $"must have at most {JobLimits.MaxTypes} names of 1 to {JobLimits.MaxTextLength} characters");
         OptionCheck.Require(MaxBytes is null or >= 1024, nameof(MaxBytes), "must be null or at least 1024");
         OptionCheck.Require(
-            DeadLetterRetention?.TotalMilliseconds is null or (>= 1 and <= JobLimits.DelayMs), nameof(DeadLetterRetention), "must be null, or between 1 ms and 3,650 days");
-        OptionCheck.Within(Concurrency, 1, JobLimits.Concurrency);
-        OptionCheck.AtLeast(MaxAttempts, 1);
-        OptionCheck.AtLeast(MaxCrashes, JobTableCore.SuspectCrashes + 1);
+            DeadLetterRetention?.TotalMilliseconds is null or (>= 1 and <= JobLimits.MaxDelayMs), nameof(DeadLetterRetention), "must be null, or between 1 ms and 3,650 days");
+        OptionCheck.RequireInRange(Concurrency, 1, JobLimits.MaxConcurrency);
+        OptionCheck.RequireAtLeast(MaxAttempts, 1);
+        OptionCheck.RequireAtLeast(MaxCrashes, QueueReplicaCore.SuspectCrashThreshold + 1);
         OptionCheck.Require(Timeout?.TotalDays is null or (> 0 and <= 30), nameof(Timeout), "must be null, or positive and at most 30 days");
         OptionCheck.Require(DrainTimeout?.TotalDays is null or (>= 0 and <= 30), nameof(DrainTimeout), "must be null, or between zero and 30 days");
-        OptionCheck.NotNegative(RetryDelay);
-        OptionCheck.PositiveUpTo(365, MaxRetryDelay);
+        OptionCheck.RequireNotNegative(RetryDelay);
+        OptionCheck.RequirePositiveUpTo(365, MaxRetryDelay);
         OptionCheck.Require(RetryDelay <= MaxRetryDelay, nameof(RetryDelay), $"must be at most {nameof(MaxRetryDelay)}");
     }
 

@@ -17,20 +17,20 @@ public sealed class NetworkMonitor
     private readonly StatusSource _source;
     private readonly StatusClient _client;
 
-    internal NetworkMonitor(LocalNode node, StatusSource source, Func<WatchSettings, Watcher> watch)
+    internal NetworkMonitor(LocalNode node, StatusSource source, Func<WatchSettings, Watcher> createWatcher)
     {
-        (_source, _client, Watch) = (source, new StatusClient(node), watch);
-        Shared = new SharedWatcher(node, watch);
+        (_source, _client, CreateWatcher) = (source, new StatusClient(node), createWatcher);
+        SharedWatcher = new SharedWatcher(node, createWatcher);
     }
 
     /// <summary>Gets the current status report of this node.</summary>
     public NodeFigures Here => _source.Read();
 
     /// <summary>Creates a watcher, which continuously monitors the whole network. The caller must dispose the watcher.</summary>
-    internal Func<WatchSettings, Watcher> Watch { get; }
+    internal Func<WatchSettings, Watcher> CreateWatcher { get; }
 
     /// <summary>The watcher that an application's dashboards and health checks share.</summary>
-    internal SharedWatcher Shared { get; }
+    internal SharedWatcher SharedWatcher { get; }
 
     /// <summary>Requests one status report from another node.</summary>
     /// <param name="peer">
@@ -62,9 +62,9 @@ public sealed class NetworkMonitor
     public async Task<IReadOnlyDictionary<PeerId, IReadOnlyList<PeerId>>> BondsAsync(
         GroupId group, CancellationToken cancellationToken = default)
     {
-        var answers = await Task.WhenAll(_source.MembersOf(group).Select(TryAskAsync)).ConfigureAwait(false);
+        var reports = await Task.WhenAll(_source.GetMembers(group).Select(TryRequestAsync)).ConfigureAwait(false);
         var mesh = new SortedDictionary<PeerId, IReadOnlyList<PeerId>>();
-        foreach (var report in answers.Append(Here))
+        foreach (var report in reports.Append(Here))
         {
             if (report is not null && report.Bonds.TryGetValue(group, out var bonds))
                 mesh[report.Peer] = bonds;
@@ -72,7 +72,7 @@ public sealed class NetworkMonitor
 
         return mesh;
 
-        async Task<NodeFigures?> TryAskAsync(PeerId member)
+        async Task<NodeFigures?> TryRequestAsync(PeerId member)
         {
             try
             {
@@ -111,12 +111,12 @@ public sealed class NetworkMonitor
                 yield return await _client.RequestAsync(link, default, cancellationToken).ConfigureAwait(false);
                 while (interval < StatusClient.MaxIdleTime)
                 {
-                    await _client.PauseAsync(interval, cancellationToken).ConfigureAwait(false);
+                    await _client.DelayAsync(interval, cancellationToken).ConfigureAwait(false);
                     yield return await _client.RequestAsync(link, default, cancellationToken).ConfigureAwait(false);
                 }
             }
 
-            await _client.PauseAsync(interval, cancellationToken).ConfigureAwait(false);
+            await _client.DelayAsync(interval, cancellationToken).ConfigureAwait(false);
         }
     }
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Networking;
 /// <content>This node's addresses, and its paths to peers.</content>
 public sealed partial class LocalNode
 {
-    private bool _awaitsRelay;
+    private bool _isWaitingForRelay;
 
     /// <summary>
     /// Returns the network path that an open connection to the peer uses, or the most recently used path if no connection is open. A
@@ -19,11 +19,11 @@ public sealed partial class LocalNode
     {
         var now = Now;
         lock (_lock)
-            return _connections.PathOf(peer) ?? _addressBook.LastPath(peer, now);
+            return _connections.GetPath(peer) ?? _addressBook.GetLastPath(peer, now);
     }
 
     /// <summary>Keeps the node offline until it has a relay or <see cref="StopWaitingForRelay"/> is called.</summary>
-    internal void WaitForRelay() => _awaitsRelay = true;
+    internal void StartWaitingForRelay() => _isWaitingForRelay = true;
 
     /// <summary>Lets the node come online without a relay, provided that it has another address.</summary>
     /// <returns>True if the node was still waiting for a relay.</returns>
@@ -31,8 +31,8 @@ public sealed partial class LocalNode
     {
         lock (_lock)
         {
-            var wasWaiting = _awaitsRelay;
-            _awaitsRelay = false;
+            var wasWaiting = _isWaitingForRelay;
+            _isWaitingForRelay = false;
             UpdateOnlineState();
             return wasWaiting;
         }
@@ -40,7 +40,7 @@ public sealed partial class LocalNode
 
     private void StartReverseDial(PeerId peer)
     {
-        _tasks.Start(() => _reverseDialer.RunAsync(peer, HasRelayedInbound, () => ResolveKnown(peer), _context.Termination));
+        _tasks.Start(() => _reverseDialer.RunAsync(peer, HasRelayedInbound, () => GetKnownAddresses(peer), _context.Termination));
 
         bool HasRelayedInbound()
         {
@@ -49,13 +49,13 @@ public sealed partial class LocalNode
         }
     }
 
-    private bool IsConnectedWith(PeerId peer)
+    private bool IsConnectedTo(PeerId peer)
     {
         lock (_lock)
-            return _connections.PathOf(peer) is not null;
+            return _connections.GetPath(peer) is not null;
     }
 
-    private IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)> DirectPeers()
+    private IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)> GetDirectPeers()
     {
         lock (_lock)
             return _connections.GetDirectPeers();
@@ -66,16 +66,16 @@ public sealed partial class LocalNode
     /// </summary>
     private void UpdateOnlineState()
     {
-        _awaitsRelay &= !_address.Relays.Any();
-        if (_installed && !_leaving)
-            _online.Set(_address.Addresses.Length > 0 && !_awaitsRelay);
+        _isWaitingForRelay &= !_address.Relays.Any();
+        if (_areProtocolsRegistered && !_isLeaving)
+            _onlineCondition.Set(_address.Addresses.Length > 0 && !_isWaitingForRelay);
     }
 
     /// <summary>Records the path that a connection migrated to, so that later connections try it first.</summary>
-    private void OnPathMigrated(PeerId peer, TransportAddress to) => UpdateAddresses((book, now) =>
+    private void OnPathMigrated(PeerId peer, TransportAddress newPath) => UpdateAddresses((book, now) =>
     {
-        book.OnConnected(peer, to, isDialler: true, now);
-        book.OnDisconnected(peer, to, isDialler: true, now);
+        book.OnConnected(peer, newPath, isDialler: true, now);
+        book.OnDisconnected(peer, newPath, isDialler: true, now);
     });
 
     private void OnLocalAddressesChanged(object? sender, EventArgs e)
@@ -106,8 +106,8 @@ public sealed partial class LocalNode
 
     private EndpointAddress BuildAddress()
     {
-        var external = (Endpoint as QuicTransport)?.ExternalAddresses ?? [];
-        IEnumerable<TransportAddress> addresses = external.Concat(Endpoint.LocalAddresses).Select(static e => new TransportAddress.Ip(e));
-        return EndpointAddress.Publishable(Id, Endpoint.HomeRelay is { } relay ? addresses.Prepend(relay) : addresses, _loopbackOnly);
+        var externalAddresses = (Endpoint as QuicTransport)?.ExternalAddresses ?? [];
+        IEnumerable<TransportAddress> addresses = externalAddresses.Concat(Endpoint.LocalAddresses).Select(static e => new TransportAddress.Ip(e));
+        return EndpointAddress.CreatePublishable(Id, Endpoint.HomeRelay is { } relay ? addresses.Prepend(relay) : addresses, _isLoopbackOnly);
     }
 }

@@ -45,7 +45,7 @@ public sealed partial class LocalNode
     internal IReadOnlyList<PeerId> GetActivePeers()
     {
         lock (_lock)
-            return _connections.PeersWith(IsCoreProtocol);
+            return _connections.FindPeers(IsCoreProtocol);
     }
 
     private static bool IsCoreProtocol(ITransportConnection connection) => connection.Alpn is var alpn

@@ -13,7 +13,7 @@ namespace Mosaik.Networking;
 /// </summary>
 public sealed partial class LocalNode
 {
-    private static readonly TimeSpan ConnectDeadline = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
     private readonly LinkContext _context;
@@ -25,13 +25,13 @@ public sealed partial class LocalNode
     private readonly DialThrottle _dialThrottle;
     private readonly HashSet<HedgedDial> _pendingDials = [];
     private readonly List<IAddressLookup> _lookups = [];
-    private readonly ConditionSource _online;
-    private readonly Action<string, Exception> _failed;
+    private readonly ConditionSource _onlineCondition;
+    private readonly Action<string, Exception> _onFailed;
     private readonly long _epoch;
-    private readonly bool _loopbackOnly;
+    private readonly bool _isLoopbackOnly;
     private EndpointAddress _address;
-    private bool _installed;
-    private bool _leaving;
+    private bool _areProtocolsRegistered;
+    private bool _isLeaving;
 
     internal LocalNode(
         NetworkId network,
@@ -39,7 +39,7 @@ public sealed partial class LocalNode
         ITransport transport,
         LinkContext context,
         CancellationTokenSource termination,
-        Action<string, Exception> failed,
+        Action<string, Exception> onFailed,
         NetworkKey? key)
     {
         NetworkId = network;
@@ -47,12 +47,12 @@ public sealed partial class LocalNode
         Endpoint = transport;
         _context = context;
         _termination = termination;
-        _failed = failed;
+        _onFailed = onFailed;
         _tasks = new TaskSet(context.Scheduler);
         _dialThrottle = new DialThrottle(context.TimeProvider, context.Scheduler);
-        _online = new ConditionSource(false, context.Scheduler);
+        _onlineCondition = new ConditionSource(false, context.Scheduler);
         _epoch = context.TimeProvider.GetTimestamp();
-        _loopbackOnly = transport.LocalEndPoints.All(static e => IPAddress.IsLoopback(e.Address));
+        _isLoopbackOnly = transport.LocalEndPoints.All(static e => IPAddress.IsLoopback(e.Address));
         Faults = new ContactFaults(() => Now);
         AuthenticatedTransport = key is null ? transport : new KeyedTransport(transport, key, context, _tasks, Faults);
         Router = new ProtocolRouter(
@@ -64,10 +64,10 @@ public sealed partial class LocalNode
         _reverseDialer = new ReverseDialer(AuthenticatedTransport, context.TimeProvider, context.Scheduler);
         if (transport is QuicTransport quic)
         {
-            quic.KnownAddresses = ResolveKnown;
-            quic.DirectPeers = DirectPeers;
+            quic.KnownAddressProvider = GetKnownAddresses;
+            quic.DirectPeerProvider = GetDirectPeers;
             quic.AuthenticatedTransport = AuthenticatedTransport;
-            quic.IsAdmitted = IsConnectedWith;
+            quic.IsAdmitted = IsConnectedTo;
             quic.PathMigrated = OnPathMigrated;
             quic.PathMigrated += RecordPath;
         }
@@ -104,7 +104,7 @@ public sealed partial class LocalNode
     /// Whether the node is online: its protocols are registered, its sockets are bound, and it has at least one usable
     /// address.
     /// </summary>
-    public bool IsOnline => _online.IsMet;
+    public bool IsOnline => _onlineCondition.IsMet;
 
     /// <summary>A token that is cancelled when the node stops.</summary>
     public CancellationToken Termination => _context.Termination;
@@ -142,24 +142,24 @@ public sealed partial class LocalNode
     /// <returns>A task that completes when the node is online.</returns>
     /// <exception cref="NetworkClosedException">The node stopped before it came online.</exception>
     public ValueTask OnlineAsync(CancellationToken cancellationToken = default) =>
-        _online.Condition.WaitAsync(cancellationToken);
+        _onlineCondition.Condition.WaitAsync(cancellationToken);
 
     /// <summary>Opens a link for one exchange: connects and opens the stream. The caller must send first.</summary>
     /// <param name="protocol">The protocol, which is offered under its primary name.</param>
     /// <param name="address">The peer. These addresses are tried in addition to the known ones.</param>
-    /// <param name="owner">Closes the link with code 102 when cancelled.</param>
+    /// <param name="ownerToken">Closes the link with code 102 when cancelled.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
-    internal ValueTask<Link> OpenLinkAsync(WireProtocol protocol, EndpointAddress address, CancellationToken owner, CancellationToken cancellationToken) =>
-        OpenLinkAsync(protocol, address, null, owner, cancellationToken);
+    internal ValueTask<Link> OpenLinkAsync(WireProtocol protocol, EndpointAddress address, CancellationToken ownerToken, CancellationToken cancellationToken) =>
+        OpenLinkAsync(protocol, address, null, ownerToken, cancellationToken);
 
     /// <summary>
     /// Opens a link, offering a preferred variant of the protocol first. <see cref="Link.Alpn"/> is the name that the peer selected.
     /// </summary>
     internal async ValueTask<Link> OpenLinkAsync(
-        WireProtocol protocol, EndpointAddress address, WireProtocol? preferred, CancellationToken owner, CancellationToken cancellationToken)
+        WireProtocol protocol, EndpointAddress address, WireProtocol? preferredProtocol, CancellationToken ownerToken, CancellationToken cancellationToken)
     {
-        var connection = await ConnectAsync(protocol, address, preferred, cancellationToken).ConfigureAwait(false);
-        return await Link.OpenAsync(_context, protocol, connection, owner, cancellationToken).ConfigureAwait(false);
+        var connection = await ConnectAsync(protocol, address, preferredProtocol, cancellationToken).ConfigureAwait(false);
+        return await Link.OpenAsync(_context, protocol, connection, ownerToken, cancellationToken).ConfigureAwait(false);
     }
 
     internal ValueTask<ITransportConnection> ConnectAsync(WireProtocol protocol, EndpointAddress address, CancellationToken cancellationToken) =>
@@ -168,30 +168,30 @@ public sealed partial class LocalNode
     /// <summary>Connects to a peer for a protocol, with a timeout of 10 s.</summary>
     /// <param name="protocol">The protocol, which is offered under its primary name.</param>
     /// <param name="address">The peer.</param>
-    /// <param name="preferred">An optional protocol to offer first. The connection's ALPN shows the peer's choice.</param>
+    /// <param name="preferredProtocol">An optional protocol to offer first. The connection's ALPN shows the peer's choice.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
     /// <exception cref="LinkException">No address is known or none worked.</exception>
     /// <exception cref="MosaikTimeoutException">The attempt timed out.</exception>
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     internal async ValueTask<ITransportConnection> ConnectAsync(
-        WireProtocol protocol, EndpointAddress address, WireProtocol? preferred, CancellationToken cancellationToken)
+        WireProtocol protocol, EndpointAddress address, WireProtocol? preferredProtocol, CancellationToken cancellationToken)
     {
         var peer = address.Id;
         if (_context.Termination.IsCancellationRequested)
             throw new NetworkClosedException();
         if (peer == Id)
-            throw OpenFailed(peer, "a node cannot connect to itself");
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _context.Termination);
-        using var deadline = new Deadline(_context.TimeProvider, ConnectDeadline, "Connecting", peer, null, stop.Token);
+            throw CreateOpenException(peer, "a node cannot connect to itself");
+        using var linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _context.Termination);
+        using var deadline = new Deadline(_context.TimeProvider, ConnectTimeout, "Connecting", peer, null, linkedCancellation.Token);
         try
         {
-            var found = await ResolveAsync(address, deadline.Token).ConfigureAwait(false);
+            var resolvedAddresses = await ResolveAsync(address, deadline.Token).ConfigureAwait(false);
             await _dialThrottle.WaitAsync(peer, deadline.Token).ConfigureAwait(false);
             var connection = await DialAsync(
                 peer,
-                token => preferred is null
-                    ? AuthenticatedTransport.ConnectAsync(peer, MergeWithKnownAddresses(peer, found), protocol.Alpn, token)
-                    : AuthenticatedTransport.ConnectAnyAsync(peer, MergeWithKnownAddresses(peer, found), [preferred.Alpn, protocol.Alpn], token),
+                token => preferredProtocol is null
+                    ? AuthenticatedTransport.ConnectAsync(peer, MergeWithKnownAddresses(peer, resolvedAddresses), protocol.Alpn, token)
+                    : AuthenticatedTransport.ConnectAnyAsync(peer, MergeWithKnownAddresses(peer, resolvedAddresses), [preferredProtocol.Alpn, protocol.Alpn], token),
                 deadline.Token).ConfigureAwait(false);
             NetworkLog.Connected(_context.Logger, peer, connection.RemoteAddress, connection.Alpn);
             _dialThrottle.OnSuccess(peer);
@@ -222,16 +222,16 @@ public sealed partial class LocalNode
     /// </summary>
     /// <exception cref="LinkException">The peer cannot be reached.</exception>
     internal async ValueTask<Link> OpenLinkToDuplicateAsync(
-        WireProtocol protocol, IReadOnlyList<TransportAddress> addresses, CancellationToken owner, CancellationToken cancellationToken)
+        WireProtocol protocol, IReadOnlyList<TransportAddress> addresses, CancellationToken ownerToken, CancellationToken cancellationToken)
     {
         try
         {
             var connection = await AuthenticatedTransport.ConnectAsync(Id, addresses, protocol.Alpn, cancellationToken).ConfigureAwait(false);
-            return await Link.OpenAsync(_context, protocol, connection, owner, cancellationToken).ConfigureAwait(false);
+            return await Link.OpenAsync(_context, protocol, connection, ownerToken, cancellationToken).ConfigureAwait(false);
         }
         catch (TransportException e)
         {
-            throw OpenFailed(Id, e.Message);
+            throw CreateOpenException(Id, e.Message);
         }
     }
 
@@ -248,7 +248,7 @@ public sealed partial class LocalNode
             change(_addressBook, now);
     }
 
-    internal IReadOnlyList<TransportAddress> ResolveKnown(PeerId peer)
+    internal IReadOnlyList<TransportAddress> GetKnownAddresses(PeerId peer)
     {
         var now = Now;
         lock (_lock)
@@ -259,21 +259,21 @@ public sealed partial class LocalNode
     internal TimeSpan? TryGetRtt(PeerId peer)
     {
         lock (_lock)
-            return _connections.RttOf(peer);
+            return _connections.GetRtt(peer);
     }
 
     /// <summary>Adds an address lookup. Must be called before the node accepts connections.</summary>
     internal void AddLookup(IAddressLookup lookup) => _lookups.Add(lookup);
 
     /// <summary>Stops the whole node because of a fatal error in one component.</summary>
-    internal void Fail(string component, Exception cause) => _failed(component, cause);
+    internal void Fail(string component, Exception cause) => _onFailed(component, cause);
 
     /// <summary>Called when all protocols are registered and the node accepts connections.</summary>
-    internal void OnInstalled()
+    internal void OnProtocolsRegistered()
     {
         lock (_lock)
         {
-            _installed = true;
+            _areProtocolsRegistered = true;
             UpdateOnlineState();
         }
     }
@@ -284,18 +284,18 @@ public sealed partial class LocalNode
     /// <summary>Starts a graceful shutdown. Public calls are rejected from now on.</summary>
     internal void BeginLeaving()
     {
-        Volatile.Write(ref _leaving, true);
-        _online.Set(false);
+        Volatile.Write(ref _isLeaving, true);
+        _onlineCondition.Set(false);
     }
 
     /// <summary>Stops the node: fails pending waits and cancels <see cref="Termination"/>.</summary>
     internal void Terminate(Exception? cause)
     {
         Failure = cause;
-        Volatile.Write(ref _leaving, true);
+        Volatile.Write(ref _isLeaving, true);
         Endpoint.LocalAddressesChanged -= OnLocalAddressesChanged;
-        _online.Set(false);
-        _online.Fail(new NetworkClosedException(cause));
+        _onlineCondition.Set(false);
+        _onlineCondition.Fail(new NetworkClosedException(cause));
         try
         {
             _termination.Cancel();
@@ -307,34 +307,34 @@ public sealed partial class LocalNode
     }
 
     /// <summary>Waits for the node's background tasks. The transport must already be closed.</summary>
-    internal async ValueTask WhenEndedAsync()
+    internal async ValueTask WaitForBackgroundTasksAsync()
     {
         await Router.DisposeAsync().ConfigureAwait(false);
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
-    private static LinkException OpenFailed(PeerId peer, string problem) =>
+    private static LinkException CreateOpenException(PeerId peer, string problem) =>
         new(LinkPhase.Open, LinkErrorKind.Io, peer, $"Cannot connect to {peer:N}: {problem}.");
 
     private async ValueTask<IReadOnlyList<TransportAddress>> ResolveAsync(EndpointAddress address, CancellationToken token)
     {
-        var all = MergeWithKnownAddresses(address.Id, address.Addresses);
-        if (all.Length > 0)
-            return all;
+        var candidates = MergeWithKnownAddresses(address.Id, address.Addresses);
+        if (candidates.Length > 0)
+            return candidates;
         if (_lookups.Count == 0)
-            throw OpenFailed(address.Id, "no address is known");
+            throw CreateOpenException(address.Id, "no address is known");
         foreach (var lookup in _lookups) // fast lookups come first, because searching for an absent peer takes seconds
         {
-            all = [.. (await TryLookupAsync(lookup, address.Id, token).ConfigureAwait(false)).Distinct().Take(AddressBook.MaxResolved)];
-            if (all.Length > 0)
-                return all;
+            candidates = [.. (await TryLookupAsync(lookup, address.Id, token).ConfigureAwait(false)).Distinct().Take(AddressBook.MaxResolvedAddresses)];
+            if (candidates.Length > 0)
+                return candidates;
         }
 
-        throw OpenFailed(address.Id, "no address is known, and the lookup found none");
+        throw CreateOpenException(address.Id, "no address is known, and the lookup found none");
     }
 
-    private TransportAddress[] MergeWithKnownAddresses(PeerId peer, IEnumerable<TransportAddress> others) =>
-        [.. ResolveKnown(peer).Union(others).Take(AddressBook.MaxResolved)];
+    private TransportAddress[] MergeWithKnownAddresses(PeerId peer, IEnumerable<TransportAddress> extraAddresses) =>
+        [.. GetKnownAddresses(peer).Union(extraAddresses).Take(AddressBook.MaxResolvedAddresses)];
 
     private async Task<IReadOnlyList<TransportAddress>> TryLookupAsync(IAddressLookup lookup, PeerId peer, CancellationToken token)
     {

@@ -16,52 +16,52 @@ internal static class OptionCheck
             throw new MosaikConfigurationException(property, problem);
     }
 
-    public static void NotNull([NotNull] object? value, [CallerArgumentExpression(nameof(value))] string property = "") =>
+    public static void RequireNotNull([NotNull] object? value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(value is not null, property, "must not be null");
 
-    public static void NoNulls<T>(
+    public static void RequireNoNulls<T>(
         [NotNull] IReadOnlyList<T>? values, [CallerArgumentExpression(nameof(values))] string property = "")
         where T : class
     {
-        NotNull(values, property);
+        RequireNotNull(values, property);
         Require(!values.Contains(null!), property, "must not contain null"); // the caller may have ignored the non-nullable annotation
     }
 
-    public static void Defined<T>(T value, [CallerArgumentExpression(nameof(value))] string property = "")
+    public static void RequireDefined<T>(T value, [CallerArgumentExpression(nameof(value))] string property = "")
         where T : struct, Enum =>
         Require(Enum.IsDefined(value), property, $"must be a defined enum value, but is {value:D}");
 
     /// <summary>Checks a lower bound. Null means unset, and is valid.</summary>
-    public static void AtLeast(long? value, long min, [CallerArgumentExpression(nameof(value))] string property = "") =>
+    public static void RequireAtLeast(long? value, long min, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(value is null || value >= min, property, string.Create(CultureInfo.InvariantCulture, $"must be at least {min}"));
 
-    public static void Within(long value, long min, long max, [CallerArgumentExpression(nameof(value))] string property = "") =>
+    public static void RequireInRange(long value, long min, long max, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(
             value >= min && value <= max,
             property,
             string.Create(CultureInfo.InvariantCulture, $"must be between {min} and {max}"));
 
-    public static void Positive(TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
+    public static void RequirePositive(TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(value > TimeSpan.Zero, property, "must be longer than zero");
 
-    public static void NotNegative(TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
+    public static void RequireNotNegative(TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(value >= TimeSpan.Zero, property, "must not be negative");
 
     /// <summary>Requires a duration between 1 ms and the given number of days.</summary>
-    public static void PositiveUpTo(int days, TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
+    public static void RequirePositiveUpTo(int maxDays, TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(
-            value >= TimeSpan.FromMilliseconds(1) && value <= TimeSpan.FromDays(days),
+            value >= TimeSpan.FromMilliseconds(1) && value <= TimeSpan.FromDays(maxDays),
             property,
-            string.Create(CultureInfo.InvariantCulture, $"must be between 1 ms and {days} {(days == 1 ? "day" : "days")}"));
+            string.Create(CultureInfo.InvariantCulture, $"must be between 1 ms and {maxDays} {(maxDays == 1 ? "day" : "days")}"));
 
     /// <summary>Requires a multiple of one millisecond, because the value becomes part of the group id with millisecond precision.</summary>
-    public static void WholeMilliseconds(TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
+    public static void RequireWholeMilliseconds(TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(
             value.Ticks % TimeSpan.TicksPerMillisecond == 0,
             property,
             "must be a multiple of one millisecond, because it is part of the group's id");
 
     /// <summary>Requires a valid display name or null.</summary>
-    public static void Name(string? name, string property) => Require(
+    public static void RequireValidName(string? name, string property) => Require(
         name is null || RecentNames.IsValidName(name), property, $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
 }

@@ -20,32 +20,32 @@ namespace Mosaik.Primitives;
 public sealed class Condition
 {
     private readonly ConditionSource _source;
-    private readonly bool _wanted;
-    private readonly bool _isLevel;
+    private readonly bool _targetValue;
+    private readonly bool _isLevelTriggered;
 
     // The number of transitions that waits on this instance have reported. Negative before the first wait.
-    private long _delivered = -1;
+    private long _reportedCount = -1;
 
-    internal Condition(ConditionSource source, bool inverted, bool isLevel = false)
+    internal Condition(ConditionSource source, bool isInverted, bool isLevelTriggered = false)
     {
-        _isLevel = isLevel;
+        _isLevelTriggered = isLevelTriggered;
         _source = source;
-        _wanted = !inverted;
+        _targetValue = !isInverted;
     }
 
     /// <summary>Whether the condition is currently met.</summary>
-    public bool IsMet => _source.IsMet == _wanted;
+    public bool IsMet => _source.IsMet == _targetValue;
 
     /// <summary>Returns the negated condition, which has no history of earlier waits.</summary>
     /// <returns>A new condition.</returns>
-    public Condition Not() => new(_source, inverted: _wanted, _isLevel);
+    public Condition Not() => new(_source, isInverted: _targetValue, _isLevelTriggered);
 
     /// <summary>
     /// Returns a copy that has no history of earlier waits, so its first wait completes immediately if the condition is
     /// met.
     /// </summary>
     /// <returns>A new condition.</returns>
-    public Condition Clone() => new(_source, inverted: !_wanted, _isLevel);
+    public Condition Clone() => new(_source, isInverted: !_targetValue, _isLevelTriggered);
 
     /// <summary>
     /// Waits until the condition is met. The wait starts at the call, not when the task is awaited. See the remarks on
@@ -60,22 +60,22 @@ public sealed class Condition
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         var state = _source.GetSnapshot();
-        if (_isLevel)
+        if (_isLevelTriggered)
         {
-            return state.Met == _wanted
+            return state.Met == _targetValue
                 ? ValueTask.CompletedTask
-                : WaitForTransitionAsync(state, state.TransitionsTo(_wanted), cancellationToken);
+                : WaitForTransitionAsync(state, state.CountTransitionsTo(_targetValue), cancellationToken);
         }
 
-        var delivered = Volatile.Read(ref _delivered);
-        if (delivered < 0)
+        var reportedCount = Volatile.Read(ref _reportedCount);
+        if (reportedCount < 0)
         {
-            var soFar = state.TransitionsTo(_wanted);
-            if (Interlocked.CompareExchange(ref _delivered, soFar, -1) < 0 && state.Met == _wanted)
+            var initialCount = state.CountTransitionsTo(_targetValue);
+            if (Interlocked.CompareExchange(ref _reportedCount, initialCount, -1) < 0 && state.Met == _targetValue)
                 return ValueTask.CompletedTask;
-            delivered = soFar;
+            reportedCount = initialCount;
         }
-        return TryDeliver(state, delivered) ? ValueTask.CompletedTask : WaitForTransitionAsync(state, delivered, cancellationToken);
+        return TryReportTransition(state, reportedCount) ? ValueTask.CompletedTask : WaitForTransitionAsync(state, reportedCount, cancellationToken);
     }
 
     /// <summary>Waits until the condition is met, or until a timeout elapses on the node's clock.</summary>
@@ -109,51 +109,51 @@ public sealed class Condition
     private async IAsyncEnumerable<bool> EnumerateAsync(
         ConditionSource.Snapshot state, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var value = state.Met == _wanted;
-        var seen = state.Transitions;
+        var value = state.Met == _targetValue;
+        var yieldedCount = state.TransitionCount;
         yield return value;
         while (true)
         {
-            while (seen < state.Transitions)
+            while (yieldedCount < state.TransitionCount)
             {
-                seen++;
+                yieldedCount++;
                 value = !value;
                 yield return value;
             }
-            await NextChangeAsync(state, cancellationToken).ConfigureAwait(false);
+            await WaitForChangeAsync(state, cancellationToken).ConfigureAwait(false);
             state = _source.GetSnapshot();
         }
     }
 
     private async ValueTask WaitForTransitionAsync(
-        ConditionSource.Snapshot state, long delivered, CancellationToken cancellationToken)
+        ConditionSource.Snapshot state, long reportedCount, CancellationToken cancellationToken)
     {
         do
         {
-            await NextChangeAsync(state, cancellationToken).ConfigureAwait(false);
+            await WaitForChangeAsync(state, cancellationToken).ConfigureAwait(false);
             state = _source.GetSnapshot();
         }
-        while (!TryDeliver(state, delivered));
+        while (!TryReportTransition(state, reportedCount));
     }
 
-    private static ValueTask NextChangeAsync(in ConditionSource.Snapshot state, CancellationToken cancellationToken) =>
-        state.Error is { } error
+    private static ValueTask WaitForChangeAsync(in ConditionSource.Snapshot state, CancellationToken cancellationToken) =>
+        state.ErrorFactory is { } error
             ? ValueTask.FromException(error())
-            : state.Changed!.WaitAsync(cancellationToken); // not null when Error is null
+            : state.ChangeSignal!.WaitAsync(cancellationToken); // not null when Error is null
 
-    private bool TryDeliver(in ConditionSource.Snapshot state, long delivered)
+    private bool TryReportTransition(in ConditionSource.Snapshot state, long reportedCount)
     {
-        var available = state.TransitionsTo(_wanted);
-        if (available <= delivered)
+        var transitionCount = state.CountTransitionsTo(_targetValue);
+        if (transitionCount <= reportedCount)
             return false;
         // Concurrent waits may report the same transitions, so the count must only increase.
-        var known = Volatile.Read(ref _delivered);
-        while (known < available)
+        var expectedCount = Volatile.Read(ref _reportedCount);
+        while (expectedCount < transitionCount)
         {
-            var found = Interlocked.CompareExchange(ref _delivered, available, known);
-            if (found == known)
+            var actualCount = Interlocked.CompareExchange(ref _reportedCount, transitionCount, expectedCount);
+            if (actualCount == expectedCount)
                 break;
-            known = found;
+            expectedCount = actualCount;
         }
         return true;
     }

@@ -14,16 +14,16 @@ internal sealed class ConditionSource
 {
     private readonly Lock _lock = new();
     private readonly TaskScheduler? _scheduler;
-    private Completion? _changed;
-    private Func<Exception>? _error;
-    private long _transitions;
-    private bool _met;
+    private Completion? _changeSignal;
+    private Func<Exception>? _errorFactory;
+    private long _transitionCount;
+    private bool _isMet;
 
-    /// <param name="met">The initial value.</param>
+    /// <param name="isMet">The initial value.</param>
     /// <param name="scheduler">The scheduler that runs the waiters' continuations.</param>
-    public ConditionSource(bool met = false, TaskScheduler? scheduler = null)
+    public ConditionSource(bool isMet = false, TaskScheduler? scheduler = null)
     {
-        _met = met;
+        _isMet = isMet;
         _scheduler = scheduler;
     }
 
@@ -33,27 +33,27 @@ internal sealed class ConditionSource
     /// <summary>Names the observed object in timeout messages.</summary>
     public string Subject { get; init; } = "the node";
 
-    public bool IsMet => Volatile.Read(ref _met);
+    public bool IsMet => Volatile.Read(ref _isMet);
 
     /// <summary>Creates an edge-triggered condition with no history of waits.</summary>
-    public Condition Condition => new(this, inverted: false);
+    public Condition Condition => new(this, isInverted: false);
 
     /// <summary>Creates a level-triggered condition, whose waits complete immediately while it is met.</summary>
-    public Condition Level => new(this, inverted: false, isLevel: true);
+    public Condition LevelTriggeredCondition => new(this, isInverted: false, isLevelTriggered: true);
 
     /// <summary>Sets the value. Only a change counts as a transition.</summary>
-    public void Set(bool met)
+    public void Set(bool isMet)
     {
-        Completion? changed;
+        Completion? changeSignal;
         lock (_lock)
         {
-            if (_met == met || _error is not null)
+            if (_isMet == isMet || _errorFactory is not null)
                 return;
-            Volatile.Write(ref _met, met);
-            _transitions++;
-            (changed, _changed) = (_changed, null);
+            Volatile.Write(ref _isMet, isMet);
+            _transitionCount++;
+            (changeSignal, _changeSignal) = (_changeSignal, null);
         }
-        changed?.TrySetResult();
+        changeSignal?.TrySetResult();
     }
 
     /// <summary>
@@ -65,15 +65,15 @@ internal sealed class ConditionSource
     /// <summary>Closes the source with a new exception per wait. A shared exception would accumulate every waiter's stack trace.</summary>
     public void Fail(Func<Exception> error)
     {
-        Completion? changed;
+        Completion? changeSignal;
         lock (_lock)
         {
-            if (_error is not null)
+            if (_errorFactory is not null)
                 return;
-            _error = error;
-            (changed, _changed) = (_changed, null);
+            _errorFactory = error;
+            (changeSignal, _changeSignal) = (_changeSignal, null);
         }
-        changed?.TrySetResult();
+        changeSignal?.TrySetResult();
     }
 
     /// <summary>Atomically reads the state, together with a signal for its next change.</summary>
@@ -81,21 +81,21 @@ internal sealed class ConditionSource
     {
         lock (_lock)
         {
-            if (_error is null)
-                _changed ??= new Completion(_scheduler);
-            return new Snapshot(_met, _transitions, _error, _changed);
+            if (_errorFactory is null)
+                _changeSignal ??= new Completion(_scheduler);
+            return new Snapshot(_isMet, _transitionCount, _errorFactory, _changeSignal);
         }
     }
 
     /// <param name="Met">The value.</param>
-    /// <param name="Transitions">How often the value has changed.</param>
-    /// <param name="Error">Creates the exception for waits if the source is closed; otherwise null.</param>
-    /// <param name="Changed">Completes at the next change. Null if the source is closed.</param>
-    internal readonly record struct Snapshot(bool Met, long Transitions, Func<Exception>? Error, Completion? Changed)
+    /// <param name="TransitionCount">How often the value has changed.</param>
+    /// <param name="ErrorFactory">Creates the exception for waits if the source is closed; otherwise null.</param>
+    /// <param name="ChangeSignal">Completes at the next change. Null if the source is closed.</param>
+    internal readonly record struct Snapshot(bool Met, long TransitionCount, Func<Exception>? ErrorFactory, Completion? ChangeSignal)
     {
         /// <summary>
-        /// Returns how many times the value has changed to <paramref name="wanted"/>. Every second transition is such a change.
+        /// Returns how many times the value has changed to <paramref name="value"/>. Every second transition is such a change.
         /// </summary>
-        public long TransitionsTo(bool wanted) => Met == wanted ? (Transitions + 1) / 2 : Transitions / 2;
+        public long CountTransitionsTo(bool value) => Met == value ? (TransitionCount + 1) / 2 : TransitionCount / 2;
     }
 }

@@ -9,19 +9,19 @@ internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
     private readonly Lock _lock = new();
     private readonly Queue<T> _queue = new();
     private readonly Signal _signal = new(scheduler);
-    private long _missed;
-    private bool _hasEnded;
+    private long _droppedCount;
+    private bool _isCompleted;
 
     public void Post(T item)
     {
         lock (_lock)
         {
-            if (_hasEnded)
+            if (_isCompleted)
                 return;
             if (_queue.Count == capacity)
             {
                 _queue.Dequeue();
-                _missed++;
+                _droppedCount++;
             }
 
             _queue.Enqueue(item);
@@ -31,24 +31,24 @@ internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
     }
 
     /// <summary>Accepts no further events. The queued events remain readable.</summary>
-    public void End()
+    public void Complete()
     {
         lock (_lock)
-            _hasEnded = true;
+            _isCompleted = true;
         _signal.Set();
     }
 
     /// <summary>
-    /// Dequeues the next event. If events were dropped since the last read, instead returns a notification that <paramref name="lagged"/>
+    /// Dequeues the next event. If events were dropped since the last read, instead returns a notification that <paramref name="createLagEvent"/>
     /// creates from the number of dropped events.
     /// </summary>
-    public bool TryRead(Func<long, T> lagged, [MaybeNullWhen(false)] out T item)
+    public bool TryRead(Func<long, T> createLagEvent, [MaybeNullWhen(false)] out T item)
     {
         lock (_lock)
         {
-            if (_missed == 0)
+            if (_droppedCount == 0)
                 return _queue.TryDequeue(out item);
-            item = lagged(Interlocked.Exchange(ref _missed, 0));
+            item = createLagEvent(Interlocked.Exchange(ref _droppedCount, 0));
             return true;
         }
     }
@@ -57,12 +57,12 @@ internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
     /// Waits for the next event, and returns it with the number of events that were dropped before it. Returns null once the queue is
     /// completed and empty.
     /// </summary>
-    public async ValueTask<(T Item, long Missed)?> NextAsync(CancellationToken cancellationToken)
+    public async ValueTask<(T Item, long Missed)?> ReadNextAsync(CancellationToken cancellationToken)
     {
         if (!await WaitToReadAsync(cancellationToken).ConfigureAwait(false))
             return null;
         lock (_lock)
-            return (_queue.Dequeue(), Interlocked.Exchange(ref _missed, 0));
+            return (_queue.Dequeue(), Interlocked.Exchange(ref _droppedCount, 0));
     }
 
     /// <summary>Waits until an event is queued. Returns false if the queue is completed and empty.</summary>
@@ -72,7 +72,7 @@ internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
         {
             lock (_lock)
             {
-                if (_queue.Count > 0 || _hasEnded)
+                if (_queue.Count > 0 || _isCompleted)
                     return _queue.Count > 0;
             }
 
@@ -85,7 +85,7 @@ internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
         lock (_lock)
         {
             _queue.Clear();
-            _missed = 0;
+            _droppedCount = 0;
         }
     }
 }

@@ -10,8 +10,8 @@ namespace Mosaik.Primitives;
 /// </remarks>
 public sealed class ExponentialBackoff : IBackoff
 {
-    private TimeSpan? _start;
-    private TimeSpan _current;
+    private TimeSpan? _startedAt;
+    private TimeSpan _baseDelay;
 
     /// <summary>The first delay, before jitter is applied. It must be positive. The default is 500 ms.</summary>
     public TimeSpan Initial
@@ -74,18 +74,18 @@ public sealed class ExponentialBackoff : IBackoff
     public TimeSpan? NextDelay(TimeSpan now, RandomSource random)
     {
         ArgumentNullException.ThrowIfNull(random);
-        if (_start is null)
+        if (_startedAt is null)
         {
-            _start = now;
-            _current = Initial < Cap ? Initial : Cap;
+            _startedAt = now;
+            _baseDelay = Initial < Cap ? Initial : Cap;
         }
-        var delay = _current * (1 - Jitter + (2 * Jitter * random.NextDouble()));
+        var delay = _baseDelay * (1 - Jitter + (2 * Jitter * random.NextDouble()));
         // Check the cap before multiplying, so that a large multiplier cannot cause an overflow.
-        _current = _current < Cap / Multiplier ? _current * Multiplier : Cap;
-        var elapsed = now - _start.Value;
+        _baseDelay = _baseDelay < Cap / Multiplier ? _baseDelay * Multiplier : Cap;
+        var elapsed = now - _startedAt.Value;
         return MaxElapsed != Timeout.InfiniteTimeSpan && (elapsed > MaxElapsed || delay > MaxElapsed - elapsed) ? null : delay;
     }
 
     /// <inheritdoc/>
-    public void Reset() => _start = null;
+    public void Reset() => _startedAt = null;
 }

@@ -55,11 +55,11 @@ internal static class PostcardFields
         reader.TryReadCount(minItemBytes, out var count) && reader.Require(count <= maxCount) ? count : 0;
 
     /// <summary>Reads a list, whose length is checked as in <see cref="ReadCount"/>. The list is empty if the input is invalid.</summary>
-    public static T[] ReadList<T>(this ref PostcardReader reader, int maxCount, ItemReader<T> read, int minItemBytes = 1)
+    public static T[] ReadList<T>(this ref PostcardReader reader, int maxCount, ItemReader<T> readItem, int minItemBytes = 1)
     {
         var items = new T[reader.ReadCount(maxCount, minItemBytes)];
         for (var i = 0; i < items.Length && reader.IsValid(); i++)
-            items[i] = read(ref reader);
+            items[i] = readItem(ref reader);
         return reader.IsValid() ? items : [];
     }
 }

@@ -8,12 +8,12 @@ internal static class TimeLimit
     /// <summary>Runs a wait, and cancels it when the timeout elapses.</summary>
     /// <param name="wait">The wait.</param>
     /// <param name="timeout">The timeout. With zero, the wait succeeds only if the condition is already met.</param>
-    /// <param name="time">The clock.</param>
+    /// <param name="timeProvider">The clock.</param>
     /// <param name="subject">Names the observed object in the exception message, such as "stream prices".</param>
     /// <param name="cancellationToken">The caller's token.</param>
     /// <exception cref="TimeoutException">The timeout elapsed first.</exception>
     public static async ValueTask WaitAsync(
-        Func<CancellationToken, ValueTask> wait, TimeSpan timeout, TimeProvider time, string subject, CancellationToken cancellationToken)
+        Func<CancellationToken, ValueTask> wait, TimeSpan timeout, TimeProvider timeProvider, string subject, CancellationToken cancellationToken)
     {
         if (timeout != Timeout.InfiniteTimeSpan)
         {
@@ -22,14 +22,14 @@ internal static class TimeLimit
         }
 
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var waiting = wait(linked.Token); // started before the timer, which may fire immediately
-        using var limit = new CancellationTokenSource(timeout, time);
-        using var registration = limit.Token.UnsafeRegister(static linked => ((CancellationTokenSource)linked!).Cancel(), linked); // the state is not null
+        var waitTask = wait(linked.Token); // started before the timer, which may fire immediately
+        using var timeoutSource = new CancellationTokenSource(timeout, timeProvider);
+        using var registration = timeoutSource.Token.UnsafeRegister(static linked => ((CancellationTokenSource)linked!).Cancel(), linked); // the state is not null
         try
         {
-            await waiting.ConfigureAwait(false);
+            await waitTask.ConfigureAwait(false);
         }
-        catch (OperationCanceledException error) when (!cancellationToken.IsCancellationRequested && limit.IsCancellationRequested)
+        catch (OperationCanceledException error) when (!cancellationToken.IsCancellationRequested && timeoutSource.IsCancellationRequested)
         {
             throw new TimeoutException(
                 string.Create(CultureInfo.InvariantCulture,

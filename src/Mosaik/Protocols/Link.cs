@@ -21,12 +21,12 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
 {
     private const ulong MinApplicationCode = 200, MaxCode = (1UL << 62) - 1;
 
-    private readonly OpenLink _link;
-    private readonly MessageCodec<TSend> _outgoing;
-    private readonly MessageCodec<TReceive> _incoming;
+    private readonly SynchronizedLink _link;
+    private readonly MessageCodec<TSend> _sendCodec;
+    private readonly MessageCodec<TReceive> _receiveCodec;
 
-    internal Link(OpenLink link, MessageCodec<TSend> outgoing, MessageCodec<TReceive> incoming) =>
-        (_link, _outgoing, _incoming) = (link, outgoing, incoming);
+    internal Link(SynchronizedLink link, MessageCodec<TSend> sendCodec, MessageCodec<TReceive> receiveCodec) =>
+        (_link, _sendCodec, _receiveCodec) = (link, sendCodec, receiveCodec);
 
     /// <summary>The authenticated id of the peer. Use it to look up the peer's tags in the catalog.</summary>
     public PeerId PeerId => _link.Connection.RemoteId;
@@ -48,7 +48,7 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
     /// The link is closed, or the message is too large or cannot be encoded. A rejected message leaves the link open.
     /// </exception>
     public ValueTask SendAsync(TSend message, CancellationToken cancellationToken = default) =>
-        _link.SendAsync(message, _outgoing, cancellationToken);
+        _link.SendAsync(message, _sendCodec, cancellationToken);
 
     /// <summary>Receives the next message. Messages that arrived before the link was closed are still delivered.</summary>
     /// <param name="cancellationToken">A token that cancels the wait and closes the link.</param>
@@ -58,7 +58,7 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
     /// </exception>
     /// <exception cref="InvalidOperationException">Another task is receiving.</exception>
     public ValueTask<TReceive> ReceiveAsync(CancellationToken cancellationToken = default) =>
-        _link.ReceiveAsync(_incoming, cancellationToken);
+        _link.ReceiveAsync(_receiveCodec, cancellationToken);
 
     /// <summary>
     /// Receives messages until the peer closes the link with <see cref="CloseCode.Success"/>, or this node closes it

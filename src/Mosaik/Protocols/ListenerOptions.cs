@@ -34,9 +34,9 @@ public sealed record ListenerOptions
 
     internal void Validate()
     {
-        OptionCheck.NoNulls(Tickets);
-        OptionCheck.AtLeast(MaxLinks, 1);
-        OptionCheck.AtLeast(MaxLinksPerPeer, 1);
-        OptionCheck.PositiveUpTo(30, FirstMessageTimeout);
+        OptionCheck.RequireNoNulls(Tickets);
+        OptionCheck.RequireAtLeast(MaxLinks, 1);
+        OptionCheck.RequireAtLeast(MaxLinksPerPeer, 1);
+        OptionCheck.RequirePositiveUpTo(30, FirstMessageTimeout);
     }
 }

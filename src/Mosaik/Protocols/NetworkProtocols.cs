@@ -12,7 +12,7 @@ namespace Mosaik.Protocols;
 /// </summary>
 public sealed class NetworkProtocols
 {
-    private const string Reserved = "/mosaik/";
+    private const string ReservedPrefix = "/mosaik/";
 
     private readonly ProtocolsSubsystem _subsystem;
 
@@ -46,19 +46,19 @@ public sealed class NetworkProtocols
         protocol.Validate();
         options.Validate();
         OptionCheck.Require(
-            !protocol.Name.StartsWith(Reserved, StringComparison.Ordinal),
+            !protocol.Name.StartsWith(ReservedPrefix, StringComparison.Ordinal),
             nameof(protocol.Name),
-            $"must not start with {Reserved}, which is reserved for the library; use the name of your application as the prefix");
-        var requests = new MessageCodec<TRequest>(protocol.RequestCodec);
-        var responses = new MessageCodec<TResponse>(protocol.ResponseCodec);
-        var layouts = LinkLayouts.Of(protocol.Name, responses.Layout, requests.Layout);
-        var acceptor = new Acceptor(
+            $"must not start with {ReservedPrefix}, which is reserved for the library; use the name of your application as the prefix");
+        var requestCodec = new MessageCodec<TRequest>(protocol.RequestCodec);
+        var responseCodec = new MessageCodec<TResponse>(protocol.ResponseCodec);
+        var layouts = LinkLayouts.Create(protocol.Name, responseCodec.Layout, requestCodec.Layout);
+        var acceptor = new CustomProtocolAcceptor(
             _subsystem,
-            WireProtocol.Custom(protocol.Name, protocol.MaxMessageBytes, options.MaxLinksPerPeer, options.MaxLinks, layouts is null ? [] : [layouts.Alpn]),
+            WireProtocol.CreateCustom(protocol.Name, protocol.MaxMessageBytes, options.MaxLinksPerPeer, options.MaxLinks, layouts is null ? [] : [layouts.Alpn]),
             layouts,
             options,
             protocol.DrainTimeout,
-            (link, stop) => serve(new Link<TResponse, TRequest>(link, responses, requests), stop));
+            (link, stop) => serve(new Link<TResponse, TRequest>(link, responseCodec, requestCodec), stop));
         _subsystem.Add(acceptor);
         return new ProtocolListener(acceptor);
     }
@@ -96,16 +96,16 @@ public sealed class NetworkProtocols
             throw new ArgumentException("A node cannot connect to itself. Pass the address of another node.", nameof(peer));
         options ??= new DialOptions();
         protocol.Validate();
-        OptionCheck.NoNulls(options.Tickets, nameof(options.Tickets));
-        var requests = new MessageCodec<TRequest>(protocol.RequestCodec);
-        var responses = new MessageCodec<TResponse>(protocol.ResponseCodec);
+        OptionCheck.RequireNoNulls(options.Tickets, nameof(options.Tickets));
+        var requestCodec = new MessageCodec<TRequest>(protocol.RequestCodec);
+        var responseCodec = new MessageCodec<TResponse>(protocol.ResponseCodec);
         var link = await _subsystem.DialAsync(
-            WireProtocol.Custom(protocol.Name, protocol.MaxMessageBytes),
-            LinkLayouts.Of(protocol.Name, requests.Layout, responses.Layout),
+            WireProtocol.CreateCustom(protocol.Name, protocol.MaxMessageBytes),
+            LinkLayouts.Create(protocol.Name, requestCodec.Layout, responseCodec.Layout),
             peer,
             new LinkAuthorizer(_subsystem, protocol.Name, options.DialIf, options.Tickets),
             protocol.DrainTimeout,
             cancellationToken).ConfigureAwait(false);
-        return new Link<TRequest, TResponse>(link, requests, responses);
+        return new Link<TRequest, TResponse>(link, requestCodec, responseCodec);
     }
 }

@@ -51,7 +51,7 @@ public sealed record ProtocolDefinition<TRequest, TResponse>(string Name)
             Name is not null && Encoding.UTF8.GetByteCount(Name) is > 0 and <= byte.MaxValue && !Name.Any(char.IsControl),
             nameof(Name),
             "must be a string of 1 to 255 bytes, such as /shop/prices/1");
-        OptionCheck.Within(MaxMessageBytes, 1, 256 * MiB);
-        OptionCheck.PositiveUpTo(1, DrainTimeout);
+        OptionCheck.RequireInRange(MaxMessageBytes, 1, 256 * MiB);
+        OptionCheck.RequirePositiveUpTo(1, DrainTimeout);
     }
 }

@@ -7,9 +7,9 @@ namespace Mosaik.Protocols;
 /// </summary>
 public sealed class ProtocolListener : IAsyncDisposable
 {
-    private readonly Acceptor _acceptor;
+    private readonly CustomProtocolAcceptor _acceptor;
 
-    internal ProtocolListener(Acceptor acceptor) => _acceptor = acceptor;
+    internal ProtocolListener(CustomProtocolAcceptor acceptor) => _acceptor = acceptor;
 
     /// <summary>The name of the protocol.</summary>
     public string Name => _acceptor.Protocol.Alpn;

@@ -12,23 +12,23 @@ public sealed partial class Broadcast<T>
     /// <summary>
     /// Sends a message to one peer. Waits only if that peer's buffer is full or an earlier message to that peer is still waiting.
     /// </summary>
-    internal ValueTask SendToAsync(PeerId peer, T datum, CancellationToken cancellationToken = default) =>
-        SendAsync(datum, [peer], topics: null, cancellationToken);
+    internal ValueTask SendToAsync(PeerId peer, T message, CancellationToken cancellationToken = default) =>
+        SendAsync(message, [peer], topics: null, cancellationToken);
 
     /// <summary>Sends a message to several peers. Waits for buffer space only if even the fastest recipient's buffer is full.</summary>
-    internal ValueTask SendToAsync(IReadOnlyCollection<PeerId> peers, T datum, CancellationToken cancellationToken = default) =>
-        SendAsync(datum, [.. peers], topics: null, cancellationToken);
+    internal ValueTask SendToAsync(IReadOnlyCollection<PeerId> peers, T message, CancellationToken cancellationToken = default) =>
+        SendAsync(message, [.. peers], topics: null, cancellationToken);
 
     /// <summary>
     /// Sends a message once to each node that subscribes to any of the topics. A node also receives the message if this node's copy of its
     /// subscriptions may be outdated.
     /// </summary>
-    internal ValueTask PublishAsync(Topic[] topics, T datum, CancellationToken cancellationToken = default) =>
-        SendAsync(datum, peers: null, topics, cancellationToken);
+    internal ValueTask PublishAsync(Topic[] topics, T message, CancellationToken cancellationToken = default) =>
+        SendAsync(message, peers: null, topics, cancellationToken);
 
     /// <summary>
     /// Adds a reference-counted subscription. Once the task completes, every publisher sends this node all later messages for the topic.
-    /// That takes one round trip, or up to <see cref="SubscriberCore.HoldTime"/> if a publisher does not respond. Requires
+    /// That takes one round trip, or up to <see cref="SubscriberCore.LeaseHoldTime"/> if a publisher does not respond. Requires
     /// <see cref="BroadcastOptions.HasTopics"/>.
     /// </summary>
     internal ValueTask SubscribeAsync(Topic topic) => _router.SubscribeAsync(topic);
@@ -36,16 +36,16 @@ public sealed partial class Broadcast<T>
     /// <summary>Removes the reference that one <see cref="SubscribeAsync"/> call added.</summary>
     internal void Unsubscribe(Topic topic) => _router.Unsubscribe(topic);
 
-    /// <inheritdoc cref="Driver.Broadcasting.Router.SubscribersOf"/>
-    internal List<(PeerId Peer, bool IsLikely)> SubscribersOf(Topic topic) => _router.SubscribersOf(topic);
+    /// <inheritdoc cref="Driver.Broadcasting.BroadcastRouter.GetSubscribers"/>
+    internal List<(PeerId Peer, bool IsLikely)> GetSubscribers(Topic topic) => _router.GetSubscribers(topic);
 
-    private ValueTask SendAsync(T datum, PeerId[]? peers, Topic[]? topics, CancellationToken cancellationToken)
+    private ValueTask SendAsync(T message, PeerId[]? peers, Topic[]? topics, CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         if (_isDisposed)
-            return ValueTask.FromException(_sender.Producer.ClosedException());
-        var sending = _sender.SendAsync(datum, peers, topics);
-        return sending.IsCompleted || !cancellationToken.CanBeCanceled ? sending : new(sending.AsTask().WaitAsync(cancellationToken));
+            return ValueTask.FromException(_sender.Producer.CreateClosedException());
+        var sendTask = _sender.SendAsync(message, peers, topics);
+        return sendTask.IsCompleted || !cancellationToken.CanBeCanceled ? sendTask : new(sendTask.AsTask().WaitAsync(cancellationToken));
     }
 }

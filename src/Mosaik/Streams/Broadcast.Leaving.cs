@@ -5,11 +5,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams;
 
 /// <content>Delays shutdown (lingers) until peers that are still connecting have received recent messages.</content>
-public sealed partial class Broadcast<T> : ILingering
+public sealed partial class Broadcast<T> : ILingeringBroadcast
 {
     private static readonly TimeSpan MaxLingerTime = TimeSpan.FromSeconds(2), PollInterval = TimeSpan.FromMilliseconds(20);
 
-    private int _hasEnded;
+    private int _hasStoppedLingering;
 
     /// <summary>
     /// Returns whether any message was sent that is worth delaying shutdown for. A component that also sends greetings or heartbeats sets
@@ -17,36 +17,36 @@ public sealed partial class Broadcast<T> : ILingering
     /// </summary>
     internal Func<bool>? HasDataToDeliver { get; set; }
 
-    /// <inheritdoc cref="BroadcastParticipants.Expected"/>
-    internal List<PeerId> ExpectedPeers => _participants.Expected();
+    /// <inheritdoc cref="BroadcastParticipants.GetExpectedPeers"/>
+    internal List<PeerId> ExpectedPeers => _participants.GetExpectedPeers();
 
-    /// <inheritdoc cref="BroadcastParticipants.Unreachable"/>
-    internal List<PeerId> UnreachablePeers => _participants.Unreachable();
+    /// <inheritdoc cref="BroadcastParticipants.GetUnreachablePeers"/>
+    internal List<PeerId> UnreachablePeers => _participants.GetUnreachablePeers();
 
     /// <inheritdoc cref="BroadcastParticipants.IsIsolated"/>
     internal bool IsIsolated => _participants.IsIsolated;
 
-    bool ILingering.IsDisposed => _isDisposed;
+    bool ILingeringBroadcast.IsDisposed => _isDisposed;
 
-    bool ILingering.MustLinger => MustLinger;
+    bool ILingeringBroadcast.MustLinger => MustLinger;
 
-    private bool HasEnded => Volatile.Read(ref _hasEnded) != 0;
+    private bool HasStoppedLingering => Volatile.Read(ref _hasStoppedLingering) != 0;
 
-    private bool AwaitsPeers => !HasEnded && (_participants.IsAwaitingFirstCatalog || _participants.Expected().Count > 0);
+    private bool IsWaitingForPeers => !HasStoppedLingering && (_participants.IsAwaitingFirstCatalog || _participants.GetExpectedPeers().Count > 0);
 
-    private bool HasRecentData => _sender.HasRecent && HasDataToDeliver?.Invoke() != false;
+    private bool HasRecentData => _sender.HasRecentMessages && HasDataToDeliver?.Invoke() != false;
 
-    private bool MustLinger => HasRecentData && AwaitsPeers;
+    private bool MustLinger => HasRecentData && IsWaitingForPeers;
 
     /// <summary>Waits until the catalog lists the other participants, for at most 5 s after the broadcast was opened.</summary>
-    internal ValueTask WaitForFirstContactAsync(CancellationToken cancellationToken) =>
-        WaitWhileAsync(() => !HasEnded && _participants.IsAwaitingFirstCatalog, cancellationToken);
+    internal ValueTask WaitForFirstCatalogAsync(CancellationToken cancellationToken) =>
+        WaitWhileAsync(() => !HasStoppedLingering && _participants.IsAwaitingFirstCatalog, cancellationToken);
 
-    ValueTask ILingering.LingerAsync(TimeSpan limit) => LingerAsync(limit);
+    ValueTask ILingeringBroadcast.LingerAsync(TimeSpan limit) => LingerAsync(limit);
 
-    void ILingering.StopLingering() => StopLingering();
+    void ILingeringBroadcast.StopLingering() => StopLingering();
 
-    void ILingering.Release()
+    void ILingeringBroadcast.Release()
     {
         StopLingering();
         _sender.Complete();
@@ -54,8 +54,8 @@ public sealed partial class Broadcast<T> : ILingering
 
     private ValueTask LingerAsync(TimeSpan limit)
     {
-        var until = _context.Now + (limit < MaxLingerTime ? limit : MaxLingerTime);
-        return WaitWhileAsync(() => _context.Now < until && MustLinger, CancellationToken.None);
+        var deadline = _context.Now + (limit < MaxLingerTime ? limit : MaxLingerTime);
+        return WaitWhileAsync(() => _context.Now < deadline && MustLinger, CancellationToken.None);
     }
 
     /// <summary>
@@ -63,8 +63,8 @@ public sealed partial class Broadcast<T> : ILingering
     /// </summary>
     private async ValueTask WaitWhileAsync(Func<bool> condition, CancellationToken cancellationToken)
     {
-        for (Signal? pause = null; condition();)
-            await (pause ??= new Signal(_context.Scheduler, _context.TimeProvider)).WaitAsync(PollInterval, cancellationToken).ConfigureAwait(false);
+        for (Signal? delaySignal = null; condition();)
+            await (delaySignal ??= new Signal(_context.Scheduler, _context.TimeProvider)).WaitAsync(PollInterval, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -73,13 +73,13 @@ public sealed partial class Broadcast<T> : ILingering
     /// </summary>
     private void StopLingering()
     {
-        if (Interlocked.Exchange(ref _hasEnded, 1) != 0)
+        if (Interlocked.Exchange(ref _hasStoppedLingering, 1) != 0)
             return;
         _router.Close();
         if (!HasRecentData)
             return;
-        if (_participants.NeverConnected() is [var peer, ..] missed)
-            BroadcastLog.Undelivered(_context.Logger, Name, missed.Count, peer);
+        if (_participants.GetNeverConnectedPeers() is [var peer, ..] unreachedPeers)
+            BroadcastLog.Undelivered(_context.Logger, Name, unreachedPeers.Count, peer);
         else if (_participants.IsIsolated)
             BroadcastLog.UndeliveredInIsolation(_context.Logger, Name);
     }

@@ -25,7 +25,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     private readonly StreamContext _context;
     private readonly JoiningComponent _readiness;
     private readonly NetworkStreams _streams;
-    private readonly Router _router;
+    private readonly BroadcastRouter _router;
     private readonly BroadcastParticipants _participants;
     private volatile bool _isDisposed;
 
@@ -34,7 +34,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     {
         (Name, _context, _streams) = (name, context, streams);
         streams.ReleaseDisposedBroadcast(stream);
-        _router = new Router(context, options.HasTopics);
+        _router = new BroadcastRouter(context, options.HasTopics);
         _participants = new BroadcastParticipants(context, stream, new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));
         _sender = new BroadcastSender<T>(streams, context, stream, codec, options, _router, _participants);
         try
@@ -115,7 +115,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         _context.Discovery.Driver.Readiness.Remove(_readiness);
         _isDisposed = true;
         await LingerAsync(MaxLingerTime).ConfigureAwait(false);
-        ((ILingering)this).Release();
+        ((ILingeringBroadcast)this).Release();
         _streams.RemoveBroadcast(StreamId, this);
         await _listener.DisposeAsync().ConfigureAwait(false);
         await _sender.Producer.DisposeAsync().ConfigureAwait(false);

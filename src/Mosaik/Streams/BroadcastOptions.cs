@@ -61,9 +61,9 @@ public sealed record BroadcastOptions
     /// </summary>
     public void Validate()
     {
-        OptionCheck.AtLeast(BufferSize, 1);
-        OptionCheck.AtLeast(MaxBufferedBytes, 1);
-        OptionCheck.Positive(StallTimeout, nameof(StallTimeout));
-        OptionCheck.NoNulls(Tickets);
+        OptionCheck.RequireAtLeast(BufferSize, 1);
+        OptionCheck.RequireAtLeast(MaxBufferedBytes, 1);
+        OptionCheck.RequirePositive(StallTimeout, nameof(StallTimeout));
+        OptionCheck.RequireNoNulls(Tickets);
     }
 }

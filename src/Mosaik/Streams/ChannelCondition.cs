@@ -23,27 +23,27 @@ namespace Mosaik.Streams;
 /// </remarks>
 public sealed class ChannelCondition
 {
-    private readonly ChannelSet _set;
-    private readonly int _minimum;
-    private readonly bool _inverted;
+    private readonly ChannelSet _channels;
+    private readonly int _minCount;
+    private readonly bool _isInverted;
     private readonly ImmutableArray<Func<PeerEntry, bool>> _predicates;
 
     // Created by the first wait, under the ChannelSet's lock. From then on, the ChannelSet reports every change to this condition.
     private ConditionSource? _source;
-    private Condition? _waits;
-    private int _waiting;
+    private Condition? _condition;
+    private int _waiterCount;
 
-    internal ChannelCondition(ChannelSet set)
-        : this(set, 1, false, [])
+    internal ChannelCondition(ChannelSet channels)
+        : this(channels, 1, false, [])
     {
     }
 
     private ChannelCondition(
-        ChannelSet set, int minimum, bool inverted, ImmutableArray<Func<PeerEntry, bool>> predicates)
+        ChannelSet channels, int minCount, bool inverted, ImmutableArray<Func<PeerEntry, bool>> predicates)
     {
-        _set = set;
-        _minimum = minimum;
-        _inverted = inverted;
+        _channels = channels;
+        _minCount = minCount;
+        _isInverted = inverted;
         _predicates = predicates;
     }
 
@@ -51,10 +51,10 @@ public sealed class ChannelCondition
     /// Whether the condition is currently met. It is false while a predicate throws for a connected channel. Reading it
     /// does not consume a transition.
     /// </summary>
-    public bool IsMet => _set.Locked(Evaluate);
+    public bool IsMet => _channels.RunLocked(Evaluate);
 
     /// <summary>The count of matching channels, which the <see cref="ChannelSet"/> keeps up to date. Null until the first wait.</summary>
-    internal ChannelTally? Tally { get; private set; }
+    internal ChannelCounter? Counter { get; private set; }
 
     /// <summary>
     /// Returns a condition that requires at least this many matching channels, replacing any earlier minimum.
@@ -63,7 +63,7 @@ public sealed class ChannelCondition
     public ChannelCondition AtLeast(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
-        return new ChannelCondition(_set, count, _inverted, _predicates);
+        return new ChannelCondition(_channels, count, _isInverted, _predicates);
     }
 
     /// <summary>
@@ -73,8 +73,8 @@ public sealed class ChannelCondition
     public ChannelCondition WithTags(params Tag[] tags)
     {
         ArgumentNullException.ThrowIfNull(tags);
-        var wanted = tags.ToArray();
-        return WithPredicate(peer => wanted.All(peer.Tags.Contains));
+        var requiredTags = tags.ToArray();
+        return WithPredicate(peer => requiredTags.All(peer.Tags.Contains));
     }
 
     /// <summary>Returns a condition that additionally requires each counted peer to satisfy a predicate.</summary>
@@ -85,17 +85,17 @@ public sealed class ChannelCondition
     public ChannelCondition WithPredicate(Func<PeerEntry, bool> predicate)
     {
         ArgumentNullException.ThrowIfNull(predicate);
-        return new ChannelCondition(_set, _minimum, _inverted, _predicates.Add(predicate));
+        return new ChannelCondition(_channels, _minCount, _isInverted, _predicates.Add(predicate));
     }
 
     /// <summary>
     /// Returns the inverted condition, which is met while fewer channels match. Calling this method on an inverted
     /// condition leaves it inverted.
     /// </summary>
-    public ChannelCondition Not() => new(_set, _minimum, inverted: true, _predicates);
+    public ChannelCondition Not() => new(_channels, _minCount, inverted: true, _predicates);
 
     /// <summary>Returns a copy of the condition that has no history of earlier waits.</summary>
-    public ChannelCondition Clone() => new(_set, _minimum, _inverted, _predicates);
+    public ChannelCondition Clone() => new(_channels, _minCount, _isInverted, _predicates);
 
     /// <summary>
     /// Waits until the condition is met. See the remarks on <see cref="ChannelCondition"/> for repeated waits.
@@ -106,14 +106,14 @@ public sealed class ChannelCondition
     /// <exception cref="ChannelClosedException">The stream was closed.</exception>
     public async ValueTask WaitAsync(CancellationToken cancellationToken = default)
     {
-        var waits = _set.Locked(BeginWait);
+        var condition = _channels.RunLocked(BeginWait);
         try
         {
-            await waits.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await condition.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         finally
         {
-            _set.Locked(EndWait);
+            _channels.RunLocked(EndWait);
         }
     }
 
@@ -126,7 +126,7 @@ public sealed class ChannelCondition
     /// <exception cref="TimeoutException">The condition was not met in time.</exception>
     [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
     public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
-        TimeLimit.WaitAsync(WaitAsync, timeout, _set.Time, _set.Subject, cancellationToken);
+        TimeLimit.WaitAsync(WaitAsync, timeout, _channels.Time, _channels.Subject, cancellationToken);
 
     /// <summary>Makes the condition awaitable: <c>await producer.When.Subscribed().AtLeast(2)</c>.</summary>
     public ValueTaskAwaiter GetAwaiter() => WaitAsync().GetAwaiter();
@@ -139,28 +139,28 @@ public sealed class ChannelCondition
     /// <exception cref="ChannelClosedException">The stream was closed, after its last change was delivered.</exception>
     public async IAsyncEnumerable<bool> TransitionsAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        var waits = _set.Locked(BeginWait);
+        var condition = _channels.RunLocked(BeginWait);
         try
         {
-            await foreach (var met in waits.TransitionsAsync(cancellationToken).ConfigureAwait(false))
-                yield return met;
+            await foreach (var isMet in condition.TransitionsAsync(cancellationToken).ConfigureAwait(false))
+                yield return isMet;
         }
         finally
         {
-            _set.Locked(EndWait);
+            _channels.RunLocked(EndWait);
         }
     }
 
-    internal ChannelTally NewTally() => new(_minimum, _inverted, _predicates);
+    internal ChannelCounter CreateCounter() => new(_minCount, _isInverted, _predicates);
 
     /// <summary>Called by the <see cref="ChannelSet"/>, under its lock, after each update of the counter.</summary>
     internal void OnChanged()
     {
         // A predicate is user code, so its exception fails only the waits on this condition.
-        if (Tally!.Error is { } error) // only conditions with a counter are registered
+        if (Counter!.Error is { } error) // only conditions with a counter are registered
             _source!.Fail(error); // created together with the counter
         else
-            _source!.Set(Tally.IsMet); // created together with the counter
+            _source!.Set(Counter.IsMet); // created together with the counter
     }
 
     /// <summary>Called by the <see cref="ChannelSet"/>, under its lock, when the stream closes.</summary>
@@ -168,41 +168,41 @@ public sealed class ChannelCondition
 
     private bool Evaluate()
     {
-        if (Tally is not null)
-            return Tally.IsMet;
-        var tally = NewTally();
-        _set.InitializeTally(tally);
-        return tally.IsMet;
+        if (Counter is not null)
+            return Counter.IsMet;
+        var counter = CreateCounter();
+        _channels.InitializeCounter(counter);
+        return counter.IsMet;
     }
 
     private Condition BeginWait()
     {
         if (_source is null)
         {
-            Tally = NewTally();
-            _set.InitializeTally(Tally);
-            _source = new ConditionSource(Tally.IsMet, _set.Scheduler);
-            _waits = _source.Condition;
-            if (Tally.Error is { } failed)
-                _source.Fail(failed);
-            else if (_set.ClosedWith is { } closed)
-                OnClosed(closed);
+            Counter = CreateCounter();
+            _channels.InitializeCounter(Counter);
+            _source = new ConditionSource(Counter.IsMet, _channels.Scheduler);
+            _condition = _source.Condition;
+            if (Counter.Error is { } predicateError)
+                _source.Fail(predicateError);
+            else if (_channels.ClosedExceptionFactory is { } closeErrorFactory)
+                OnClosed(closeErrorFactory);
             else
-                _set.Register(this);
+                _channels.Register(this);
         }
 
         // The ChannelSet normally references conditions weakly. During a wait it needs a strong reference, because nothing else may
         // reference the condition.
-        if (_waiting++ == 0)
-            _set.Hold(this);
-        return _waits!; // created together with the source
+        if (_waiterCount++ == 0)
+            _channels.AddStrongReference(this);
+        return _condition!; // created together with the source
     }
 
     private bool EndWait()
     {
-        if (--_waiting > 0)
+        if (--_waiterCount > 0)
             return false;
-        _set.Release(this);
+        _channels.RemoveStrongReference(this);
         return true;
     }
 }

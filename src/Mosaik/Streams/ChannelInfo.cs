@@ -17,13 +17,13 @@ public sealed class ChannelInfo
     private readonly Completion _terminated;
     private readonly TimeProvider _time;
     private readonly TaskScheduler _scheduler;
-    private Completion? _changed;
+    private Completion? _changeSignal;
     private volatile int _state;
     private long _connectedAt;
-    private long _datums;
+    private long _messageCount;
     private long _bytes;
-    private long _dropped;
-    private long _undeliveredDatums;
+    private long _droppedCount;
+    private long _undeliveredCount;
     private long _undeliveredBytes;
     private CloseCode? _closeReason;
 
@@ -72,7 +72,7 @@ public sealed class ChannelInfo
     /// The number of messages passed to the transport (on the producer) or received (on the consumer). When a slow
     /// consumer is disconnected, its unacknowledged messages move from this count to <see cref="Dropped"/>.
     /// </summary>
-    public long Datums => Volatile.Read(ref _datums) - Volatile.Read(ref _undeliveredDatums);
+    public long Datums => Volatile.Read(ref _messageCount) - Volatile.Read(ref _undeliveredCount);
 
     /// <summary>
     /// The payload bytes of the messages counted in <see cref="Datums"/>, excluding each message's 4-byte length
@@ -84,7 +84,7 @@ public sealed class ChannelInfo
     /// On the producer, the number of messages that the consumer missed because it lagged or was disconnected for
     /// lagging. Together with <see cref="Datums"/>, it accounts for all messages intended for the consumer.
     /// </summary>
-    public long Dropped => Volatile.Read(ref _dropped);
+    public long Dropped => Volatile.Read(ref _droppedCount);
 
     /// <summary>How long the channel has been connected, or null if it is not connected.</summary>
     public TimeSpan? Uptime =>
@@ -112,18 +112,18 @@ public sealed class ChannelInfo
     {
         while (true)
         {
-            Completion changed;
+            Completion changeSignal;
             ChannelState state;
             lock (_lock)
             {
-                changed = _changed ??= new Completion(_scheduler);
+                changeSignal = _changeSignal ??= new Completion(_scheduler);
                 state = State;
             }
 
             yield return state;
             if (state == ChannelState.Terminated)
                 yield break;
-            await changed.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await changeSignal.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -131,20 +131,20 @@ public sealed class ChannelInfo
     public override string ToString() => $"{StreamId:S}: {ProducerId:S} → {ConsumerId:S} ({State})";
 
     /// <summary>Adds a batch to the counters. Only the task that owns the connection calls it.</summary>
-    internal void Count(long datums, long bytes)
+    internal void RecordBatch(long messageCount, long bytes)
     {
-        Volatile.Write(ref _datums, _datums + datums);
+        Volatile.Write(ref _messageCount, _messageCount + messageCount);
         Volatile.Write(ref _bytes, _bytes + bytes);
     }
 
     /// <summary>Records how many of the messages and bytes that were counted as sent were not delivered.</summary>
-    internal void SetUndelivered(long datums, long bytes)
+    internal void SetUndelivered(long messageCount, long bytes)
     {
-        Volatile.Write(ref _undeliveredDatums, datums);
+        Volatile.Write(ref _undeliveredCount, messageCount);
         Volatile.Write(ref _undeliveredBytes, bytes);
     }
 
-    internal void SetDropped(long datums) => Volatile.Write(ref _dropped, datums);
+    internal void SetDropped(long messageCount) => Volatile.Write(ref _droppedCount, messageCount);
 
     /// <summary>Changes the state. Only the channel set calls it, so that conditions see every change.</summary>
     internal void SetState(ChannelState state, CloseCode? reason)
@@ -153,14 +153,14 @@ public sealed class ChannelInfo
             Volatile.Write(ref _connectedAt, _time.GetTimestamp());
         if (state == ChannelState.Terminated)
             _closeReason = reason;
-        Completion? changed;
+        Completion? changeSignal;
         lock (_lock)
         {
             _state = (int)state;
-            (changed, _changed) = (_changed, null);
+            (changeSignal, _changeSignal) = (_changeSignal, null);
         }
 
-        changed?.TrySetResult();
+        changeSignal?.TrySetResult();
         if (state == ChannelState.Terminated)
             _terminated.TrySetResult();
     }

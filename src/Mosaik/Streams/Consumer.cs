@@ -45,7 +45,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     public StreamStats Stats => new(Datums, Bytes, Uptime);
 
     /// <summary>The number of messages that the application has read.</summary>
-    public long Datums => _driver.Datums;
+    public long Datums => _driver.MessageCount;
 
     /// <summary>The payload bytes of the messages that the application has read.</summary>
     public long Bytes => _driver.Bytes;
@@ -73,7 +73,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     public override bool TryPeek([MaybeNullWhen(false)] out T item)
     {
         var found = _driver.Queue.TryPeek(out var delivery);
-        item = delivery.Datum!; // not null if found is true
+        item = delivery.Message!; // not null if found is true
         return found;
     }
 
@@ -177,6 +177,6 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
         while (await WaitToReadAsync(cancellationToken).ConfigureAwait(false))
             if (TryRead(out var item))
                 return item;
-        throw _driver.ClosedException();
+        throw _driver.CreateClosedException();
     }
 }

@@ -127,12 +127,12 @@ public sealed record ConsumerOptions<T>
     /// </summary>
     public void Validate()
     {
-        OptionCheck.AtLeast(QueueSize, 1);
-        OptionCheck.Defined(QueueFullMode);
-        OptionCheck.NoNulls(Tickets);
+        OptionCheck.RequireAtLeast(QueueSize, 1);
+        OptionCheck.RequireDefined(QueueFullMode);
+        OptionCheck.RequireNoNulls(Tickets);
         OptionCheck.Require(Codec is null || Format is null, nameof(Format), "must not be set together with Codec");
-        OptionCheck.NotNull(Criteria);
-        OptionCheck.AtLeast(MaxReadAheadBytes, 0);
-        OptionCheck.AtLeast(MaxDatumBytes, 1);
+        OptionCheck.RequireNotNull(Criteria);
+        OptionCheck.RequireAtLeast(MaxReadAheadBytes, 0);
+        OptionCheck.RequireAtLeast(MaxDatumBytes, 1);
     }
 }

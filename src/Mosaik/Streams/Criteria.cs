@@ -62,7 +62,7 @@ public sealed class Criteria : IEquatable<Criteria>
     /// <typeparam name="TValue">The type of the field or property.</typeparam>
     /// <exception cref="ArgumentException">The filter would exceed a size limit.</exception>
     public Criteria WhereEqual<TValue>(string member, params ReadOnlySpan<TValue> anyOf) =>
-        AnyOf(member, PostcardSerializer.Default.GetConverter<TValue>(), anyOf);
+        WithEqualityCondition(member, PostcardSerializer.Default.GetConverter<TValue>(), anyOf);
 
     /// <inheritdoc cref="WhereEqual{TValue}(string, ReadOnlySpan{TValue})"/>
     /// <typeparam name="TDatum">The message type.</typeparam>
@@ -73,7 +73,7 @@ public sealed class Criteria : IEquatable<Criteria>
     /// <param name="anyOf">One or more values that match.</param>
     public Criteria WhereEqual<TDatum, TValue>(
         Expression<Func<TDatum, TValue>> member, params ReadOnlySpan<TValue> anyOf) =>
-        AnyOf(NameOf(member), ConverterOf(member), anyOf);
+        WithEqualityCondition(GetMemberName(member), GetConverter(member), anyOf);
 
     /// <summary>Returns a filter that also requires a field or property to be greater than or equal to a value.</summary>
     /// <param name="member">The name of the field or property, or an empty string for the message itself.</param>
@@ -81,13 +81,13 @@ public sealed class Criteria : IEquatable<Criteria>
     /// <typeparam name="TValue">The type of the field or property.</typeparam>
     /// <exception cref="ArgumentException">The filter would exceed a size limit.</exception>
     public Criteria WhereAtLeast<TValue>(string member, TValue from) =>
-        Range<TValue>(member, PostcardSerializer.Default.GetConverter<TValue>(), [from], []);
+        WithRangeCondition<TValue>(member, PostcardSerializer.Default.GetConverter<TValue>(), [from], []);
 
     /// <inheritdoc cref="WhereAtLeast{TValue}(string, TValue)"/>
     /// <typeparam name="TDatum">The message type.</typeparam>
     /// <typeparam name="TValue">The type of the field or property.</typeparam>
     public Criteria WhereAtLeast<TDatum, TValue>(Expression<Func<TDatum, TValue>> member, TValue from) =>
-        Range(NameOf(member), ConverterOf(member), [from], []);
+        WithRangeCondition(GetMemberName(member), GetConverter(member), [from], []);
 
     /// <summary>Returns a filter that also requires a field or property to be less than or equal to a value.</summary>
     /// <param name="member">The name of the field or property, or an empty string for the message itself.</param>
@@ -95,13 +95,13 @@ public sealed class Criteria : IEquatable<Criteria>
     /// <typeparam name="TValue">The type of the field or property.</typeparam>
     /// <exception cref="ArgumentException">The filter would exceed a size limit.</exception>
     public Criteria WhereAtMost<TValue>(string member, TValue to) =>
-        Range<TValue>(member, PostcardSerializer.Default.GetConverter<TValue>(), [], [to]);
+        WithRangeCondition<TValue>(member, PostcardSerializer.Default.GetConverter<TValue>(), [], [to]);
 
     /// <inheritdoc cref="WhereAtMost{TValue}(string, TValue)"/>
     /// <typeparam name="TDatum">The message type.</typeparam>
     /// <typeparam name="TValue">The type of the field or property.</typeparam>
     public Criteria WhereAtMost<TDatum, TValue>(Expression<Func<TDatum, TValue>> member, TValue to) =>
-        Range(NameOf(member), ConverterOf(member), [], [to]);
+        WithRangeCondition(GetMemberName(member), GetConverter(member), [], [to]);
 
     /// <summary>Returns a filter that also requires a field or property to be within an inclusive range.</summary>
     /// <param name="member">The name of the field or property, or an empty string for the message itself.</param>
@@ -110,13 +110,13 @@ public sealed class Criteria : IEquatable<Criteria>
     /// <typeparam name="TValue">The type of the field or property.</typeparam>
     /// <exception cref="ArgumentException">The filter would exceed a size limit.</exception>
     public Criteria WhereBetween<TValue>(string member, TValue from, TValue to) =>
-        Range<TValue>(member, PostcardSerializer.Default.GetConverter<TValue>(), [from], [to]);
+        WithRangeCondition<TValue>(member, PostcardSerializer.Default.GetConverter<TValue>(), [from], [to]);
 
     /// <inheritdoc cref="WhereBetween{TValue}(string, TValue, TValue)"/>
     /// <typeparam name="TDatum">The message type.</typeparam>
     /// <typeparam name="TValue">The type of the field or property.</typeparam>
     public Criteria WhereBetween<TDatum, TValue>(Expression<Func<TDatum, TValue>> member, TValue from, TValue to) =>
-        Range(NameOf(member), ConverterOf(member), [from], [to]);
+        WithRangeCondition(GetMemberName(member), GetConverter(member), [from], [to]);
 
     /// <inheritdoc/>
     public bool Equals(Criteria? other) => other is not null && Encoded.Span.SequenceEqual(other.Encoded.Span);
@@ -142,9 +142,9 @@ public sealed class Criteria : IEquatable<Criteria>
     /// Returns the converter for a field or property. It is obtained through the message's type shape if possible, because under Native AOT
     /// no separate shape may have been generated for the field's type.
     /// </summary>
-    private static PostcardConverter<TValue> ConverterOf<TDatum, TValue>(Expression<Func<TDatum, TValue>> member)
+    private static PostcardConverter<TValue> GetConverter<TDatum, TValue>(Expression<Func<TDatum, TValue>> member)
     {
-        var name = NameOf(member);
+        var name = GetMemberName(member);
         try
         {
             if (PostcardSerializer.ShapeOf<TDatum>() is IObjectTypeShape shape
@@ -180,7 +180,7 @@ public sealed class Criteria : IEquatable<Criteria>
             : throw new ArgumentException($"The name of a field or property must be at most {MaxMemberBytes} bytes.", nameof(member));
     }
 
-    private static string NameOf<TDatum, TValue>(Expression<Func<TDatum, TValue>> member)
+    private static string GetMemberName<TDatum, TValue>(Expression<Func<TDatum, TValue>> member)
     {
         ArgumentNullException.ThrowIfNull(member);
         return member.Body switch
@@ -192,20 +192,20 @@ public sealed class Criteria : IEquatable<Criteria>
         };
     }
 
-    private Criteria AnyOf<TValue>(string member, PostcardConverter<TValue> converter, ReadOnlySpan<TValue> anyOf)
+    private Criteria WithEqualityCondition<TValue>(string member, PostcardConverter<TValue> converter, ReadOnlySpan<TValue> anyOf)
     {
         if (anyOf.Length is 0 or > MaxValues)
             throw new ArgumentException($"A filter must list 1 to {MaxValues} values, not {anyOf.Length}.", nameof(anyOf));
         var values = ImmutableArray.CreateBuilder<byte[]>(anyOf.Length);
         foreach (ref readonly var value in anyOf)
             values.Add(EncodeValue(value, converter));
-        return With(new Criterion { Member = ValidateMemberName(member), AnyOf = values.MoveToImmutable(), ValueType = typeof(TValue) });
+        return WithCondition(new Criterion { Member = ValidateMemberName(member), AnyOf = values.MoveToImmutable(), ValueType = typeof(TValue) });
     }
 
     /// <summary>Adds a range condition. Each bound is a single value, or empty if that end is unbounded.</summary>
-    private Criteria Range<TValue>(
+    private Criteria WithRangeCondition<TValue>(
         string member, PostcardConverter<TValue> converter, ReadOnlySpan<TValue> from, ReadOnlySpan<TValue> to) =>
-        With(new Criterion
+        WithCondition(new Criterion
         {
             Member = ValidateMemberName(member),
             From = from.IsEmpty ? null : EncodeValue(from[0], converter),
@@ -213,7 +213,7 @@ public sealed class Criteria : IEquatable<Criteria>
             ValueType = typeof(TValue),
         });
 
-    private Criteria With(Criterion condition)
+    private Criteria WithCondition(Criterion condition)
     {
         if (Conditions.Length == MaxConditions)
             throw new ArgumentException($"A filter can have at most {MaxConditions} conditions.", nameof(condition));

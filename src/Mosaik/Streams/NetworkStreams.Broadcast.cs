@@ -8,7 +8,7 @@ namespace Mosaik.Streams;
 /// <content>Broadcasts.</content>
 public sealed partial class NetworkStreams
 {
-    private readonly OrderedDictionary<StreamId, ILingering> _broadcasts = [];
+    private readonly OrderedDictionary<StreamId, ILingeringBroadcast> _broadcasts = [];
 
     internal StreamsOptions Options => _context.Options;
 
@@ -43,8 +43,8 @@ public sealed partial class NetworkStreams
         ArgumentException.ThrowIfNullOrEmpty(name);
         options ??= new BroadcastOptions();
         options.Validate();
-        var format = StreamFormat<T>.Of(BroadcastIdOf(name), options.Format, _context.DefaultFormat);
-        return new Broadcast<T>(this, _context, name, format.Id, StreamContext.CodecOf(format.Codec), options, format.Mismatch);
+        var format = StreamFormat<T>.Resolve(GetBroadcastId(name), options.Format, _context.DefaultFormat);
+        return new Broadcast<T>(this, _context, name, format.Id, StreamContext.GetCodecOrDefault(format.Codec), options, format.Mismatch);
     }
 
     /// <summary>Joins a broadcast that uses a custom codec for its messages.</summary>
@@ -59,23 +59,23 @@ public sealed partial class NetworkStreams
         options ??= new BroadcastOptions();
         options.Validate();
         OptionCheck.Require(options.Format is null, nameof(options.Format), "must not be set together with a codec");
-        return new Broadcast<T>(this, _context, name, BroadcastIdOf(name), codec, options, mismatch: null);
+        return new Broadcast<T>(this, _context, name, GetBroadcastId(name), codec, options, mismatch: null);
     }
 
     /// <summary>Joins the broadcast of a cache, whose name depends on the format of the cache's values.</summary>
     internal Broadcast<T> JoinCacheBroadcast<T>(string name, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch)
     {
         options.Validate();
-        return new Broadcast<T>(this, _context, name, BroadcastIdOf(name), codec, options, mismatch);
+        return new Broadcast<T>(this, _context, name, GetBroadcastId(name), codec, options, mismatch);
     }
 
-    internal void AddBroadcast(StreamId stream, ILingering broadcast)
+    internal void AddBroadcast(StreamId stream, ILingeringBroadcast broadcast)
     {
         lock (_lock)
             _broadcasts[stream] = broadcast;
     }
 
-    internal void RemoveBroadcast(StreamId stream, ILingering broadcast)
+    internal void RemoveBroadcast(StreamId stream, ILingeringBroadcast broadcast)
     {
         lock (_lock)
         {
@@ -87,7 +87,7 @@ public sealed partial class NetworkStreams
     /// <summary>Closes a disposed broadcast that is still waiting for peers to connect, so that a new broadcast can use its name.</summary>
     internal void ReleaseDisposedBroadcast(StreamId stream)
     {
-        ILingering? previous;
+        ILingeringBroadcast? previous;
         lock (_lock)
             previous = _broadcasts.GetValueOrDefault(stream);
         if (previous is { IsDisposed: true })
@@ -95,21 +95,21 @@ public sealed partial class NetworkStreams
     }
 
     /// <summary>Delays a graceful shutdown, so that peers that are still connecting can receive recent broadcast messages.</summary>
-    internal async ValueTask LingerAsync(TimeSpan limit)
+    internal async ValueTask LingerAsync(TimeSpan timeout)
     {
-        var until = _context.Now + limit;
-        foreach (var broadcast in Broadcasts())
-            await broadcast.LingerAsync(until - _context.Now).ConfigureAwait(false);
+        var deadline = _context.Now + timeout;
+        foreach (var broadcast in GetBroadcasts())
+            await broadcast.LingerAsync(deadline - _context.Now).ConfigureAwait(false);
     }
 
     /// <summary>Whether <see cref="LingerAsync"/> would wait.</summary>
-    internal bool MustLinger() => Array.Exists(Broadcasts(), static broadcast => broadcast.MustLinger);
+    internal bool MustLinger() => Array.Exists(GetBroadcasts(), static broadcast => broadcast.MustLinger);
 
-    private ILingering[] Broadcasts()
+    private ILingeringBroadcast[] GetBroadcasts()
     {
         lock (_lock)
             return [.. _broadcasts.Values];
     }
 
-    internal static StreamId BroadcastIdOf(string name) => StreamId.From($"broadcast/{name}");
+    internal static StreamId GetBroadcastId(string name) => StreamId.From($"broadcast/{name}");
 }

@@ -24,7 +24,7 @@ public sealed partial class NetworkStreams
     private readonly StreamContext _context;
     private readonly Dictionary<StreamId, ProducerDriver> _producers = [];
     private readonly List<IConsumerWorker> _consumers = [];
-    private readonly List<Task> _closing = [];
+    private readonly List<Task> _closeTasks = [];
 
     internal NetworkStreams(StreamContext context) => _context = context;
 
@@ -48,8 +48,8 @@ public sealed partial class NetworkStreams
     /// </example>
     public Producer<T> Produce<T>(ProducerOptions<T>? options = null)
     {
-        if (!TryProduceNew(options, out var producer) && options?.FindIgnoredOptions(producer.Options).ToArray() is [_, ..] ignored)
-            StreamsLog.ProducedAgain(_context.Logger, producer.StreamId.Describe(), string.Join(", ", ignored));
+        if (!TryProduceNew(options, out var producer) && options?.FindIgnoredOptions(producer.Options).ToArray() is [_, ..] ignoredOptions)
+            StreamsLog.ProducerOptionsIgnored(_context.Logger, producer.StreamId.Describe(), string.Join(", ", ignoredOptions));
         return producer;
     }
 
@@ -104,8 +104,8 @@ public sealed partial class NetworkStreams
     {
         options ??= new ProducerOptions<T>();
         options.Validate();
-        var id = IdOf<T>(options.StreamId);
-        if (options.Codec is null && StreamFormat<T>.Of(id, options.Format, _context.DefaultFormat) is { Codec: not null } format)
+        var id = ResolveId<T>(options.StreamId);
+        if (options.Codec is null && StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat) is { Codec: not null } format)
             (id, options) = (format.Id, options with { Codec = format.Codec, Format = null });
         lock (_lock)
         {
@@ -113,23 +113,23 @@ public sealed partial class NetworkStreams
                 throw new NetworkClosedException();
             if (_producers.TryGetValue(id, out var existing))
             {
-                if (existing is not ProducerDriver<T> same)
-                    throw new StreamTypeMismatchException(id, existing.ElementType, typeof(T));
-                if (same.TryOpenHandle())
+                if (existing is not ProducerDriver<T> typedDriver)
+                    throw new StreamTypeMismatchException(id, existing.MessageType, typeof(T));
+                if (typedDriver.TryOpenHandle())
                 {
-                    producer = new Producer<T>(this, same);
+                    producer = new Producer<T>(this, typedDriver);
                     return false;
                 }
             }
 
             // The table may still contain an old driver whose last handle is closing. The new driver replaces it, and the old driver drains
             // independently.
-            var driver = new ProducerDriver<T>(_context, id, AliasOf<T>(id), options);
+            var driver = new ProducerDriver<T>(_context, id, GetRustAlias<T>(id), options);
             Advertise(driver);
-            if (_producers.TryGetValue(id, out var leaving))
-                CloseUnderLock(leaving);
+            if (_producers.TryGetValue(id, out var closingDriver))
+                CloseUnderLock(closingDriver);
             _producers[id] = driver;
-            _context.Metrics.ProducerOpened();
+            _context.Metrics.OnProducerOpened();
             producer = new Producer<T>(this, driver);
             return true;
         }
@@ -158,14 +158,14 @@ public sealed partial class NetworkStreams
         {
             if (_context.IsStopping)
                 throw new NetworkClosedException();
-            var id = IdOf<T>(options.StreamId);
+            var id = ResolveId<T>(options.StreamId);
             if (options.Codec is null)
             {
-                var format = StreamFormat<T>.Of(id, options.Format, _context.DefaultFormat);
+                var format = StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat);
                 (id, options) = (format.Id, options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch });
             }
 
-            var driver = new ConsumerDriver<T>(_context, id, AliasOf<T>(id), options, RemoveConsumer);
+            var driver = new ConsumerDriver<T>(_context, id, GetRustAlias<T>(id), options, RemoveConsumer);
             _consumers.Add(driver);
             return new Consumer<T>(driver);
         }
@@ -208,8 +208,8 @@ public sealed partial class NetworkStreams
     {
         var consumer = Consume(options);
         await using var closing = ((IAsyncDisposable)consumer).ConfigureAwait(false);
-        await foreach (var datum in consumer.WithCancellation(cancellationToken).ConfigureAwait(false))
-            yield return datum;
+        await foreach (var message in consumer.WithCancellation(cancellationToken).ConfigureAwait(false))
+            yield return message;
     }
 
     /// <inheritdoc cref="ReadAllAsync{T}(ConsumerOptions{T}, CancellationToken)"/>
@@ -219,7 +219,7 @@ public sealed partial class NetworkStreams
         ReadAllAsync(new ConsumerOptions<T> { StreamId = streamId }, cancellationToken);
 
     /// <summary>Finds a producer by stream id or, failing that, by alias.</summary>
-    internal ProducerDriver? Find(StreamId stream)
+    internal ProducerDriver? FindProducer(StreamId stream)
     {
         lock (_lock)
             return _producers.GetValueOrDefault(stream) ?? _producers.Values.Where(s => s.Alias == stream).MinBy(s => (UniqueId)s.StreamId);
@@ -239,7 +239,7 @@ public sealed partial class NetworkStreams
         }
     }
 
-    internal IReadOnlyList<ConsumerLag> LagsOf(StreamId stream)
+    internal IReadOnlyList<ConsumerLag> GetConsumerLags(StreamId stream)
     {
         lock (_lock)
             return _producers.GetValueOrDefault(stream)?.Lags ?? [];
@@ -248,7 +248,7 @@ public sealed partial class NetworkStreams
     /// <summary>Releases a producer handle, and closes the stream if it was the last.</summary>
     internal void Release<T>(ProducerDriver<T> driver, ProducerHandle handle)
     {
-        driver.FailWaitsOf(handle);
+        driver.FailPendingSends(handle);
         if (!driver.CloseHandle())
             return;
         lock (_lock)
@@ -263,14 +263,14 @@ public sealed partial class NetworkStreams
     {
         IConsumerWorker[] consumers;
         Task[] closing;
-        foreach (var broadcast in Broadcasts())
+        foreach (var broadcast in GetBroadcasts())
             broadcast.StopLingering();
         lock (_lock)
         {
             _context.IsStopping = true;
             foreach (var driver in _producers.Values.ToArray())
                 CloseUnderLock(driver);
-            closing = [.. _closing];
+            closing = [.. _closeTasks];
             consumers = [.. _consumers];
         }
 
@@ -278,20 +278,20 @@ public sealed partial class NetworkStreams
             consumer.BeginStop();
         await Task.WhenAll(closing).ConfigureAwait(false);
         foreach (var consumer in consumers)
-            await consumer.StoppedAsync().ConfigureAwait(false);
+            await consumer.WhenStoppedAsync().ConfigureAwait(false);
     }
 
-    private static StreamId DefaultIdOf<T>() => WireNames.Of<T>();
+    private static StreamId GetDefaultId<T>() => WireNames.Of<T>();
 
     /// <summary>
     /// Returns the id that Rust mosaik derives from the message type. Returns null if the stream does not use the type's default id, or if
     /// the type has no separate Rust name.
     /// </summary>
-    private static StreamId? AliasOf<T>(StreamId id)
+    private static StreamId? GetRustAlias<T>(StreamId id)
     {
         try
         {
-            return id == DefaultIdOf<T>() && WireNames.GetRustName(typeof(T)) is { } name
+            return id == GetDefaultId<T>() && WireNames.GetRustName(typeof(T)) is { } name
                 ? StreamId.From(name)
                 : default(StreamId?); // a plain null would be implicitly converted from string to an id
         }
@@ -301,11 +301,11 @@ public sealed partial class NetworkStreams
         }
     }
 
-    private StreamId IdOf<T>(StreamId? given)
+    private StreamId ResolveId<T>(StreamId? explicitId)
     {
-        if (given == EmptyNameId)
+        if (explicitId == EmptyNameId)
             StreamsLog.EmptyName(_context.Logger);
-        return given ?? DefaultIdOf<T>();
+        return explicitId ?? GetDefaultId<T>();
     }
 
     /// <summary>
@@ -327,8 +327,8 @@ public sealed partial class NetworkStreams
     private void BeginClosing(ProducerDriver driver)
     {
         driver.MarkClosed();
-        _closing.RemoveAll(static task => task.IsCompletedSuccessfully);
-        _closing.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => StopAdvertising(driver))));
+        _closeTasks.RemoveAll(static task => task.IsCompletedSuccessfully);
+        _closeTasks.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => StopAdvertising(driver))));
     }
 
     /// <summary>Removes a driver from the table and starts draining it. Does nothing if it was already removed.</summary>
@@ -338,7 +338,7 @@ public sealed partial class NetworkStreams
             return;
         _producers.Remove(driver.StreamId);
         BeginClosing(driver);
-        _context.Metrics.ProducerClosed();
+        _context.Metrics.OnProducerClosed();
     }
 
     /// <summary>
@@ -350,7 +350,7 @@ public sealed partial class NetworkStreams
         lock (_lock)
         {
             if (!_context.IsStopping)
-                _context.Discovery.RemoveStreams([.. driver.Ids.Where(id => Find(id) is null)]);
+                _context.Discovery.RemoveStreams([.. driver.Ids.Where(id => FindProducer(id) is null)]);
         }
     }
 

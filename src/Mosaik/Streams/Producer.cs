@@ -51,7 +51,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     /// Queues a message for sending if that is possible immediately, and otherwise reports why not. Never waits.
     /// </summary>
     /// <param name="datum">The message, which is serialized during the call.</param>
-    public SendResult TrySend(T datum) => Tracing.IsOn ? TrySendTraced(datum) : _driver.TrySend(datum, _handle);
+    public SendResult TrySend(T datum) => Tracing.IsEnabled ? TrySendTraced(datum) : _driver.TrySend(datum, _handle);
 
     /// <inheritdoc/>
     /// <remarks>
@@ -76,7 +76,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     /// <exception cref="DatumEncodingException">The message could not be serialized.</exception>
     /// <exception cref="DatumTooLargeException">The serialized message exceeds the stream's size limit.</exception>
     public override ValueTask WriteAsync(T item, CancellationToken cancellationToken = default) =>
-        Tracing.IsOn ? SendTracedAsync(item, null, cancellationToken) : _driver.SendAsync(item, _handle, cancellationToken);
+        Tracing.IsEnabled ? SendTracedAsync(item, null, cancellationToken) : _driver.SendAsync(item, _handle, cancellationToken);
 
     /// <inheritdoc/>
     public override async ValueTask<bool> WaitToWriteAsync(CancellationToken cancellationToken = default)
@@ -103,7 +103,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     /// <exception cref="ChannelClosedException">This handle, the stream or the network was closed.</exception>
     public Producer<T> Clone() => !_handle.IsClosed && _driver.TryOpenHandle()
         ? new Producer<T>(_streams, _driver)
-        : throw _driver.ClosedException();
+        : throw _driver.CreateClosedException();
 
     /// <summary>
     /// Evaluates <see cref="ProducerOptions{T}.AcceptIf"/> and the ticket validators again for all consumers, in the
@@ -139,16 +139,16 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
 
     /// <summary>Queues a message for some subscriptions, or for all if <paramref name="recipients"/> is null.</summary>
     internal ValueTask WriteToAsync(List<Backlog>? recipients, T datum) =>
-        Tracing.IsOn ? SendTracedAsync(datum, recipients, CancellationToken.None) : QueueAsync(datum, recipients, CancellationToken.None);
+        Tracing.IsEnabled ? SendTracedAsync(datum, recipients, CancellationToken.None) : QueueAsync(datum, recipients, CancellationToken.None);
 
-    internal ChannelClosedException ClosedException() => _driver.ClosedException();
+    internal ChannelClosedException CreateClosedException() => _driver.CreateClosedException();
 
     private ValueTask QueueAsync(T datum, List<Backlog>? recipients, CancellationToken cancellationToken) =>
         recipients is null ? _driver.SendAsync(datum, _handle, cancellationToken) : _driver.SendToAsync(recipients, datum, _handle);
 
     private SendResult TrySendTraced(T datum)
     {
-        var span = StreamTrace.Publish(_driver);
+        var span = StreamTrace.StartPublishSpan(_driver);
         Exception? error = null;
         try
         {
@@ -163,30 +163,30 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
         }
         finally
         {
-            Tracing.End(span, error);
+            Tracing.StopSpan(span, error);
         }
     }
 
     /// <summary>Sends within a tracing span. Synchronous exceptions are still thrown synchronously.</summary>
     private ValueTask SendTracedAsync(T datum, List<Backlog>? recipients, CancellationToken cancellationToken)
     {
-        var span = StreamTrace.Publish(_driver);
-        ValueTask sending;
+        var span = StreamTrace.StartPublishSpan(_driver);
+        ValueTask sendTask;
         try
         {
-            sending = QueueAsync(datum, recipients, cancellationToken);
+            sendTask = QueueAsync(datum, recipients, cancellationToken);
         }
         catch (Exception error)
         {
-            Tracing.End(span, error);
+            Tracing.StopSpan(span, error);
             throw;
         }
 
         if (span is null)
-            return sending;
-        if (!sending.IsCompletedSuccessfully)
-            return Tracing.ObserveAsync(span, sending);
-        Tracing.End(span);
-        return sending;
+            return sendTask;
+        if (!sendTask.IsCompletedSuccessfully)
+            return Tracing.ObserveAsync(span, sendTask);
+        Tracing.StopSpan(span);
+        return sendTask;
     }
 }

@@ -119,17 +119,17 @@ public sealed record ProducerOptions<T>
     /// </summary>
     public void Validate()
     {
-        OptionCheck.AtLeast(BufferSize, 1);
-        OptionCheck.AtLeast(MaxBufferedBytes, 1);
-        OptionCheck.AtLeast(MaxConsumers, 1);
-        OptionCheck.AtLeast(MaxDatumBytes, 1);
+        OptionCheck.RequireAtLeast(BufferSize, 1);
+        OptionCheck.RequireAtLeast(MaxBufferedBytes, 1);
+        OptionCheck.RequireAtLeast(MaxConsumers, 1);
+        OptionCheck.RequireAtLeast(MaxDatumBytes, 1);
         OptionCheck.Require(
             DrainTimeout is null || (DrainTimeout >= TimeSpan.Zero && DrainTimeout <= StreamsOptions.MaxTimeout),
             nameof(DrainTimeout),
             "must be between zero and one day");
-        OptionCheck.NoNulls(Tickets);
+        OptionCheck.RequireNoNulls(Tickets);
         OptionCheck.Require(Codec is null || Format is null, nameof(Format), "must not be set together with Codec");
-        OptionCheck.Defined(Lagging);
+        OptionCheck.RequireDefined(Lagging);
         OptionCheck.Require(
             StallTimeout > TimeSpan.Zero || StallTimeout == Timeout.InfiniteTimeSpan,
             nameof(StallTimeout),

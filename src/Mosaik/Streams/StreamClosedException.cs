@@ -30,6 +30,6 @@ public sealed class StreamClosedException : MosaikException
     /// <param name="name">The stream's display name.</param>
     /// <param name="isNetworkStopped">Whether the network has stopped.</param>
     /// <param name="failure">The error that stopped the node, if any.</param>
-    internal static ChannelClosedException Of(StreamId streamId, string name, bool isNetworkStopped, Exception? failure = null) =>
+    internal static ChannelClosedException CreateChannelClosedException(StreamId streamId, string name, bool isNetworkStopped, Exception? failure = null) =>
         new(new StreamClosedException(streamId, name, isNetworkStopped || failure is not null, failure));
 }

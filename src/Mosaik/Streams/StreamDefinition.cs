@@ -82,7 +82,7 @@ public sealed record StreamDefinition<T>
     /// <summary>Returns a producer for the stream, creating the stream if this node does not produce it yet.</summary>
     /// <param name="streams">The node's <c>network.Streams</c>.</param>
     /// <exception cref="StreamTypeMismatchException">The stream exists with a different message type.</exception>
-    public Producer<T> Producer(NetworkStreams streams) => NotNull(streams).Produce(ToProducerOptions());
+    public Producer<T> Producer(NetworkStreams streams) => RequireNotNull(streams).Produce(ToProducerOptions());
 
     /// <summary>Returns a producer for the stream after waiting until it is online.</summary>
     /// <param name="streams">The node's <c>network.Streams</c>.</param>
@@ -104,7 +104,7 @@ public sealed record StreamDefinition<T>
 
     /// <summary>Creates a consumer that subscribes to the stream.</summary>
     /// <param name="streams">The node's <c>network.Streams</c>.</param>
-    public Consumer<T> Consumer(NetworkStreams streams) => NotNull(streams).Consume(ToConsumerOptions());
+    public Consumer<T> Consumer(NetworkStreams streams) => RequireNotNull(streams).Consume(ToConsumerOptions());
 
     /// <summary>Creates a consumer that subscribes to the stream, and waits until it is online.</summary>
     /// <param name="streams">The node's <c>network.Streams</c>.</param>
@@ -156,7 +156,7 @@ public sealed record StreamDefinition<T>
         Format = Format,
     };
 
-    private static NetworkStreams NotNull(NetworkStreams streams)
+    private static NetworkStreams RequireNotNull(NetworkStreams streams)
     {
         ArgumentNullException.ThrowIfNull(streams);
         return streams;

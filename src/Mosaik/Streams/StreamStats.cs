@@ -15,9 +15,9 @@ public readonly record struct StreamStats(long Datums, long Bytes, TimeSpan? Upt
     /// <summary>Returns a human-readable summary, such as <c>uptime: 2m 30s, datums: 15432, bytes: 1.23 MB</c>.</summary>
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
-        $"uptime: {(Uptime is { } uptime ? Duration(uptime) : "N/A")}, datums: {Datums}, bytes: {Size(Bytes)}");
+        $"uptime: {(Uptime is { } uptime ? FormatDuration(uptime) : "N/A")}, datums: {Datums}, bytes: {FormatSize(Bytes)}");
 
-    private static string Duration(TimeSpan duration)
+    private static string FormatDuration(TimeSpan duration)
     {
         if (duration < TimeSpan.FromSeconds(1))
             return string.Create(CultureInfo.InvariantCulture, $"{duration.Milliseconds}ms");
@@ -28,7 +28,7 @@ public readonly record struct StreamStats(long Datums, long Bytes, TimeSpan? Upt
     }
 
     /// <summary>Formats a size in decimal units. Truncates to two decimals, so that a value never rounds up to the next unit.</summary>
-    private static string Size(long bytes)
+    private static string FormatSize(long bytes)
     {
         var unit = 0;
         decimal value = bytes;

@@ -24,13 +24,13 @@ public sealed class StreamWhen
     /// during that time. After the stream is closed, waits throw
     /// <see cref="System.Threading.Channels.ChannelClosedException"/>.
     /// </summary>
-    public Condition Online() => _online.Level;
+    public Condition Online() => _online.LevelTriggeredCondition;
 
     /// <summary>
     /// Returns a condition that is met while the producer or consumer is offline. It stays met after the stream is
     /// closed.
     /// </summary>
-    public Condition Offline() => _online.Level.Not();
+    public Condition Offline() => _online.LevelTriggeredCondition.Not();
 
     /// <summary>
     /// Returns a condition that signals each transition to online. The first wait completes immediately if the producer or consumer is

@@ -61,7 +61,7 @@ public sealed record StreamsOptions
 
     private static void RequirePositive(TimeSpan value, string property)
     {
-        OptionCheck.Positive(value, property);
+        OptionCheck.RequirePositive(value, property);
         OptionCheck.Require(value <= MaxTimeout, property, "must not be longer than one day");
     }
 }

@@ -21,23 +21,23 @@ public sealed partial class NetworkCollections
     public Table<TKey, TValue> Table<TKey, TValue>(StoreId store, CollectionOptions? options = null)
         where TKey : notnull
     {
-        RequireKey<TKey>(nameof(TKey));
+        ValidateKeyType<TKey>(nameof(TKey));
         try
         {
             if (options?.TypeNames is null)
-                KeyOrder.Of<TKey>();
+                TableKeyEncoder.Create<TKey>();
         }
         catch (NotSupportedException error)
         {
             throw new MosaikConfigurationException(nameof(TKey), $"cannot be ordered: {error.Message.TrimEnd('.')}");
         }
 
-        var codec = new RowCodec<TKey, TValue>(store, ValuesOf<TValue>(store, TableKind.Instance.FormatOf(options?.Format, _context.DefaultFormat)));
-        var plan = MigrationPlan.Of<KeyValuePair<TKey, TValue>>(
-            row => new TableCommand.Copy(codec.Set(codec.SortKeyOf(row.Key), row.Key, row.Value, default)).Encode(), static _ => new TableCommand.Clear().Encode(),
-            (row, at) => new TableCommand.CopyExpiring(codec.Set(codec.SortKeyOf(row.Key), row.Key, row.Value, RowLifetime.Until(at))).Encode());
+        var codec = new RowCodec<TKey, TValue>(store, CreateValueCodec<TValue>(store, TableKind.Instance.ResolveFormat(options?.Format, _context.DefaultFormat)));
+        var plan = MigrationPlan.Create<KeyValuePair<TKey, TValue>>(
+            row => new TableCommand.Copy(codec.EncodeSet(codec.EncodeSortKey(row.Key), row.Key, row.Value, default)).Encode(), static _ => new TableCommand.Clear().Encode(),
+            (row, expiresAt) => new TableCommand.CopyExpiring(codec.EncodeSet(codec.EncodeSortKey(row.Key), row.Key, row.Value, RowLifetime.Until(expiresAt))).Encode());
         return new(Open(
-            TableKind.Instance, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.Values, [KeyRole<TKey>("key")], plan,
+            TableKind.Instance, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.ValueCodec, [CreateKeyRole<TKey>("key")], plan,
             (instance, signature) => new TableMachine(signature, new TableDriver(instance, Services, _logger))));
     }
 }

@@ -21,7 +21,7 @@ public sealed partial class Table<TKey, TValue>
             try
             {
                 if (caller is not null && !cancellationToken.IsCancellationRequested)
-                    ExecutionContext.Run(caller, _ => proposal = Attempt(function, conflicts: 0, state).Proposal, null);
+                    ExecutionContext.Run(caller, _ => proposal = RunAttempt(function, conflictCount: 0, state).Proposal, null);
             }
             catch (TableLimitException)
             {
@@ -34,20 +34,20 @@ public sealed partial class Table<TKey, TValue>
 
     /// <summary>Commits the first transaction in a queue, together with as many of the following transactions as possible.</summary>
     private ValueTask<ulong?> CommitQueuedAsync(
-        Contention.Waiter first, TableState state, Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
+        ContentionManager.Waiter headWaiter, TableState state, Proposal proposal, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var chain = TransactionChain.Start(state, first.Key, proposal, Math.Min(_maxBytes, TableWriter.BatchBytes));
-        var followers = chain is null ? [] : _driver.Contention.GetFollowers(first)
-            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } next && chain.TryAdd(next)).ToList();
+        var chain = TransactionChain.Start(state, headWaiter.Key, proposal, Math.Min(_maxCommandBytes, TableWriter.MaxBatchBytes));
+        var followers = chain is null ? [] : _driver.Contention.GetChainCandidates(headWaiter)
+            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } nextProposal && chain.TryAdd(nextProposal)).ToList();
         if (chain is null || followers.Count == 0)
-            return CommitAsync(proposal, chain: null, timeout, discarded, cancellationToken);
+            return CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken);
 
-        Contention.Waiter[] callers = [first, .. followers];
+        ContentionManager.Waiter[] callers = [headWaiter, .. followers];
         chain.IsWithdrawn = () => Array.Exists(callers, static caller => caller.IsCanceled);
 
         // The queue must not advance before the outcome is known, even if the first caller cancels. A follower could otherwise commit twice.
-        _driver.Contention.Retain(first);
+        _driver.Contention.Retain(headWaiter);
         var outcome = new Completion<ulong?>(_context.Scheduler);
         _ = CommitChainAsync(); // reports every exception to the callers
         return outcome.WaitAsync(cancellationToken);
@@ -68,7 +68,7 @@ public sealed partial class Table<TKey, TValue>
             }
             finally
             {
-                _driver.Contention.Leave(first);
+                _driver.Contention.LeaveQueue(headWaiter);
             }
         }
 
@@ -77,10 +77,10 @@ public sealed partial class Table<TKey, TValue>
             try
             {
                 var links = chain.CreateProposals();
-                var total = new Proposal([.. links.SelectMany(static link => link.Conditions)], [.. links.SelectMany(static link => link.Writes)]);
-                var revision = await CommitAsync(total, chain, timeout, discarded, CancellationToken.None).ConfigureAwait(false);
+                var combinedProposal = new Proposal([.. links.SelectMany(static link => link.Conditions)], [.. links.SelectMany(static link => link.Writes)]);
+                var revision = await CommitAsync(combinedProposal, chain, timeout, historyDiscarded, CancellationToken.None).ConfigureAwait(false);
                 if (revision is not null)
-                    _driver.Outbox.OnCommitted(total);
+                    _driver.Outbox.OnCommitted(combinedProposal);
 
                 // If only a follower's reads were stale, the first transaction has no conflict and must not wait or fail with that follower.
                 if (revision is not null || FindStaleKey(proposal) is not null)
@@ -92,7 +92,7 @@ public sealed partial class Table<TKey, TValue>
             }
 
             followers.Clear();
-            return await CommitAsync(proposal, chain: null, timeout, discarded, cancellationToken).ConfigureAwait(false);
+            return await CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken).ConfigureAwait(false);
         }
     }
 }

@@ -25,36 +25,36 @@ public sealed partial class Table<TKey, TValue>
     public async ValueTask<Revision> TransactAsync(Action<TableTransaction<TKey, TValue>> transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        var deadline = _context.Now + _timeout;
-        Contention.Waiter? waiter = null;
+        var deadline = _context.Now + _writeTimeout;
+        ContentionManager.Waiter? waiter = null;
 
         // Whether the local state is known to contain all writes that were acknowledged before this call.
         var isCurrent = false;
-        Proposal? rejected = null;
+        Proposal? rejectedProposal = null;
         try
         {
-            for (var conflicts = 0u; ; conflicts++)
+            for (var conflictCount = 0u; ; conflictCount++)
             {
                 if (!Instance.Group.IsOnline || Instance.IsMigrating)
                     await EnsureCurrentAsync().ConfigureAwait(false);
-                var discarded = _driver.HistoryDiscarded;
-                var (state, proposal, error) = Attempt(transaction, conflicts);
+                var historyDiscarded = _driver.HistoryDiscarded;
+                var (state, proposal, error) = RunAttempt(transaction, conflictCount);
                 if (proposal.Writes.Length == 0 && !isCurrent)
                 {
                     await EnsureCurrentAsync().ConfigureAwait(false);
-                    if (Instance.State.Revision != state.Revision || discarded.IsCancellationRequested)
-                        (state, proposal, error) = Attempt(transaction, conflicts);
+                    if (Instance.State.Revision != state.Revision || historyDiscarded.IsCancellationRequested)
+                        (state, proposal, error) = RunAttempt(transaction, conflictCount);
                 }
 
-                var contended = _driver.Contention.FindContendedKey(proposal, isQueued: waiter is not null);
-                if (contended is null)
+                var contention = _driver.Contention.FindContendedKey(proposal, isQueued: waiter is not null);
+                if (contention is null)
                 {
                     var hasJobs = proposal.HasJobs();
                     if (hasJobs)
                         await _driver.Writer.ActivateOutboxAsync(cancellationToken).ConfigureAwait(false);
-                    var outcome = !NeedsLog(state, proposal, rejected) ? 0
-                        : waiter is null ? await CommitAsync(proposal, chain: null, Remaining(), discarded, cancellationToken).ConfigureAwait(false)
-                        : await CommitQueuedAsync(waiter, state, proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false);
+                    var outcome = !NeedsLogEntry(state, proposal, rejectedProposal) ? 0
+                        : waiter is null ? await CommitAsync(proposal, chain: null, GetRemainingTime(), historyDiscarded, cancellationToken).ConfigureAwait(false)
+                        : await CommitQueuedAsync(waiter, state, proposal, GetRemainingTime(), historyDiscarded, cancellationToken).ConfigureAwait(false);
                     if (outcome is { } revision)
                     {
                         error?.Throw();
@@ -63,27 +63,27 @@ public sealed partial class Table<TKey, TValue>
                         return revision == 0 ? Revision : new Revision(revision);
                     }
 
-                    (isCurrent, rejected) = (true, proposal);
-                    _driver.CountConflicts(1);
+                    (isCurrent, rejectedProposal) = (true, proposal);
+                    _driver.RecordConflicts(1);
                 }
 
-                if (conflicts > 0 && _context.Now >= deadline)
-                    throw new TableConflictException(StoreId, _timeout);
-                if (contended is { Pause.Ticks: > 0 } yielding)
-                    await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(yielding.Pause, cancellationToken).ConfigureAwait(false);
-                waiter ??= _driver.Contention.Join(
-                    contended?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From, CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
-                if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chained)
-                    return new Revision(chained);
+                if (conflictCount > 0 && _context.Now >= deadline)
+                    throw new TableConflictException(StoreId, _writeTimeout);
+                if (contention is { Pause.Ticks: > 0 } backoff)
+                    await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(backoff.Pause, cancellationToken).ConfigureAwait(false);
+                waiter ??= _driver.Contention.JoinQueue(
+                    contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From, CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
+                if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chainedRevision)
+                    return new Revision(chainedRevision);
             }
         }
         finally
         {
             if (waiter is not null)
-                _driver.Contention.Leave(waiter);
+                _driver.Contention.LeaveQueue(waiter);
         }
 
-        TimeSpan Remaining() => new(Math.Max(0, (deadline - _context.Now).Ticks));
+        TimeSpan GetRemainingTime() => new(Math.Max(0, (deadline - _context.Now).Ticks));
 
         async ValueTask EnsureCurrentAsync()
         {
@@ -92,9 +92,9 @@ public sealed partial class Table<TKey, TValue>
             // If the table is unavailable, submit an empty write instead of using the read barrier. The call then waits or fails exactly as
             // a real write would.
             if (Instance.Group.IsOnline && !Instance.IsMigrating)
-                await Instance.Barrier.WaitAsync(Remaining(), cancellationToken).ConfigureAwait(false);
+                await Instance.Barrier.WaitAsync(GetRemainingTime(), cancellationToken).ConfigureAwait(false);
             else
-                await CommitAsync(new Proposal([], []), Remaining(), cancellationToken).ConfigureAwait(false);
+                await CommitAsync(new Proposal([], []), GetRemainingTime(), cancellationToken).ConfigureAwait(false);
             isCurrent = true;
         }
     }
@@ -125,7 +125,7 @@ public sealed partial class Table<TKey, TValue>
         if (!queueAddress.Contains('@', StringComparison.Ordinal))
             throw new ArgumentException("Several queues can have one name. Pass the address NAME@ID from the status finding outbox-stuck.", nameof(queueAddress));
         ThrowIfDisposed();
-        await Instance.Barrier.WaitAsync(_timeout, cancellationToken).ConfigureAwait(false);
+        await Instance.Barrier.WaitAsync(_writeTimeout, cancellationToken).ConfigureAwait(false);
         return await _driver.Outbox.DiscardAsync(queueAddress, cancellationToken).ConfigureAwait(false);
     }
 
@@ -133,19 +133,19 @@ public sealed partial class Table<TKey, TValue>
     /// Runs the function once. An exception is captured instead of thrown, because stale data may have caused it. The caller rethrows it
     /// after the reads have been validated.
     /// </summary>
-    private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) Attempt(
-        Action<TableTransaction<TKey, TValue>> function, uint conflicts, TableState? pending = null)
+    private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) RunAttempt(
+        Action<TableTransaction<TKey, TValue>> function, uint conflictCount, TableState? pendingState = null)
     {
-        var state = pending ?? TableState.Of(State);
-        var transaction = new TableTransaction<TKey, TValue>(state, Codec, _maxBytes, _driver.Outbox);
+        var state = pendingState ?? TableState.FromPublishedState(State);
+        var transaction = new TableTransaction<TKey, TValue>(state, Codec, _maxCommandBytes, _driver.Outbox);
         try
         {
             function(transaction);
-            return (state, transaction.Close(conflicts, hasFailed: false), null);
+            return (state, transaction.Close(conflictCount, hasFailed: false), null);
         }
         catch (Exception error) when (error is not (TableLimitException or OutOfMemoryException))
         {
-            return (state, transaction.Close(conflicts, hasFailed: true), ExceptionDispatchInfo.Capture(error));
+            return (state, transaction.Close(conflictCount, hasFailed: true), ExceptionDispatchInfo.Capture(error));
         }
     }
 
@@ -157,8 +157,8 @@ public sealed partial class Table<TKey, TValue>
     /// Rows that the previous, rejected attempt read are exempt, because the leader has just checked them. Otherwise, the transaction could
     /// retry forever while rows keep expiring.
     /// </remarks>
-    private bool NeedsLog(TableState state, Proposal proposal, Proposal? rejected) => proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read =>
-        state.Items.Overdue(read, WallTime).Any(row => rejected is not { } earlier || !Array.Exists(earlier.Conditions, decided => decided.Covers(row.KeyBytes))));
+    private bool NeedsLogEntry(TableState state, Proposal proposal, Proposal? rejectedProposal) => proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read =>
+        state.Items.GetOverdueRows(read, WallTime).Any(row => rejectedProposal is not { } earlierProposal || !Array.Exists(earlierProposal.Conditions, checkedCondition => checkedCondition.Covers(row.KeyBytes))));
 
     private byte[]? FindStaleKey(Proposal proposal)
     {

@@ -25,33 +25,33 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 {
     private readonly TableDriver _driver;
     private readonly GroupsContext _context;
-    private readonly TimeSpan _timeout;
-    private readonly int _maxBytes;
+    private readonly TimeSpan _writeTimeout;
+    private readonly int _maxCommandBytes;
 
-    internal Table(CollectionHandle handle)
+    internal Table(CollectionHandleContext handle)
         : base(handle)
     {
         const int BatchHeaderBytes = 64;
-        _driver = ((TableMachine)Instance.Custom!).Owner; // always set for a table
-        (_context, _timeout) = (handle.Collections.Context, handle.Options.WriteTimeout);
-        _maxBytes = Math.Min(handle.Options.MaxCommandBytes, RaftWire.MaxCommand - BatchHeaderBytes);
-        Codec = new RowCodec<TKey, TValue>(StoreId, ValuesOf<TValue>());
+        _driver = ((TableMachine)Instance.CustomStateMachine!).Owner; // always set for a table
+        (_context, _writeTimeout) = (handle.Collections.Context, handle.Options.WriteTimeout);
+        _maxCommandBytes = Math.Min(handle.Options.MaxCommandBytes, RaftWire.MaxCommandBytes - BatchHeaderBytes);
+        Codec = new RowCodec<TKey, TValue>(StoreId, GetValueCodec<TValue>());
     }
 
     internal RowCodec<TKey, TValue> Codec { get; }
 
-    private long WallTime => Instance.Group.Time.WallTime;
+    private long WallTime => Instance.Group.Time.QuorumTime;
 
     /// <summary>Returns all rows of this node's replica, for several reads of one state. The call copies nothing.</summary>
     /// <returns>The snapshot.</returns>
     public TableSnapshot<TKey, TValue> Snapshot()
     {
-        var state = TableState.Of(State);
-        return new(state.Items, (0, state.Items.Count), Codec, state.Checkpoint, isPrivate: false);
+        var state = TableState.FromPublishedState(State);
+        return new(state.Items, (0, state.Items.Count), Codec, state.Checkpoint, bypassesCache: false);
     }
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
-    public TableRow<TKey, TValue>? Find(TKey key) => State.Items.Find(Codec.SortKeyOf(key)) is { } item ? new(item, Codec.Values, isPrivate: false) : null;
+    public TableRow<TKey, TValue>? Find(TKey key) => State.Items.Find(Codec.EncodeSortKey(key)) is { } item ? new(item, Codec.ValueCodec, bypassesCache: false) : null;
 
     /// <inheritdoc cref="TableTransaction{TKey, TValue}.ContainsKey"/>
     public bool ContainsKey(TKey key) => Find(key) is not null;
@@ -77,11 +77,11 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <exception cref="CollectionOfflineException">No leader confirmed the state in time.</exception>
     public async ValueTask<TableRow<TKey, TValue>?> GetAsync(TKey key, CancellationToken cancellationToken = default)
     {
-        var sortKey = Codec.SortKeyOf(key);
-        var item = (await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items.Find(sortKey);
+        var sortKey = Codec.EncodeSortKey(key);
+        var item = (await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items.Find(sortKey);
         return item is null ? null
             : item.IsOverdue(WallTime) ? await TransactAsync(transaction => transaction.Find(key), cancellationToken).ConfigureAwait(false)
-            : new(item, Codec.Values, isPrivate: true);
+            : new(item, Codec.ValueCodec, bypassesCache: true);
     }
 
     /// <summary>Adds or replaces a row.</summary>
@@ -95,7 +95,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <exception cref="CollectionOfflineException">No leader committed the write within <see cref="CollectionOptions.WriteTimeout"/>.</exception>
     /// <exception cref="CollectionClosedException">The table was closed or has failed, or the node is shutting down.</exception>
     public async ValueTask<Revision> SetAsync(TKey key, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default) =>
-        new(await WriteAsync(Codec.Set(Codec.SortKeyOf(key), key, value, lifetime), expected: null, cancellationToken).ConfigureAwait(false) ?? 0);
+        new(await WriteAsync(Codec.EncodeSet(Codec.EncodeSortKey(key), key, value, lifetime), expected: null, cancellationToken).ConfigureAwait(false) ?? 0);
 
     /// <summary>Adds a row if the key does not exist.</summary>
     /// <returns>True if the row was added.</returns>
@@ -121,8 +121,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 
         TValue AddIfAbsent(TableTransaction<TKey, TValue> transaction)
         {
-            if (transaction.TryGetValue(key, out var stored))
-                return stored;
+            if (transaction.TryGetValue(key, out var storedValue))
+                return storedValue;
             transaction.Set(key, value, lifetime);
             return value;
         }
@@ -144,10 +144,10 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     {
         // Unknown fields are copied from the expected row. The caller may have read that row on another node, so catch up first if
         // necessary.
-        var sortKey = Codec.SortKeyOf(key);
-        var state = expected > Revision ? await CurrentStateAsync(cancellationToken).ConfigureAwait(false) : Instance.State;
-        var original = state.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
-        var revision = await WriteAsync(Codec.Set(sortKey, key, value, lifetime, original), expected, cancellationToken).ConfigureAwait(false);
+        var sortKey = Codec.EncodeSortKey(key);
+        var state = expected > Revision ? await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false) : Instance.State;
+        var originalRow = state.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
+        var revision = await WriteAsync(Codec.EncodeSet(sortKey, key, value, lifetime, originalRow), expected, cancellationToken).ConfigureAwait(false);
         return revision is null ? null : new Revision(revision.Value);
     }
 
@@ -159,7 +159,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// </returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public async ValueTask<bool> RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
-        await WriteAsync(Codec.Change(WriteKind.Remove, key), expected: null, cancellationToken).ConfigureAwait(false) > 0;
+        await WriteAsync(Codec.EncodeRemoveOrTouch(WriteKind.Remove, key), expected: null, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <inheritdoc cref="RemoveAsync"/>
     public ValueTask<bool> TryRemoveAsync(TKey key, CancellationToken cancellationToken = default) => RemoveAsync(key, cancellationToken);
@@ -173,7 +173,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public async ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default)
     {
-        await CommitAsync(TableWriter.ClearAll, _timeout, cancellationToken).ConfigureAwait(false);
+        await CommitAsync(TableWriter.ClearSentinel, _writeTimeout, cancellationToken).ConfigureAwait(false);
         return Revision;
     }
 
@@ -184,7 +184,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <returns>False if the comparison failed.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public async ValueTask<bool> CompareAndRemoveAsync(TKey key, Revision expected, CancellationToken cancellationToken = default) =>
-        await WriteAsync(Codec.Change(WriteKind.Remove, key), expected, cancellationToken).ConfigureAwait(false) is not null;
+        await WriteAsync(Codec.EncodeRemoveOrTouch(WriteKind.Remove, key), expected, cancellationToken).ConfigureAwait(false) is not null;
 
     /// <summary>Renews or replaces the lifetime of a row. The row keeps its value, and gets a new revision.</summary>
     /// <param name="key">The key.</param>
@@ -193,7 +193,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <returns>False if the row does not exist or has already expired.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public async ValueTask<bool> TouchAsync(TKey key, RowLifetime lifetime, CancellationToken cancellationToken = default) =>
-        await WriteAsync(Codec.Change(WriteKind.Touch, key, lifetime), expected: null, cancellationToken).ConfigureAwait(false) > 0;
+        await WriteAsync(Codec.EncodeRemoveOrTouch(WriteKind.Touch, key, lifetime), expected: null, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <summary>
     /// Watches the table. The feed delivers the latest change of each key after a checkpoint, in revision order, and then waits for more.
@@ -216,15 +216,15 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         // cause an unnecessary reset.
         await When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
         await Instance.Barrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken).ConfigureAwait(false);
-        await foreach (var (before, current) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var (previousState, currentState) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
-            var state = TableState.Of(current);
-            if (current == CollectionState.Unloaded)
+            var state = TableState.FromPublishedState(currentState);
+            if (currentState == CollectionState.Unloaded)
                 continue;
-            foreach (var (item, checkpoint) in state.ChangesAfter(after, before as TableState))
+            foreach (var (item, checkpoint) in state.GetChangesAfter(after, previousState as TableState))
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                yield return new(item is null ? null : new TableRow<TKey, TValue>(item, Codec.Values, isPrivate: true), checkpoint);
+                yield return new(item is null ? null : new TableRow<TKey, TValue>(item, Codec.ValueCodec, bypassesCache: true), checkpoint);
             }
 
             after = state.Checkpoint;
@@ -255,16 +255,16 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         return Instance.Gate is { IsOpen: false } gate ? gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken) : Submit();
 
         ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
-            TableCore.GrowthOf(proposal),
+            TableCore.EstimateGrowth(proposal),
             (Table: this, proposal, chain, timeout, discarded, cancellationToken),
             static call => call.Table._driver.Writer.SubmitAsync(call.proposal, call.chain, call.timeout, call.discarded, call.cancellationToken),
-            static call => TableCore.GrowthOf(call.proposal, call.Table.Instance.Published.Items));
+            static call => TableCore.EstimateGrowth(call.proposal, call.Table.Instance.PublishedState.Items));
     }
 
     private ValueTask<ulong?> WriteAsync(RowWrite write, Revision? expected, CancellationToken cancellationToken)
     {
-        var proposal = new Proposal(expected is { } revision ? [ReadCondition.OfKey(write.SortKey, revision.Value)] : [], [write]);
-        Codec.RequireCommand(proposal.CountBytes(), _maxBytes);
-        return CommitAsync(proposal, _timeout, cancellationToken);
+        var proposal = new Proposal(expected is { } revision ? [ReadCondition.FromKey(write.SortKey, revision.Value)] : [], [write]);
+        Codec.ValidateCommandSize(proposal.CountBytes(), _maxCommandBytes);
+        return CommitAsync(proposal, _writeTimeout, cancellationToken);
     }
 }

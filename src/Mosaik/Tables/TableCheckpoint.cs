@@ -14,34 +14,34 @@ public readonly record struct TableCheckpoint
     // An extended checkpoint packs ScanStart and RemainingCount into the high bits of the two revisions
     // (docs/protocol/tables.md#change-feed). Older Mosaik versions do not understand those bits, and reset the feed.
     private const int RevisionBits = 44, RemainingBits = 14, LowLagBits = 19;
-    private const ulong Extended = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;
-    private const ulong LowLag = (1 << LowLagBits) - 1, NoScan = (1 << 24) - 1;
+    private const ulong ExtendedFlag = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;
+    private const ulong LowLagMask = (1 << LowLagBits) - 1, NoScanLag = (1 << 24) - 1;
 
     // The revisions of a restored table need 53 bits. A wide checkpoint therefore keeps only the timestamp bits of the epoch id, and
     // spreads ScanStart and RemainingCount over the high bits of all three numbers.
     private const int WideRevisionBits = 53, SpareBits = 9, EpochTimeBits = 44;
-    private const ulong Wide = 1UL << 62, MaxWideRevision = (1UL << WideRevisionBits) - 1, Spare = (1 << SpareBits) - 1, EpochTime = (1UL << EpochTimeBits) - 1;
+    private const ulong WideFlag = 1UL << 62, MaxWideRevision = (1UL << WideRevisionBits) - 1, SpareMask = (1 << SpareBits) - 1, EpochTimeMask = (1UL << EpochTimeBits) - 1;
 
-    private readonly ulong _epoch, _observed, _delivered;
+    private readonly ulong _packedEpoch, _packedTableRevision, _packedDeliveredRevision;
 
-    internal TableCheckpoint(ulong epoch, ulong observed, ulong delivered, ulong scanStart = 0, int remaining = 0)
+    internal TableCheckpoint(ulong epoch, ulong tableRevision, ulong deliveredRevision, ulong scanStart = 0, int remainingCount = 0)
     {
-        (_epoch, _observed, _delivered) = (epoch, observed, delivered);
-        var isScanning = scanStart > delivered;
-        var lag = isScanning ? observed - scanStart : NoScan;
-        if (!(isScanning ? lag < NoScan : remaining > 0) || (ulong)remaining > MaxRemaining)
+        (_packedEpoch, _packedTableRevision, _packedDeliveredRevision) = (epoch, tableRevision, deliveredRevision);
+        var isScanning = scanStart > deliveredRevision;
+        var scanLag = isScanning ? tableRevision - scanStart : NoScanLag;
+        if (!(isScanning ? scanLag < NoScanLag : remainingCount > 0) || (ulong)remainingCount > MaxRemaining)
             return;
-        if (observed <= MaxRevision)
+        if (tableRevision <= MaxRevision)
         {
-            _observed |= Extended | ((lag & LowLag) << RevisionBits);
-            _delivered |= (((lag >> LowLagBits) << RemainingBits) | (uint)remaining) << RevisionBits;
+            _packedTableRevision |= ExtendedFlag | ((scanLag & LowLagMask) << RevisionBits);
+            _packedDeliveredRevision |= (((scanLag >> LowLagBits) << RemainingBits) | (uint)remainingCount) << RevisionBits;
         }
-        else if (observed <= MaxWideRevision)
+        else if (tableRevision <= MaxWideRevision)
         {
-            var progress = (lag << RemainingBits) | (uint)remaining;
-            _epoch = (epoch & EpochTime) | ((progress >> (2 * SpareBits)) << EpochTimeBits);
-            _observed |= Wide | (((progress >> SpareBits) & Spare) << WideRevisionBits);
-            _delivered |= (progress & Spare) << WideRevisionBits;
+            var progress = (scanLag << RemainingBits) | (uint)remainingCount;
+            _packedEpoch = (epoch & EpochTimeMask) | ((progress >> (2 * SpareBits)) << EpochTimeBits);
+            _packedTableRevision |= WideFlag | (((progress >> SpareBits) & SpareMask) << WideRevisionBits);
+            _packedDeliveredRevision |= (progress & SpareMask) << WideRevisionBits;
         }
     }
 
@@ -49,37 +49,37 @@ public readonly record struct TableCheckpoint
     /// <exception cref="FormatException">The assigned text is not a checkpoint.</exception>
     public string Token
     {
-        get => string.Create(CultureInfo.InvariantCulture, $"{_epoch:x}-{_observed:x}-{_delivered:x}");
+        get => string.Create(CultureInfo.InvariantCulture, $"{_packedEpoch:x}-{_packedTableRevision:x}-{_packedDeliveredRevision:x}");
         init => this = Parse(value);
     }
 
     /// <summary>The table's revision when the checkpoint was issued.</summary>
-    internal ulong Observed => IsExtended ? _observed & RevisionMask : _observed;
+    internal ulong TableRevision => HasPackedProgress ? _packedTableRevision & RevisionMask : _packedTableRevision;
 
     /// <summary>The revision up to which changes have been delivered to the reader.</summary>
-    internal ulong Delivered => IsExtended ? Math.Min(_delivered & RevisionMask, Observed) : _delivered;
+    internal ulong DeliveredRevision => HasPackedProgress ? Math.Min(_packedDeliveredRevision & RevisionMask, TableRevision) : _packedDeliveredRevision;
 
     /// <summary>
     /// If the reader is still receiving the full set of rows after a reset, the table's revision at that reset; otherwise, 0. The reader
     /// does not need removals from before this revision.
     /// </summary>
-    internal ulong ScanStart => IsExtended && Lag < Math.Min(NoScan, Observed) ? Observed - Lag : 0;
+    internal ulong ScanStart => HasPackedProgress && ScanLag < Math.Min(NoScanLag, TableRevision) ? TableRevision - ScanLag : 0;
 
     /// <summary>How many changes of the next revision have yet to be delivered. Zero means that the whole revision must be delivered.</summary>
-    internal int Remaining => IsExtended ? (int)((IsWide ? WideProgress : _delivered >> RevisionBits) & MaxRemaining) : 0;
+    internal int RemainingCount => HasPackedProgress ? (int)((IsWide ? WideProgress : _packedDeliveredRevision >> RevisionBits) & MaxRemaining) : 0;
 
-    private bool IsExtended => _observed >= Wide;
+    private bool HasPackedProgress => _packedTableRevision >= WideFlag;
 
-    private bool IsWide => _observed is >= Wide and < Extended;
+    private bool IsWide => _packedTableRevision is >= WideFlag and < ExtendedFlag;
 
     private ulong RevisionMask => IsWide ? MaxWideRevision : MaxRevision;
 
     private ulong WideProgress =>
-        ((_epoch >> EpochTimeBits) << (2 * SpareBits)) | (((_observed >> WideRevisionBits) & Spare) << SpareBits) | ((_delivered >> WideRevisionBits) & Spare);
+        ((_packedEpoch >> EpochTimeBits) << (2 * SpareBits)) | (((_packedTableRevision >> WideRevisionBits) & SpareMask) << SpareBits) | ((_packedDeliveredRevision >> WideRevisionBits) & SpareMask);
 
-    private ulong Lag => IsWide
+    private ulong ScanLag => IsWide
         ? WideProgress >> RemainingBits
-        : ((_observed >> RevisionBits) & LowLag) | ((_delivered >> (RevisionBits + RemainingBits)) << LowLagBits);
+        : ((_packedTableRevision >> RevisionBits) & LowLagMask) | ((_packedDeliveredRevision >> (RevisionBits + RemainingBits)) << LowLagBits);
 
     /// <summary>Parses a <see cref="Token"/>.</summary>
     /// <param name="token">The text.</param>
@@ -95,12 +95,12 @@ public readonly record struct TableCheckpoint
     public static bool TryParse([NotNullWhen(true)] string? token, out TableCheckpoint checkpoint)
     {
         checkpoint = default;
-        if (token?.Trim().Split('-', 4).Select(NumberOf).ToArray() is not [{ } epoch, { } observed, { } delivered] || delivered > observed)
+        if (token?.Trim().Split('-', 4).Select(ParseHex).ToArray() is not [{ } epoch, { } tableRevision, { } deliveredRevision] || deliveredRevision > tableRevision)
             return false;
-        checkpoint = new TableCheckpoint(epoch, observed, delivered);
+        checkpoint = new TableCheckpoint(epoch, tableRevision, deliveredRevision);
         return true;
 
-        static ulong? NumberOf(string text) => ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number) ? number : null;
+        static ulong? ParseHex(string text) => ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number) ? number : null;
     }
 
     /// <summary>Returns the <see cref="Token"/>.</summary>
@@ -108,5 +108,5 @@ public readonly record struct TableCheckpoint
     public override string ToString() => Token;
 
     /// <summary>Whether the checkpoint was issued in the epoch (leader term) with the given id.</summary>
-    internal bool IsFromEpoch(ulong id) => IsWide ? (id & EpochTime) == (_epoch & EpochTime) : id == _epoch;
+    internal bool IsFromEpoch(ulong id) => IsWide ? (id & EpochTimeMask) == (_packedEpoch & EpochTimeMask) : id == _packedEpoch;
 }

@@ -11,38 +11,38 @@ namespace Mosaik.Collections;
 public sealed class TableRow<TKey, TValue>
     where TKey : notnull
 {
-    private readonly ValueCodec<TValue> _values;
-    private readonly bool _isPrivate;
+    private readonly ValueCodec<TValue> _codec;
+    private readonly bool _bypassesCache;
 
     // The decoded key and value. Without these fields, reading a property twice would count as two reads in the node's cache of decoded
     // values, so a scan would mark every row as frequently used.
     private object? _key, _value;
 
     // A row that bypasses the node's shared cache decodes its own copy, so the caller may modify the value.
-    internal TableRow(TableItem item, ValueCodec<TValue> values, bool isPrivate)
+    internal TableRow(TableItem item, ValueCodec<TValue> codec, bool bypassesCache)
     {
-        (Item, _values, _isPrivate) = (item, values, isPrivate);
+        (Item, _codec, _bypassesCache) = (item, codec, bypassesCache);
         (item as PendingItem)?.OnExposed();
     }
 
     /// <summary>Gets the key.</summary>
     public TKey Key => _key is TKey key ? key
-        : Memoize(ref _key, _isPrivate ? ValueForm<TKey>.Instance.Decode(Item.Part(0)) : StoredItems.Key<TKey>(Item, 0, _values.Cache));
+        : Memoize(ref _key, _bypassesCache ? CanonicalCodec<TKey>.Instance.Decode(Item.GetPart(0)) : StoredItemReader.DecodeKey<TKey>(Item, 0, _codec.Cache));
 
     /// <summary>
     /// Gets the value. Rows from synchronous reads share the value object with other readers on this node. Modify it only if the row came
     /// from a transaction or from <c>GetAsync</c>.
     /// </summary>
     /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
-    public TValue Value => _value is TValue cached ? cached
-        : (_isPrivate ? _values.TryDecode(Item.Part(1), out var value) : StoredItems.TryGetValue(Item, 1, _values, out value)) ? Memoize(ref _value, value)
-        : throw _values.Undecodable(Item.Part(1), Key);
+    public TValue Value => _value is TValue cachedValue ? cachedValue
+        : (_bypassesCache ? _codec.TryDecode(Item.GetPart(1), out var value) : StoredItemReader.TryGetValue(Item, 1, _codec, out value)) ? Memoize(ref _value, value)
+        : throw _codec.CreateDecodingException(Item.GetPart(1), Key);
 
     /// <summary>
     /// Gets the revision of the row's last write, for compare-and-swap. Inside a transaction, it is 0 for a row that the transaction has
     /// written but not yet committed.
     /// </summary>
-    public Revision Revision => new(Item is PendingItem pending ? pending.ReadRevision() : Item.Revision);
+    public Revision Revision => new(Item is PendingItem pendingItem ? pendingItem.ReadRevision() : Item.Revision);
 
     /// <summary>Gets the time at which the row expires, or null if it has no time to live or is not committed yet.</summary>
     public DateTimeOffset? ExpiresAt => Item.ExpiresAt == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(Item.ExpiresAt);
@@ -62,10 +62,10 @@ public sealed class TableRow<TKey, TValue>
     public override string ToString() => $"[{Key}, {Value}]";
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static T Memoize<T>(ref object? slot, T decoded)
+    private static T Memoize<T>(ref object? slot, T decodedValue)
     {
         if (RuntimeHelpers.IsReferenceOrContainsReferences<T>())
-            slot = decoded;
-        return decoded;
+            slot = decodedValue;
+        return decodedValue;
     }
 }

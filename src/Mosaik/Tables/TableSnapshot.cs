@@ -14,16 +14,16 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     private readonly Tree<StoredItem> _rows;
     private readonly RowCodec<TKey, TValue> _codec;
     private readonly int _start;
-    private readonly bool _isPrivate;
+    private readonly bool _bypassesCache;
 
-    internal TableSnapshot(Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool isPrivate) =>
-        (_rows, (_start, Count), _codec, Checkpoint, _isPrivate) = (rows, range, codec, checkpoint, isPrivate);
+    internal TableSnapshot(Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool bypassesCache) =>
+        (_rows, (_start, Count), _codec, Checkpoint, _bypassesCache) = (rows, range, codec, checkpoint, bypassesCache);
 
     /// <summary>Gets the number of rows, without enumerating them.</summary>
     public int Count { get; }
 
     /// <summary>Gets the revision of the table.</summary>
-    public Revision Revision => new(Checkpoint.Observed);
+    public Revision Revision => new(Checkpoint.TableRevision);
 
     /// <summary>Gets a change feed checkpoint. Watching from this checkpoint delivers the changes made after the snapshot.</summary>
     public TableCheckpoint Checkpoint { get; }
@@ -33,31 +33,31 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     /// <returns>The row, or null if there is none.</returns>
     public TableRow<TKey, TValue>? Find(TKey key)
     {
-        var bound = _codec.BoundOf(key);
-        var position = _rows.PositionOf(RowProbe.Of(bound.SortKey), out var isFound);
-        var index = bound.SignedEnums.Length == 0 ? position : _rows.IndexOf(bound);
-        return isFound && index >= _start && index < _start + Count ? RowOf(_rows[position]) : null;
+        var bound = _codec.EncodeBound(key);
+        var position = _rows.FindPosition(RowProbe.FromSortKey(bound.SortKey), out var isFound);
+        var index = bound.SignedEnumOffsets.Length == 0 ? position : _rows.IndexOf(bound);
+        return isFound && index >= _start && index < _start + Count ? CreateRow(_rows[position]) : null;
     }
 
     /// <summary>Returns the rows in a range of keys.</summary>
     /// <param name="from">The first key, inclusive.</param>
     /// <param name="to">The end of the range, exclusive. The range is empty unless this key is greater than <paramref name="from"/>.</param>
     /// <returns>The rows, in key order.</returns>
-    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Slice(PositionOf(from), PositionOf(to));
+    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Slice(FindIndex(from), FindIndex(to));
 
     /// <summary>Returns the rows after a key, for example the last key of the previous page.</summary>
     /// <param name="key">The key, exclusive.</param>
     /// <returns>The rows, in key order.</returns>
     public TableSnapshot<TKey, TValue> After(TKey key)
     {
-        var bound = _codec.BoundOf(key);
+        var bound = _codec.EncodeBound(key);
         return Slice(_rows.IndexOf(bound with { SortKey = [.. bound.SortKey, 0] }), int.MaxValue);
     }
 
     /// <summary>Returns the rows before a key.</summary>
     /// <param name="key">The key, exclusive.</param>
     /// <returns>The rows, in key order.</returns>
-    public TableSnapshot<TKey, TValue> Before(TKey key) => Slice(0, PositionOf(key));
+    public TableSnapshot<TKey, TValue> Before(TKey key) => Slice(0, FindIndex(key));
 
     /// <summary>Returns the rows whose keys start with a prefix.</summary>
     /// <typeparam name="TPrefix">The type of the prefix.</typeparam>
@@ -69,36 +69,36 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     /// <exception cref="ArgumentException">The prefix's type does not match the key's leading fields.</exception>
     public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix)
     {
-        var (from, to) = _codec.Order.RangeOf(prefix);
+        var (from, to) = _codec.KeyEncoder.GetPrefixRange(prefix);
         return Slice(_rows.IndexOf(from), _rows.IndexOf(to));
     }
 
     /// <summary>Enumerates the rows from the last to the first, without buffering them.</summary>
     /// <returns>The rows, in descending key order.</returns>
-    public IEnumerable<TableRow<TKey, TValue>> Reverse() => Walk(_start + Count - 1, step: -1);
+    public IEnumerable<TableRow<TKey, TValue>> Reverse() => Enumerate(_start + Count - 1, step: -1);
 
     /// <inheritdoc/>
-    public IEnumerator<TableRow<TKey, TValue>> GetEnumerator() => Walk(_start, step: 1).GetEnumerator();
+    public IEnumerator<TableRow<TKey, TValue>> GetEnumerator() => Enumerate(_start, step: 1).GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private int PositionOf(TKey key) => _rows.IndexOf(_codec.BoundOf(key));
+    private int FindIndex(TKey key) => _rows.IndexOf(_codec.EncodeBound(key));
 
-    private TableRow<TKey, TValue> RowOf(StoredItem item) => new((TableItem)item, _codec.Values, _isPrivate);
+    private TableRow<TKey, TValue> CreateRow(StoredItem item) => new((TableItem)item, _codec.ValueCodec, _bypassesCache);
 
     private TableSnapshot<TKey, TValue> Slice(int start, int end)
     {
         start = Math.Clamp(start, _start, _start + Count);
-        return new(_rows, (start, Math.Clamp(end, start, _start + Count) - start), _codec, Checkpoint, _isPrivate);
+        return new(_rows, (start, Math.Clamp(end, start, _start + Count) - start), _codec, Checkpoint, _bypassesCache);
     }
 
-    private IEnumerable<TableRow<TKey, TValue>> Walk(int first, int step) => _codec.Order.HasSignedEnums
-        ? Enumerable.Range(0, Count).Select(i => RowOf(_rows.RowAt(first + (i * step), _codec.Order)))
-        : WalkAsStored(first, step);
+    private IEnumerable<TableRow<TKey, TValue>> Enumerate(int firstIndex, int step) => _codec.KeyEncoder.HasSignedEnums
+        ? Enumerable.Range(0, Count).Select(i => CreateRow(_rows.GetRowByIndex(firstIndex + (i * step), _codec.KeyEncoder)))
+        : EnumerateInStoredOrder(firstIndex, step);
 
-    private IEnumerable<TableRow<TKey, TValue>> WalkAsStored(int first, int step)
+    private IEnumerable<TableRow<TKey, TValue>> EnumerateInStoredOrder(int firstIndex, int step)
     {
-        foreach (var item in new TreeRange<StoredItem>(_rows, first, Count, step))
-            yield return RowOf(item);
+        foreach (var item in new TreeRange<StoredItem>(_rows, firstIndex, Count, step))
+            yield return CreateRow(item);
     }
 }

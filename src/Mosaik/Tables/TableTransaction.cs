@@ -17,30 +17,30 @@ public sealed class TableTransaction<TKey, TValue>
 {
     private readonly TableState _state;
     private readonly RowCodec<TKey, TValue> _codec;
-    private readonly int _maxBytes;
+    private readonly int _maxCommandBytes;
     private readonly TableOutboxStore _outbox;
     private readonly List<ReadCondition> _conditions = [];
     private readonly List<RowWrite> _writes = [];
 
     // The row that the transaction sees for each key that it has read or written.
-    private readonly Dictionary<byte[], TableItem?> _rowsByKey = new(KeyBytes.Comparer);
+    private readonly Dictionary<byte[], TableItem?> _rowsByKey = new(EncodedKeyComparer.Instance);
 
     // A copy-on-write view of the table with the transaction's writes applied. Only range reads create and update it.
     private RowIndex? _overlay;
-    private int _overlaid;
-    private long _rowsRead, _bytes;
+    private int _overlayWriteCount;
+    private long _readRowCount, _commandBytes;
     private bool _isClosed;
 
-    internal TableTransaction(TableState state, RowCodec<TKey, TValue> codec, int maxBytes, TableOutboxStore outbox) =>
-        (_state, _codec, _maxBytes, _outbox) = (state, codec, maxBytes, outbox);
+    internal TableTransaction(TableState state, RowCodec<TKey, TValue> codec, int maxCommandBytes, TableOutboxStore outbox) =>
+        (_state, _codec, _maxCommandBytes, _outbox) = (state, codec, maxCommandBytes, outbox);
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
-    public TableRow<TKey, TValue>? Find(TKey key) => Read(_codec.SortKeyOf(key)) is { } item ? new(item, _codec.Values, isPrivate: true) : null;
+    public TableRow<TKey, TValue>? Find(TKey key) => Read(_codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesCache: true) : null;
 
     /// <summary>Returns whether a key has a row.</summary>
     /// <param name="key">The key.</param>
     /// <returns>True if the row exists.</returns>
-    public bool ContainsKey(TKey key) => Read(_codec.SortKeyOf(key)) is not null;
+    public bool ContainsKey(TKey key) => Read(_codec.EncodeSortKey(key)) is not null;
 
     /// <summary>Reads the value of a key.</summary>
     /// <param name="key">The key.</param>
@@ -48,18 +48,18 @@ public sealed class TableTransaction<TKey, TValue>
     /// <returns>True if the row exists.</returns>
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
-        var item = Read(_codec.SortKeyOf(key));
-        value = item is null ? default : _codec.Values.Decode(item.Part(1), key);
+        var item = Read(_codec.EncodeSortKey(key));
+        value = item is null ? default : _codec.ValueCodec.Decode(item.GetPart(1), key);
         return item is not null;
     }
 
     /// <summary>Reads a range of keys. The transaction runs again if any row in the range is added, changed or removed before it commits.</summary>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Range"/>
-    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Read((_codec.BoundOf(from), _codec.BoundOf(to)));
+    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Read((_codec.EncodeBound(from), _codec.EncodeBound(to)));
 
     /// <summary>Reads the keys with a prefix. The transaction runs again if any such row is added, changed or removed before it commits.</summary>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.StartingWith"/>
-    public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix) => Read(_codec.Order.RangeOf(prefix));
+    public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix) => Read(_codec.KeyEncoder.GetPrefixRange(prefix));
 
     /// <summary>
     /// Adds or replaces a row. If the transaction has read the row, unknown fields that another version of the application has stored in
@@ -70,15 +70,15 @@ public sealed class TableTransaction<TKey, TValue>
     /// <param name="lifetime">When the row expires. By default it never does; <see cref="RowLifetime.Unchanged"/> keeps its time to live.</param>
     public void Set(TKey key, TValue value, RowLifetime lifetime = default)
     {
-        var sortKey = _codec.SortKeyOf(key);
-        if (!_rowsByKey.TryGetValue(sortKey, out var original) && _overlay is not null && _conditions.Exists(read => read.Covers(sortKey)))
-            original = _state.Items.Find(sortKey);
-        Write(_codec.Set(sortKey, key, value, lifetime, original));
+        var sortKey = _codec.EncodeSortKey(key);
+        if (!_rowsByKey.TryGetValue(sortKey, out var originalRow) && _overlay is not null && _conditions.Exists(read => read.Covers(sortKey)))
+            originalRow = _state.Items.Find(sortKey);
+        AddWrite(_codec.EncodeSet(sortKey, key, value, lifetime, originalRow));
     }
 
     /// <summary>Removes a row if it exists.</summary>
     /// <param name="key">The key.</param>
-    public void Remove(TKey key) => Write(_codec.Change(WriteKind.Remove, key));
+    public void Remove(TKey key) => AddWrite(_codec.EncodeRemoveOrTouch(WriteKind.Remove, key));
 
     /// <summary>
     /// Enqueues a job exactly once if the transaction commits, and never otherwise (a transactional outbox). The job reaches the queue
@@ -92,16 +92,16 @@ public sealed class TableTransaction<TKey, TValue>
     public void Enqueue<T>(WorkQueue<T> queue, T value, JobOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(queue);
-        Write(_outbox.CreateWrite(queue, value, options));
+        AddWrite(_outbox.CreateWrite(queue, value, options));
     }
 
     /// <summary>
     /// Finishes the attempt and returns its proposal. If the function has thrown, the writes are dropped, and only the reads are validated.
     /// </summary>
-    internal Proposal Close(uint conflicts, bool hasFailed)
+    internal Proposal Close(uint conflictCount, bool hasFailed)
     {
         _isClosed = true;
-        return new Proposal([.. _conditions], hasFailed ? [] : [.. _writes], conflicts);
+        return new Proposal([.. _conditions], hasFailed ? [] : [.. _writes], conflictCount);
     }
 
     private TableItem? Read(byte[] sortKey)
@@ -110,55 +110,55 @@ public sealed class TableTransaction<TKey, TValue>
         if (_rowsByKey.TryGetValue(sortKey, out var item))
             return item;
         item = _state.Items.Find(sortKey);
-        AddCondition(ReadCondition.OfKey(sortKey, item?.Revision ?? 0));
+        AddCondition(ReadCondition.FromKey(sortKey, item?.Revision ?? 0));
         return _rowsByKey[sortKey] = item;
     }
 
     private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range)
     {
         ThrowIfClosed();
-        foreach (var (from, to) in SignedEnumOrder.StoredRanges(range.From, range.To))
+        foreach (var (from, to) in SignedEnumOrder.GetStoredRanges(range.From, range.To))
         {
             var condition = new ReadCondition(from, to, 0, _state.Revision);
-            AddCondition(condition with { Count = (uint)_state.Items.Locate(condition).Count });
+            AddCondition(condition with { Count = (uint)_state.Items.LocateRange(condition).Count });
         }
 
         if (_overlay is null)
-            (_overlay = RowIndex.ByKey()).Tree.Reset(_state.Items);
-        for (; _overlaid < _writes.Count; _overlaid++)
+            (_overlay = RowIndex.CreateKeyIndex()).Tree.Reset(_state.Items);
+        for (; _overlayWriteCount < _writes.Count; _overlayWriteCount++)
         {
-            if (_writes[_overlaid].Kind == WriteKind.Enqueue)
+            if (_writes[_overlayWriteCount].Kind == WriteKind.Enqueue)
                 continue;
-            var sortKey = _writes[_overlaid].SortKey;
-            if (_rowsByKey[sortKey] is { } written)
-                _overlay.Put(written);
-            else if (_overlay.Find(sortKey) is { } removed)
-                _overlay.Remove(removed);
+            var sortKey = _writes[_overlayWriteCount].SortKey;
+            if (_rowsByKey[sortKey] is { } writtenRow)
+                _overlay.Put(writtenRow);
+            else if (_overlay.Find(sortKey) is { } removedRow)
+                _overlay.Remove(removedRow);
         }
 
         var rows = _overlay.Tree.Freeze();
         var start = rows.IndexOf(range.From);
-        return new TableSnapshot<TKey, TValue>(rows, (start, Math.Max(0, rows.IndexOf(range.To) - start)), _codec, _state.Checkpoint, isPrivate: true);
+        return new TableSnapshot<TKey, TValue>(rows, (start, Math.Max(0, rows.IndexOf(range.To) - start)), _codec, _state.Checkpoint, bypassesCache: true);
     }
 
     private void AddCondition(ReadCondition condition)
     {
-        var (rows, bytes) = (_rowsRead + Math.Max(1, condition.Count), _bytes + condition.CountBytes());
-        _codec.Require(rows, TableLimits.TransactionRows, "rows read in a transaction", "Read a smaller range, or read a snapshot outside the transaction");
-        _codec.RequireCommand(bytes, _maxBytes);
-        (_rowsRead, _bytes) = (rows, bytes);
+        var (rows, bytes) = (_readRowCount + Math.Max(1, condition.Count), _commandBytes + condition.CountBytes());
+        _codec.ValidateLimit(rows, TableLimits.MaxTransactionRows, "rows read in a transaction", "Read a smaller range, or read a snapshot outside the transaction");
+        _codec.ValidateCommandSize(bytes, _maxCommandBytes);
+        (_readRowCount, _commandBytes) = (rows, bytes);
         _conditions.Add(condition);
     }
 
-    private void Write(RowWrite write)
+    private void AddWrite(RowWrite write)
     {
         ThrowIfClosed();
-        _codec.Require(_writes.Count + 1, TableLimits.TransactionRows, "writes in a transaction", "Use several transactions");
-        _codec.RequireCommand(_bytes + write.CountBytes(), _maxBytes);
-        _bytes += write.CountBytes();
+        _codec.ValidateLimit(_writes.Count + 1, TableLimits.MaxTransactionRows, "writes in a transaction", "Use several transactions");
+        _codec.ValidateCommandSize(_commandBytes + write.CountBytes(), _maxCommandBytes);
+        _commandBytes += write.CountBytes();
         _writes.Add(write);
         if (write.Kind != WriteKind.Enqueue)
-            _rowsByKey[write.SortKey] = write.Kind == WriteKind.Set ? TableItem.Of(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
+            _rowsByKey[write.SortKey] = write.Kind == WriteKind.Set ? TableItem.Create(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
     }
 
     private void ThrowIfClosed()

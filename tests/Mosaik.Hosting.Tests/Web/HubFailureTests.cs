@@ -17,7 +17,7 @@ public sealed class HubFailureTests
         var clients = await Task.WhenAll(servers.Select(static server => ChatClient.ConnectAsync(server.Url)));
         try
         {
-            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf(clients[2].Id).Contains((servers[2].NodeId, true)));
+            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.GetCandidateServers(clients[2].Id).Contains((servers[2].NodeId, true)));
             servers[2].Socket!.IsCut = true;
             var joining = servers[0].Hub.Groups.AddToGroupAsync(clients[2].Id, "late");
             var cut = Task.Delay(TimeSpan.FromSeconds(12));
@@ -80,11 +80,11 @@ public sealed class HubFailureTests
         try
         {
             await using var client = await ChatClient.ConnectAsync(servers[2].Url);
-            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf(client.Id).Contains((servers[2].NodeId, true)));
-            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf("gone").Count == 0); // it holds leases
+            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.GetCandidateServers(client.Id).Contains((servers[2].NodeId, true)));
+            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.GetCandidateServers("gone").Count == 0); // it holds leases
             using var listener = CountUnconfirmed(servers[0], out var unconfirmed);
             servers[2].Socket!.IsCut = true;
-            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf("gone\nforged").Contains((servers[2].NodeId, false)));
+            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.GetCandidateServers("gone\nforged").Contains((servers[2].NodeId, false)));
             await servers[0].Hub.Groups.RemoveFromGroupAsync("gone\nforged", "room");
             await servers[0].Log.UntilAsync("no reachable server has the connection 'gone\\u000Aforged'");
             await Assert.ThrowsAsync<TimeoutException>(() => servers[0].Hub.Groups.RemoveFromGroupAsync(client.Id, "room"));
@@ -108,7 +108,7 @@ public sealed class HubFailureTests
         var never = new TaskCompletionSource<int>();
         client.Connection.On("wait", () => never.Task);
         var result = asker.Hub.Clients.Client(client.Id).InvokeAsync<int>("wait", default);
-        await BusyMachine.UntilAsync(() => asker.Manager.Backplane.Requests.OwnersOfPendingResults().Count == 1);
+        await BusyMachine.UntilAsync(() => asker.Manager.Backplane.Requests.GetPendingResultOwners().Count == 1);
 
         owner.Socket!.IsCut = true;
         var error = await Assert.ThrowsAsync<IOException>(() => result.WaitAsync(BusyMachine.Timeout));

@@ -20,7 +20,7 @@ public sealed class LimitRuleTests
             {
                 var (passed, permits) = (random.Next(4) == 0 ? random.Next(30) : 0, random.Next(limit.Permits + 1));
                 (now, level) = (now + passed, Math.Min(level + ((long)passed * limit.Parts), limit.Permits * limit.Period));
-                Assert.Equal(level / limit.Period, limit.AvailablePermits(bucket, now));
+                Assert.Equal(level / limit.Period, limit.GetAvailablePermits(bucket, now));
                 var decision = AssertExact(limit, bucket, permits, now);
                 Assert.Equal(level >= Math.Max(permits, 1) * limit.Period, decision.Wait == 0);
                 (bucket, level) = (decision.Bucket, level - (decision.Wait == 0 ? permits * limit.Period : 0));
@@ -43,7 +43,7 @@ public sealed class LimitRuleTests
                 taken.RemoveAll(t => t.BackAt <= now);
                 origin = taken.Count == 0 ? now : origin;
                 var (permits, left) = (random.Next(Math.Min(limit.Permits, 4) + 1), limit.Permits - taken.Sum(static t => t.Count));
-                Assert.Equal(left, limit.AvailablePermits(bucket, now));
+                Assert.Equal(left, limit.GetAvailablePermits(bucket, now));
                 var decision = AssertExact(limit, bucket, permits, now);
                 Assert.Equal(left >= Math.Max(permits, 1), decision.Wait == 0);
                 if (decision.Wait == 0 && permits > 0)
@@ -59,9 +59,9 @@ public sealed class LimitRuleTests
     public void The_greatest_numbers_do_not_overflow(int tokensPerPeriod)
     {
         var limit = new Limit(LimitKind.TokenBucket, int.MaxValue, Limit.MaxPeriod, tokensPerPeriod);
-        var all = limit.Take(default, int.MaxValue, DateTimeOffset.MaxValue.UtcTicks);
+        var all = limit.Acquire(default, int.MaxValue, DateTimeOffset.MaxValue.UtcTicks);
         Assert.Equal(0, all.Wait);
-        Assert.True(limit.Take(all.Bucket, int.MaxValue, all.Time).Wait > 0);
+        Assert.True(limit.Acquire(all.Bucket, int.MaxValue, all.Time).Wait > 0);
     }
 
     [Fact]
@@ -104,11 +104,11 @@ public sealed class LimitRuleTests
 
     private static Decision AssertExact(Limit limit, Bucket bucket, int permits, long now)
     {
-        var decision = limit.Take(bucket, permits, now);
+        var decision = limit.Acquire(bucket, permits, now);
         if (decision.Wait > 0)
         {
-            Assert.Equal(0, limit.Take(bucket, permits, now + decision.Wait).Wait);
-            Assert.Equal(1, limit.Take(bucket, permits, now + decision.Wait - 1).Wait);
+            Assert.Equal(0, limit.Acquire(bucket, permits, now + decision.Wait).Wait);
+            Assert.Equal(1, limit.Acquire(bucket, permits, now + decision.Wait - 1).Wait);
         }
 
         return decision;

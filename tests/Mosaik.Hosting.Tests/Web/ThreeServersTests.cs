@@ -74,10 +74,10 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
         var client = await ConnectAsync(1, "carl");
         await Servers[0].Hub.Groups.AddToGroupAsync(client.Id, "green");
         var known = Servers[1].Manager.Clients.Find(client.Id)!;
-        Assert.True(Servers[1].Manager.Clients.Has("green") && Servers[1].Manager.Clients.Has("carl"));
+        Assert.True(Servers[1].Manager.Clients.HasGroupOrUser("green") && Servers[1].Manager.Clients.HasGroupOrUser("carl"));
         await Servers[1].Manager.OnDisconnectedAsync(known.Connection);
         await Servers[0].Hub.Groups.AddToGroupAsync(client.Id, "green");
-        Assert.False(Servers[1].Manager.Clients.Has("green") || Servers[1].Manager.Clients.Has("carl"));
+        Assert.False(Servers[1].Manager.Clients.HasGroupOrUser("green") || Servers[1].Manager.Clients.HasGroupOrUser("carl"));
     }
 
     [Theory]

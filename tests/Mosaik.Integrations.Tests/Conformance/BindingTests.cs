@@ -56,9 +56,9 @@ public sealed class BindingTests
             new() { Args = [.. sections.SelectMany(static _ => Settings.Append("ProviderType=Mosaik"), static (section, setting) => $"Orleans:{section}:{setting}")] });
         builder.UseOrleans();
         using var services = builder.Services.BuildServiceProvider();
-        Check(services.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value.Shared);
-        Check(services.GetRequiredService<IOptions<MosaikTableOptions>>().Value.Shared);
-        Check(services.GetRequiredService<IOptionsMonitor<MosaikStorageOptions>>().Get("Default").Shared);
+        Check(services.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value.BaseReplicationOptions);
+        Check(services.GetRequiredService<IOptions<MosaikTableOptions>>().Value.BaseReplicationOptions);
+        Check(services.GetRequiredService<IOptionsMonitor<MosaikStorageOptions>>().Get("Default").BaseReplicationOptions);
     }
 
     [Theory, InlineData("Role=Leader", "must be Voter or Learner"), InlineData("Stored=true", "contradicts Stored"), InlineData("Size=3", "is not a known setting")]

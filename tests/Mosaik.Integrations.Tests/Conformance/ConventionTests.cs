@@ -77,7 +77,7 @@ public sealed class ConventionTests : IDisposable
         var once = (Once<int>)younger.Handle.Owner;
         await once.WriteAsync(2);
         older = await cluster.StartAsync(restartOf: older);
-        await cluster.UntilAsync(() => once.Shared.BlockingSuspension is not null && older.Status.Core.Conflict is not null);
+        await cluster.UntilAsync(() => once.SharedInstance.BlockingSuspension is not null && older.Status.Core.Conflict is not null);
         var value = once.WaitForValueAsync();
         Assert.Null(await older.Group.KeepHistoryAsync([Assert.NotNull(younger.Status.Core.History?.Id)]));
         Assert.Equal(1, await value);

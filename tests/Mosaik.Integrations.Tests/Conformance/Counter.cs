@@ -8,7 +8,7 @@ namespace Mosaik.Integrations.Tests.Conformance;
 /// <summary>The example of docs/internals/architecture.md#adding-a-data-type. It passes the suite although no line of the library knows it.</summary>
 internal sealed class Counter(ServiceRegistry services, Counter.Instance instance) : IAsyncDisposable
 {
-    private static readonly DataType Type = new("counter", "value") { Title = nameof(Counter), PartitionHazard = "count separately" };
+    private static readonly DataType Type = new("counter", "value") { DisplayName = nameof(Counter), PartitionHazard = "count separately" };
 
     private int _isDisposed;
 
@@ -34,7 +34,7 @@ internal sealed class Counter(ServiceRegistry services, Counter.Instance instanc
 
         public Group<long, Unit, long> Group { get; }
 
-        public UniqueId Signature => Type.SignatureOf(StoreId, Definition.WireNames);
+        public UniqueId Signature => Type.ComputeSignature(StoreId, Definition.WireNames);
 
         public IStateSync StateSync => Type.Sync;
 

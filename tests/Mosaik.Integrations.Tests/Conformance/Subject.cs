@@ -88,7 +88,7 @@ internal sealed record Subject(Func<Network, ReplicationOptions, Handle> Open, p
     private static Handle OpenRateLimits(Network node, ReplicationOptions options)
     {
         var group = node.Groups.Join(
-            BucketTable.Key, static () => new BucketTable(), BucketTable.OptionsOf(new() { Safety = node.Groups.DefaultSafety }, _ => new GroupOptions(options) { IsHosted = true }));
+            BucketTable.Key, static () => new BucketTable(), BucketTable.GetGroupOptions(new() { Safety = node.Groups.DefaultSafety }, _ => new GroupOptions(options) { IsHosted = true }));
         return new(
             group, async () => await group.ExecuteAsync(new Take(default, new Limit(LimitKind.Window, 1, TimeSpan.TicksPerDay, 1), 1)),
             async () => (await group.QueryAsync(default, Consistency.Strong)).Result == 1);

@@ -10,7 +10,7 @@ public sealed class LoadedTableTests
     {
         var (holder, lease) = (new LockSessionCore(1, TimeSpan.FromSeconds(10)), TimeSpan.FromSeconds(10));
         var (own, others) = (new LockTableCore(holder), new LockTableCore(new LockSessionCore(2, lease)));
-        var claim = holder.Open("a", waits: true, this);
+        var claim = holder.Open("a", canWait: true, this);
         var command = Assert.Single(holder.TakeCommands());
         own.Apply(command, microseconds: 100);
         holder.Advance();

@@ -32,7 +32,7 @@ public sealed class LockCoreTests
     [Fact]
     public void A_request_that_comes_after_its_release_is_released_again()
     {
-        var claim = _session.Open("job", waits: true, this);
+        var claim = _session.Open("job", canWait: true, this);
         var late = Assert.Single(_session.TakeCommands());
         _session.Close(claim);
         Send();
@@ -45,7 +45,7 @@ public sealed class LockCoreTests
     [Fact]
     public void A_stalled_holder_loses_its_lock_despite_a_renewal_and_blocks_others_until_it_releases()
     {
-        var claim = _session.Open("job", waits: true, this);
+        var claim = _session.Open("job", canWait: true, this);
         Assert.Equal([ClaimEvent.Held], Send());
         _session.Now = Lease * 0.8;
         Assert.Equal([ClaimEvent.Lost], Send());
@@ -58,7 +58,7 @@ public sealed class LockCoreTests
     [Fact]
     public void A_grant_on_an_old_lease_is_reported_only_after_a_renewal()
     {
-        _session.Open("job", waits: true, this);
+        _session.Open("job", canWait: true, this);
         var commands = _session.TakeCommands();
         _session.Now = Lease * 0.7;
         Assert.Empty(Apply(commands));
@@ -68,9 +68,9 @@ public sealed class LockCoreTests
     [Fact]
     public void Loading_a_snapshot_reports_lost_and_granted_locks_and_keeps_the_queue_order()
     {
-        var lost = _session.Open("lost", waits: true, this);
+        var lost = _session.Open("lost", canWait: true, this);
         Send();
-        var granted = _session.Open("granted", waits: true, this);
+        var granted = _session.Open("granted", canWait: true, this);
         var ahead = new LockTableCore(new LockSessionCore(Other, Lease));
         ahead.Apply(Assert.Single(_session.TakeCommands()), 500);
         ahead.Apply(new(LockVerb.Acquire, 9, default, Lease, 1, "granted"), 0);
@@ -81,14 +81,14 @@ public sealed class LockCoreTests
         Assert.Equal(501, granted.FencingToken);
         _session.Close(granted);
         Send();
-        Assert.Equal((502, 0), (_table.RequestsOf(9).Single().Token, _table.RequestsOf(8).Single().Token));
+        Assert.Equal((502, 0), (_table.GetRequests(9).Single().Token, _table.GetRequests(8).Single().Token));
     }
 
     [Fact]
     public void A_full_table_rejects_further_locks()
     {
         for (var i = 0; i < 4; i++)
-            _session.Open($"{i}", waits: true, this);
+            _session.Open($"{i}", canWait: true, this);
         Assert.Equal([ClaimEvent.TableFull, ClaimEvent.Held, ClaimEvent.Held, ClaimEvent.Held], Send());
     }
 

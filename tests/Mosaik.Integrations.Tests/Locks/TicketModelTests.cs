@@ -10,8 +10,8 @@ public sealed class TicketModelTests
 
     private static readonly TimeSpan Lease = TimeSpan.FromSeconds(10);
 
-    private static readonly Ticket[] Tickets =
-        [Ticket.For(TicketKind.Permit, "a", Permits), Ticket.For(TicketKind.Read, "a"), Ticket.For(TicketKind.Write, "a")];
+    private static readonly AccessRequest[] Tickets =
+        [AccessRequest.Create(AccessKind.Permit, "a", Permits), AccessRequest.Create(AccessKind.Read, "a"), AccessRequest.Create(AccessKind.Write, "a")];
 
     [Fact]
     public void The_limits_hold_at_every_step_and_every_waiter_is_admitted_in_the_end()
@@ -29,7 +29,7 @@ public sealed class TicketModelTests
                 switch (random.Next(10))
                 {
                     case 0 or 1:
-                        node.Claims.Add(node.Session.Open("", waits: random.Next(3) > 0, node, Tickets[random.Next(Tickets.Length)]));
+                        node.Claims.Add(node.Session.Open("", canWait: random.Next(3) > 0, node, Tickets[random.Next(Tickets.Length)]));
                         break;
                     case 2 or 3 when node.Claims.Count > 0:
                         node.Session.Close(node.Claims[random.Next(node.Claims.Count)]);
@@ -75,7 +75,7 @@ public sealed class TicketModelTests
                     node.Claims.RemoveAll(static claim => claim.Phase == ClaimPhase.Removed);
                 }
 
-                var held = Array.ConvertAll(Tickets, ticket => nodes.Sum(node => node.Claims.Count(c => c.Phase == ClaimPhase.Held && c.Ticket == ticket)));
+                var held = Array.ConvertAll(Tickets, ticket => nodes.Sum(node => node.Claims.Count(c => c.Phase == ClaimPhase.Held && c.AccessRequest == ticket)));
                 Assert.True(held is [<= Permits, _, 0] or [<= Permits, 0, 1], $"seed {seed}: permits, readers and writers are {string.Join(", ", held)}");
                 (fullest, mostReaders) = (Math.Max(fullest, held[0]), Math.Max(mostReaders, held[1]));
             }
@@ -89,10 +89,10 @@ public sealed class TicketModelTests
     [Fact]
     public void A_ticket_is_an_ordinary_lock_with_a_reserved_name()
     {
-        var name = Tickets[2].NameOf(1, 2);
+        var name = Tickets[2].GetLockName(1, 2);
         Assert.Equal($"\U0001F3ABw{Primitives.UniqueId.Hash("l\0a\0"u8).ToString(null, null)}00000000000000012", name);
-        Assert.Equal(Tickets[2], Ticket.Parse(name));
-        Assert.Null(Ticket.Parse(name[2..]));
+        Assert.Equal(Tickets[2], AccessRequest.Parse(name));
+        Assert.Null(AccessRequest.Parse(name[2..]));
     }
 
     private sealed class Node

@@ -198,7 +198,7 @@ public sealed class SqlOutboxTests : IDisposable
     }
 
     private IEnumerable<string> GetFindings() =>
-        _node.Local.Findings.Read().Where(static finding => finding.Code == "outbox-stuck").Select(static finding => $"{finding.Summary} {finding.Cause}");
+        _node.Local.Findings.GetFindings().Where(static finding => finding.Code == "outbox-stuck").Select(static finding => $"{finding.Summary} {finding.Cause}");
 
     private string GetPath(string database) => Path.Combine(_folder.FullName, database);
 

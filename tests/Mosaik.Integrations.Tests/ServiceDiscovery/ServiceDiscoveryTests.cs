@@ -98,7 +98,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
     public void A_server_is_called_where_its_node_is_reached(string announced, bool isHere, string? called)
     {
         var place = new ServerLocation([IPAddress.Parse("fd00::5"), IPAddress.Parse("10.0.0.5")], isHere);
-        Assert.Equal(called, ServiceOffer.Read($"stock {announced}").Single().Urls.Select(place.Resolve).SingleOrDefault()?.ToString());
+        Assert.Equal(called, ServiceOffer.Parse($"stock {announced}").Single().Urls.Select(place.Resolve).SingleOrDefault()?.ToString());
     }
 
     [Fact]

@@ -20,7 +20,7 @@ public sealed class CongestionTests
     /// <summary>Fills the window, then acknowledges all of it one round trip later, with one ACK frame per two packets.</summary>
     internal static TimeSpan Round(CongestionController c, TimeSpan now, RttEstimator rtt)
     {
-        var packets = (int)(c.Available / c.MaxDatagramSize);
+        var packets = (int)(c.AvailableBytes / c.MaxDatagramSize);
         for (var i = 0; i < packets; i++)
             c.OnPacketSent(now, c.MaxDatagramSize);
         var later = now + rtt.Smoothed;
@@ -29,7 +29,7 @@ public sealed class CongestionTests
             var n = Math.Min(2, packets - i);
             for (var k = 0; k < n; k++)
                 c.OnPacketRemoved(c.MaxDatagramSize);
-            if (c.MayGrow(now))
+            if (c.IsSentAfterReduction(now))
                 c.OnAcknowledged(later, now, (long)n * c.MaxDatagramSize, rtt.Smoothed);
         }
         return later;
@@ -80,8 +80,8 @@ public sealed class CongestionTests
         Assert.False(c.IsSlowStart);
         Assert.False(c.OnLost(lossAt + TimeSpan.FromMilliseconds(10), lossAt, 1200));
         Assert.Equal(expected, c.Window);
-        Assert.False(c.MayGrow(lossAt));
-        Assert.True(c.MayGrow(lossAt + TimeSpan.FromTicks(1)));
+        Assert.False(c.IsSentAfterReduction(lossAt));
+        Assert.True(c.IsSentAfterReduction(lossAt + TimeSpan.FromTicks(1)));
         Assert.True(c.OnLost(lossAt + TimeSpan.FromMilliseconds(200), lossAt + TimeSpan.FromMilliseconds(100), 1200));
         Assert.Equal(2ul, c.CongestionEvents);
     }
@@ -109,7 +109,7 @@ public sealed class CongestionTests
         c.OnPersistentCongestion();
         Assert.Equal(2400, c.Window);
         Assert.True(c.IsSlowStart);
-        Assert.True(c.MayGrow(T0));                     // recovery is over
+        Assert.True(c.IsSentAfterReduction(T0));                     // recovery is over
         var now = Round(c, T0 + TimeSpan.FromSeconds(1), Rtt(100));
         Assert.Equal(4800, c.Window);
         Round(c, now, Rtt(100));

@@ -8,7 +8,7 @@ public sealed class EcnMarkingTests
     public void Ten_packets_are_marked_until_the_peer_has_counted_one()
     {
         var marking = new EcnMarking();
-        for (var i = 0; i < EcnMarking.TestPackets; i++)
+        for (var i = 0; i < EcnMarking.TestPacketCount; i++)
         {
             Assert.True(marking.ShouldMark);
             marking.OnSent();
@@ -55,7 +55,7 @@ public sealed class EcnMarkingTests
     {
         var marking = new EcnMarking();
         marking.OnAcknowledged(1, true, 1, default, (1, 0, 0));
-        for (var round = 1; round < EcnMarking.LostRounds; round++)
+        for (var round = 1; round < EcnMarking.MaxLossRounds; round++)
         {
             for (var i = 0; i < 100; i++)
                 marking.OnLost(At(10 * round), At((10 * round) - 5));
@@ -64,7 +64,7 @@ public sealed class EcnMarkingTests
         marking.OnAcknowledged(1, true, 300, (1, 0, 0), (2, 0, 0));
         marking.OnLost(At(100), At(95));
         Assert.True(marking.ShouldMark);
-        for (var round = 11; round < 10 + EcnMarking.LostRounds; round++)
+        for (var round = 11; round < 10 + EcnMarking.MaxLossRounds; round++)
             marking.OnLost(At(10 * round), At((10 * round) - 5));
         Assert.True(marking.HasFailed);
     }

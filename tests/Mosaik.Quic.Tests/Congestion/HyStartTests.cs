@@ -17,11 +17,11 @@ public sealed class HyStartTests
     {
         var start = new HyStart();
         Round(start, before);
-        Round(start, after, HyStart.MinSamples - 1);
+        Round(start, after, HyStart.MinSamplesPerRound - 1);
         Assert.False(start.IsConservative);
         start.OnSample(Ms(after + 100));
         Assert.Equal(isConservative, start.IsConservative);
-        Assert.Equal(isConservative ? 300 : 1200, start.GrowthFor(1200));
+        Assert.Equal(isConservative ? 300 : 1200, start.GetWindowIncrease(1200));
         Assert.False(start.IsComplete);
     }
 
@@ -45,7 +45,7 @@ public sealed class HyStartTests
         Assert.True(start.IsComplete);
     }
 
-    private static void Round(HyStart start, double ms, int samples = HyStart.MinSamples)
+    private static void Round(HyStart start, double ms, int samples = HyStart.MinSamplesPerRound)
     {
         start.OnRound();
         for (var i = 0; i < samples; i++)

@@ -15,7 +15,7 @@ public sealed class AddressDiscoveryTests
     {
         using var certificate = NewCertificate(kind);
         // The certificate chain exceeds the anti-amplification limit for an unvalidated address.
-        var (world, client, server, asking) = StartDiscovery(CertifiedKey.From(certificate, Enumerable.Repeat(certificate, 12)));
+        var (world, client, server, asking) = StartDiscovery(CertifiedKey.FromCertificate(certificate, Enumerable.Repeat(certificate, 12)));
         world.RunUntil(() => asking.Core.ObservedAddress is not null);
         Assert.Equal(client.Address, asking.Core.ObservedAddress);
         Assert.Equal(Enumerable.Repeat(certificate.RawData, 13), asking.Core.PeerCertificates);
@@ -29,7 +29,7 @@ public sealed class AddressDiscoveryTests
     public void A_lost_report_is_retransmitted()
     {
         using var certificate = NewCertificate("P-256");
-        var (world, client, server, asking) = StartDiscovery(CertifiedKey.From(certificate, []));
+        var (world, client, server, asking) = StartDiscovery(CertifiedKey.FromCertificate(certificate, []));
         var lost = 0;
         world.Filter = datagram => !datagram.From.Equals(server.Address) || !server.Core.Connections.Any(static c => c.IsOpen) || ++lost > 2;
         world.RunUntil(() => lost > 2);
@@ -42,7 +42,7 @@ public sealed class AddressDiscoveryTests
     {
         using var own = NewCertificate("P-256");
         using var other = NewCertificate("P-256");
-        var key = CertifiedKey.From(own, [])!;
+        var key = CertifiedKey.FromCertificate(own, [])!;
         var shown = key.Chain[0];
         other.PublicKey.EncodedKeyValue.RawData.CopyTo(shown.AsSpan(shown.AsSpan().IndexOf(own.PublicKey.EncodedKeyValue.RawData)));
         var (world, _, _, asking) = StartDiscovery(key);
@@ -55,7 +55,7 @@ public sealed class AddressDiscoveryTests
     public void Mutated_certificates_neither_throw_nor_verify_a_wrong_message()
     {
         using var certificate = NewCertificate("P-256");
-        var key = CertifiedKey.From(certificate, [])!;
+        var key = CertifiedKey.FromCertificate(certificate, [])!;
         var signature = key.Sign("text"u8);
         Assert.True(CertifiedKey.Verify(certificate.RawData, key.Scheme, "text"u8, signature));
         for (var at = 0; at < certificate.RawData.Length; at++)
@@ -74,7 +74,7 @@ public sealed class AddressDiscoveryTests
         Assert.DoesNotContain(node.Peers, static peer => peer.Connected);
 
         using var certificate = NewCertificate("P-256");
-        (world, var client, var relay, _) = StartDiscovery(CertifiedKey.From(certificate, []));
+        (world, var client, var relay, _) = StartDiscovery(CertifiedKey.FromCertificate(certificate, []));
         var dialling = client.Connect(relay);
         world.RunUntil(() => dialling.Closed);
         Assert.False(dialling.Connected);
@@ -94,7 +94,7 @@ public sealed class AddressDiscoveryTests
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
-        var server = world.Add("10.0.0.2:7842", configureConnections: settings => key is null ? settings : settings with { Certificate = () => key });
+        var server = world.Add("10.0.0.2:7842", configureConnections: settings => key is null ? settings : settings with { CertificateProvider = () => key });
         var core = client.Core.Connect(world.Now, new PathAddress(server.Address), default, "relay.test", [Node.Alpn])!;
         var asking = new Peer(world, core);
         core.Listener = asking;

@@ -28,15 +28,15 @@ public sealed class CloseTests
         var id = client.Open();
         client.Write(id, Scenarios.Bytes(200_000));     // exceeds the initial window: some data is in flight, some is unsent
         world.RunFor(0.012);
-        Assert.True(clientNode.Settings.Connection.Buffers.Outstanding > 0);
+        Assert.True(clientNode.Settings.Connection.Buffers.RentedCount > 0);
         client.Close();
         world.RunUntil(() => client.Drained && peer.Drained, 5);
-        Assert.Equal(0, clientNode.Settings.Connection.Buffers.Outstanding);
+        Assert.Equal(0, clientNode.Settings.Connection.Buffers.RentedCount);
         // Received data stays readable, and reading it returns its buffers to the pool.
-        Assert.True(server.Settings.Connection.Buffers.Outstanding > 0);
+        Assert.True(server.Settings.Connection.Buffers.RentedCount > 0);
         peer.ReadAll(id);
         Assert.NotEmpty(peer.Received[id]);
-        Assert.Equal(0, server.Settings.Connection.Buffers.Outstanding);
+        Assert.Equal(0, server.Settings.Connection.Buffers.RentedCount);
     }
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class CloseTests
         var info = Assert.Single(server.Peers).CloseInfo!;
         Assert.Equal((QuicCloseKind.Transport, true, (ulong)QuicError.ApplicationError), (info.Kind, info.IsRemote, info.Code));
         world.RunFor(5);
-        Assert.Equal(0, server.Core.UnfinishedHandshakes);
+        Assert.Equal(0, server.Core.UnfinishedHandshakeCount);
         Assert.Equal(0, server.Core.ConnectionCount);
     }
 
@@ -164,7 +164,7 @@ public sealed class CloseTests
         client.Close(5, "x");
         world.RunUntil(() => peer.Closed, 1);
         var before = server.Sent;
-        Assert.Equal(StreamStatus.ConnectionEnded, peer.Core.Write(1, [1]).Status);
+        Assert.Equal(StreamStatus.ConnectionClosed, peer.Core.Write(1, [1]).Status);
         Assert.False(peer.Core.TryOpenStream(true, out _));
         world.RunUntil(() => peer.Drained, 5);
         Assert.Equal(before, server.Sent);
@@ -290,9 +290,9 @@ public sealed class CloseTests
         world.RunFor(1);
         foreach (var side in new[] { client, peer })
         {
-            Assert.True(side.Core.Level(EncryptionLevel.Initial).IsDiscarded);
-            Assert.True(side.Core.Level(EncryptionLevel.Handshake).IsDiscarded);
-            Assert.Null(side.Core.Level(EncryptionLevel.Handshake).Read);
+            Assert.True(side.Core.GetLevelState(EncryptionLevel.Initial).IsDiscarded);
+            Assert.True(side.Core.GetLevelState(EncryptionLevel.Handshake).IsDiscarded);
+            Assert.Null(side.Core.GetLevelState(EncryptionLevel.Handshake).ReadKeys);
         }
         client.Close();
         world.RunUntil(() => client.Drained, 5);

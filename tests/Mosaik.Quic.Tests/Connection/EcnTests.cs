@@ -9,7 +9,7 @@ public sealed class EcnTests
         var profile = new NetworkProfile { CongestionMarks = 0.02, BytesPerSecond = 5_000_000, QueueBytes = 10_000_000 };
         (var client, _, var marked, var plain) = Transfer(profile, null);
         Assert.True(client.Core.Recovery.Congestion.CongestionEvents > 3);
-        Assert.Equal(0ul, client.Core.Recovery.LostPackets);
+        Assert.Equal(0ul, client.Core.Recovery.LostPacketCount);
         Assert.False(client.Core.Recovery.Congestion.Ecn.HasFailed);
         Assert.True(marked > 50 * (plain + 1), $"{marked} marked, {plain} not");
     }
@@ -43,7 +43,7 @@ public sealed class EcnTests
     {
         var seen = 0;
         (var client, _, _, _) = Transfer(new NetworkProfile(), d => d.Ecn == Ecn.NotEct || ++seen is < 400 or >= 440);
-        Assert.True(client.Core.Recovery.LostPackets >= 30);
+        Assert.True(client.Core.Recovery.LostPacketCount >= 30);
         Assert.False(client.Core.Recovery.Congestion.Ecn.HasFailed);
     }
 

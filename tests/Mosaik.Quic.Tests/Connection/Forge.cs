@@ -19,8 +19,8 @@ internal static class Forge
     public static byte[] Packet(Peer from, ReadOnlySpan<byte> payload, EncryptionLevel level = EncryptionLevel.OneRtt,
         byte reservedBits = 0, int padTo = 0, ulong? number = null, bool? phase = null, PacketKeys? keys = null)
     {
-        var state = from.Core.Level(level);
-        keys ??= level == EncryptionLevel.OneRtt ? from.Core.OneRttKeys.Write : state.Write;
+        var state = from.Core.GetLevelState(level);
+        keys ??= level == EncryptionLevel.OneRtt ? from.Core.OneRttKeys.WriteKeys : state.WriteKeys;
         Assert.NotNull(keys);
         var packetNumber = number ?? state.Space.NextPacketNumber + NumberOffset + Next++;
         var packet = new byte[2000];
@@ -44,6 +44,6 @@ internal static class Forge
         var bytes = new byte[1400];
         var writer = new FrameWriter(bytes);
         source(ref writer);
-        return bytes[..writer.Written];
+        return bytes[..writer.BytesWritten];
     }
 }

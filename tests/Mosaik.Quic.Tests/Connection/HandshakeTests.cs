@@ -148,7 +148,7 @@ public sealed class HandshakeTests
             else
             {
                 toClient += d.Bytes.Length;
-                if (!server.Peers.Any(p => p.Connected) && server.Core.UnfinishedHandshakes > 0)
+                if (!server.Peers.Any(p => p.Connected) && server.Core.UnfinishedHandshakeCount > 0)
                     Assert.InRange(toClient, 0, 3 * toServer);
             }
             return true;
@@ -289,11 +289,11 @@ public sealed class HandshakeTests
         world.Filter = d => d.From.Port == 1000 && d.Bytes.Length >= 1200 && !PacketTypes(d.Bytes).Contains("Handshake", StringComparison.Ordinal);
         var peer = client.Connect(server);
         world.RunFor(0.1);
-        Assert.Equal(1, server.Core.UnfinishedHandshakes);
+        Assert.Equal(1, server.Core.UnfinishedHandshakeCount);
         world.RunFor(9.7);
-        Assert.Equal(1, server.Core.UnfinishedHandshakes);
+        Assert.Equal(1, server.Core.UnfinishedHandshakeCount);
         world.RunFor(0.4);
-        Assert.Equal(0, server.Core.UnfinishedHandshakes);
+        Assert.Equal(0, server.Core.UnfinishedHandshakeCount);
         Assert.Equal(0, server.Core.ConnectionCount);
         Assert.Equal(QuicCloseKind.HandshakeTimeout, peer.CloseInfo!.Kind);
     }
@@ -409,7 +409,7 @@ public sealed class HandshakeTests
             core.LocalInitialId.CopyTo(early.AsSpan(1));
             server.Receive(new Datagram(client.Address, server.Address, early));
         }
-        Assert.Equal(8, core.EarlyPackets);
+        Assert.Equal(8, core.EarlyPacketCount);
         Assert.Equal(0UL, core.Statistics.DecryptionFailures);
     }
 
@@ -417,7 +417,7 @@ public sealed class HandshakeTests
     public void Large_client_hello_spans_packets()
     {
         (_, _, _, var peer, var other) = Scenarios.Connected(
-            client: s => s with { Knobs = new ConnectionKnobs { MaxInitialFrameBytes = 100 } });
+            client: s => s with { TestOptions = new ConnectionTestOptions { MaxInitialFrameBytes = 100 } });
         Assert.True(peer.Connected && other.Connected);
     }
 

@@ -151,7 +151,7 @@ public sealed class HighLatencyLinkTests
             Assert.InRange(MegabitsPerSecond(world, receiver, 3) / megabits, 0.85, 1);
             Assert.InRange(sender.Core.SmoothedRtt.TotalMilliseconds, 50, 100);
         }
-        Assert.Equal(0UL, sender.Core.Recovery.LostPackets);
+        Assert.Equal(0UL, sender.Core.Recovery.LostPacketCount);
     }
 
     [Fact]
@@ -161,9 +161,9 @@ public sealed class HighLatencyLinkTests
         world.Profile = world.Profile with { QueueBytes = 20_000 };
         _ = new Flow(server, sender, sender.Open(bidirectional: false));
         world.RunFor(4);
-        var (lost, sent) = (sender.Core.Recovery.LostPackets, sender.Core.Statistics.PacketsSent);
+        var (lost, sent) = (sender.Core.Recovery.LostPacketCount, sender.Core.Statistics.PacketsSent);
         Assert.InRange(MegabitsPerSecond(world, receiver, 5), 17, 20);
-        Assert.InRange((double)(sender.Core.Recovery.LostPackets - lost) / (sender.Core.Statistics.PacketsSent - sent), 0, 0.04);
+        Assert.InRange((double)(sender.Core.Recovery.LostPacketCount - lost) / (sender.Core.Statistics.PacketsSent - sent), 0, 0.04);
     }
 
     [Fact]
@@ -193,7 +193,7 @@ public sealed class HighLatencyLinkTests
         double milliseconds, double megabitsPerSecond, QuicOptions? options = null)
     {
         Func<ConnectionSettings, ConnectionSettings> both = settings =>
-            ConnectionSettings.From((options ?? new() { IdentitySeed = Seed }) with { Random = settings.Random }, settings.Identity, null);
+            ConnectionSettings.FromOptions((options ?? new() { IdentitySeed = Seed }) with { Random = settings.Random }, settings.Identity, null);
         var bytesPerSecond = megabitsPerSecond * 1_000_000 / 8;
         var connected = Scenarios.Connected(client: both, server: both, profile: new NetworkProfile
         {

@@ -124,10 +124,10 @@ public sealed class HostileTests
         var client = world.Add("10.0.0.1:1000");
         var server = world.Add("10.0.0.2:2000", configureConnections: s => s with
         {
-            Knobs = new ConnectionKnobs
+            TestOptions = new ConnectionTestOptions
             {
                 // Parameter 0x00 is the first: id, length, twenty bytes.
-                TransportParameters = bytes =>
+                RewriteTransportParameters = bytes =>
                 {
                     bytes[2] ^= 1;
                     return bytes;
@@ -220,7 +220,7 @@ public sealed class HostileTests
         world.Filter = d => d.From.Port != 1000 || HandshakeTests.PacketTypes(d.Bytes) == "Initial";
         var peer = client.Connect(server);
         world.RunFor(0.1);
-        Assert.NotNull(peer.Core.Level(EncryptionLevel.Handshake).Write);
+        Assert.NotNull(peer.Core.GetLevelState(EncryptionLevel.Handshake).WriteKeys);
         world.Filter = null;
         byte[] packet;
         if (level == EncryptionLevel.Initial)
@@ -351,7 +351,7 @@ public sealed class HostileTests
             peer.Write(id, [1], finish: true);
             world.RunFor(0.05);
         }
-        var last = peer.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber - 1;
+        var last = peer.Core.GetLevelState(EncryptionLevel.OneRtt).Space.NextPacketNumber - 1;
         Assert.InRange(last, 64UL, 1000UL);
         var frames = Forge.Frames((ref FrameWriter w) => w.TryWriteAck([new PacketNumberRange(0, last)], 0));
         Send(world, server, Forge.Packet(client, frames));
@@ -368,7 +368,7 @@ public sealed class HostileTests
         const ulong Number = 10_000;
         server.Receive(new Datagram(clientNode.Address, server.Address, Forge.Packet(client, [0x01], number: Number)));
         world.Settle();
-        var acknowledgement = peer.Core.Level(EncryptionLevel.OneRtt).Space.Sent.End - 1;
+        var acknowledgement = peer.Core.GetLevelState(EncryptionLevel.OneRtt).Space.Sent.EndNumber - 1;
         var frames = Forge.Frames((ref FrameWriter w) =>
         {
             w.TryWriteAck([new PacketNumberRange(acknowledgement, acknowledgement)], 0);
@@ -376,7 +376,7 @@ public sealed class HostileTests
         });
         server.Receive(new Datagram(clientNode.Address, server.Address, Forge.Packet(client, frames, number: Number - 1)));
         world.RunFor(1);    // would livelock if an acknowledgement stayed due but could not be sent
-        Assert.False(peer.Core.Level(EncryptionLevel.OneRtt).Space.Acks.IsPending);
+        Assert.False(peer.Core.GetLevelState(EncryptionLevel.OneRtt).Space.Acks.IsPending);
         Assert.False(peer.Closed);
     }
 
@@ -392,7 +392,7 @@ public sealed class HostileTests
         {
             server.Receive(new Datagram(clientNode.Address, server.Address, Forge.Packet(client, [0x01], number: 10_000 + (2 * n))));
             server.Turn();
-            largest = Math.Max(largest, peer.Core.Level(EncryptionLevel.OneRtt).Space.Sent.Capacity);
+            largest = Math.Max(largest, peer.Core.GetLevelState(EncryptionLevel.OneRtt).Space.Sent.Capacity);
         }
         AssertClosedLocally(peer, 0x0a);
         Assert.InRange(largest, 0, 65_536);
@@ -446,7 +446,7 @@ public sealed class HostileTests
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000",
-            configureConnections: s => s with { Knobs = new ConnectionKnobs { TransportParameters = change } });
+            configureConnections: s => s with { TestOptions = new ConnectionTestOptions { RewriteTransportParameters = change } });
         var server = world.Add("10.0.0.2:2000");
         var peer = client.Connect(server);
         world.RunUntil(() => peer.Closed, 5);

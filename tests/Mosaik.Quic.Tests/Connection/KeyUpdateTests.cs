@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Tests.Connection;
 
 public sealed class KeyUpdateTests
 {
-    private static readonly ConnectionKnobs FrequentUpdates = new() { KeyUpdateAfterPackets = 10 };
+    private static readonly ConnectionTestOptions FrequentUpdates = new() { KeyUpdateAfterPackets = 10 };
 
     [Theory]
     [InlineData(true, false)]
@@ -16,8 +16,8 @@ public sealed class KeyUpdateTests
     public void Updates_are_followed_and_data_stays_intact(bool clientUpdates, bool serverUpdates)
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected(
-            client: s => clientUpdates ? s with { Knobs = FrequentUpdates } : s,
-            server: s => serverUpdates ? s with { Knobs = FrequentUpdates } : s);
+            client: s => clientUpdates ? s with { TestOptions = FrequentUpdates } : s,
+            server: s => serverUpdates ? s with { TestOptions = FrequentUpdates } : s);
         Scenarios.EchoAtEnd(server);
         for (var i = 0; i < 30; i++)
             Echo(world, client, 30_000);
@@ -33,7 +33,7 @@ public sealed class KeyUpdateTests
     public void Updates_survive_reordering_and_loss(ulong seed)
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected(seed,
-            client: s => s with { Knobs = FrequentUpdates }, server: s => s with { Knobs = FrequentUpdates });
+            client: s => s with { TestOptions = FrequentUpdates }, server: s => s with { TestOptions = FrequentUpdates });
         Scenarios.EchoAtEnd(server);
         world.Profile = new NetworkProfile { Jitter = TimeSpan.FromMilliseconds(15), Loss = 0.03, Duplication = 0.05 };
         for (var i = 0; i < 15; i++)
@@ -47,7 +47,7 @@ public sealed class KeyUpdateTests
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
-        var next = client.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber;
+        var next = client.Core.GetLevelState(EncryptionLevel.OneRtt).Space.NextPacketNumber;
         var late = Forge.Packet(client, [0x01], number: next + 100);
         var tooLate = Forge.Packet(client, [0x01], number: next + 101);
         ForgeKeyUpdate(world, server, client, next + 200);
@@ -68,7 +68,7 @@ public sealed class KeyUpdateTests
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
-        var next = client.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber;
+        var next = client.Core.GetLevelState(EncryptionLevel.OneRtt).Space.NextPacketNumber;
         var illegal = Forge.Packet(client, [0x01], number: next + 300);
         ForgeKeyUpdate(world, server, client, next + 200);
         Deliver(world, server, illegal);
@@ -81,9 +81,9 @@ public sealed class KeyUpdateTests
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
-        var next = client.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber;
-        using var first = client.Core.OneRttKeys.Write.NextGeneration();
-        using var second = first.NextGeneration();
+        var next = client.Core.GetLevelState(EncryptionLevel.OneRtt).Space.NextPacketNumber;
+        using var first = client.Core.OneRttKeys.WriteKeys.DeriveNextGeneration();
+        using var second = first.DeriveNextGeneration();
         var phase = client.Core.OneRttKeys.WritePhase;
         var a = Forge.Packet(client, [0x01], number: next + 10, phase: !phase, keys: first);
         var b = Forge.Packet(client, [0x01], number: next + 11, phase: phase, keys: second);
@@ -97,7 +97,7 @@ public sealed class KeyUpdateTests
     [Fact]
     public void Acknowledging_new_keys_under_old_ones_is_an_error()
     {
-        (var world, _, var server, var client, var peer) = Scenarios.Connected(server: s => s with { Knobs = FrequentUpdates });
+        (var world, _, var server, var client, var peer) = Scenarios.Connected(server: s => s with { TestOptions = FrequentUpdates });
         world.RunFor(0.2);
         world.Filter = d => d.From.Port != 1000;        // the client's answers under new keys never arrive
         while (peer.Core.OneRttKeys.WriteGeneration == 0)
@@ -110,7 +110,7 @@ public sealed class KeyUpdateTests
         peer.Write(more, [1]);
         world.Settle();
         world.Filter = null;
-        var last = peer.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber - 1;
+        var last = peer.Core.GetLevelState(EncryptionLevel.OneRtt).Space.NextPacketNumber - 1;
         var ack = Forge.Frames((ref FrameWriter w) => w.TryWriteAck([new PacketNumberRange(last, last)], 0));
         Assert.Equal(0UL, client.Core.OneRttKeys.WriteGeneration);
         server.Receive(new Datagram(world.Nodes[0].Address, server.Address, Forge.Packet(client, ack)));
@@ -123,8 +123,8 @@ public sealed class KeyUpdateTests
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
-        var next = client.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber;
-        using var keys = client.Core.OneRttKeys.Write.NextGeneration();
+        var next = client.Core.GetLevelState(EncryptionLevel.OneRtt).Space.NextPacketNumber;
+        using var keys = client.Core.OneRttKeys.WriteKeys.DeriveNextGeneration();
         var packet = Forge.Packet(client, [0x01], number: next + 10, phase: !client.Core.OneRttKeys.WritePhase, keys: keys);
         packet[^1] ^= 1;
         Deliver(world, server, packet);
@@ -135,10 +135,10 @@ public sealed class KeyUpdateTests
     [Fact]
     public void Update_waits_for_the_confirmation_and_for_the_previous_update()
     {
-        var keys = new OneRttKeys(updateAfter: 1);
+        var keys = new OneRttKeys(updateAfterPackets: 1);
         var secret = new byte[48];
-        keys.InstallWrite(PacketKeys.FromSecret(CipherSuite.Aes256GcmSha384, secret));
-        keys.InstallRead(PacketKeys.FromSecret(CipherSuite.Aes256GcmSha384, secret));
+        keys.InstallWriteKeys(PacketKeys.FromSecret(CipherSuite.Aes256GcmSha384, secret));
+        keys.InstallReadKeys(PacketKeys.FromSecret(CipherSuite.Aes256GcmSha384, secret));
         keys.OnSealed();
         Assert.True(keys.NeedsUpdate);
         Assert.True(keys.TryUpdate(5));
@@ -152,8 +152,8 @@ public sealed class KeyUpdateTests
     [Fact]
     public void Limits_follow_the_suite()
     {
-        var keys = new OneRttKeys(updateAfter: 0);
-        keys.InstallWrite(PacketKeys.FromSecret(CipherSuite.Aes256GcmSha384, new byte[48]));
+        var keys = new OneRttKeys(updateAfterPackets: 0);
+        keys.InstallWriteKeys(PacketKeys.FromSecret(CipherSuite.Aes256GcmSha384, new byte[48]));
         for (var i = 0; i < (1 << 23) - 10_000; i++)
         {
             if (keys.NeedsUpdate)
@@ -182,7 +182,7 @@ public sealed class KeyUpdateTests
     /// </summary>
     private static void ForgeKeyUpdate(World world, Node server, Peer client, ulong number)
     {
-        using var keys = client.Core.OneRttKeys.Write.NextGeneration();
+        using var keys = client.Core.OneRttKeys.WriteKeys.DeriveNextGeneration();
         Deliver(world, server,
             Forge.Packet(client, [0x01], number: number, phase: !client.Core.OneRttKeys.WritePhase, keys: keys));
     }

@@ -44,7 +44,7 @@ public sealed class MigrationTests
             peer.Write(down, Scenarios.Bytes(250_000, salt: 3), finish: true);
             world.RunFor(0.02);
             var before = client.Core.Recovery.Congestion;
-            client.Core.TryMigrate(world.Now, new PathAddress(Other));
+            client.Core.BeginMigration(world.Now, new PathAddress(Other));
             world.RunUntil(() => client.MigrationsEnded == 1, 15, "the end of the attempt");
             Assert.Equal(Other, client.Core.Path.Remote);
             Assert.NotSame(before, client.Core.Recovery.Congestion);
@@ -73,14 +73,14 @@ public sealed class MigrationTests
             challenges.Add(world.Now - start);
             return false;
         };
-        client.Core.TryMigrate(world.Now, new PathAddress(Unreachable));
+        client.Core.BeginMigration(world.Now, new PathAddress(Unreachable));
         for (var i = 0; i < 69; i++)
         {
             var id = client.Open();
             client.Write(id, Scenarios.Bytes(3000), finish: true);
             peer.Core.Finish(id);
             world.RunFor(0.1);
-            Assert.Equal(0, client.Core.UnansweredProbes);
+            Assert.Equal(0, client.Core.ProbeTimeoutCount);
         }
         Assert.True(client.Core.IsMigrating);
         world.RunFor(0.2);
@@ -115,10 +115,10 @@ public sealed class MigrationTests
         var id = client.Open();
         world.Filter = d => !d.To.Equals(server.Address) && !d.From.Equals(server.Address);
         client.Write(id, Scenarios.Bytes(100_000), finish: true);
-        world.RunUntil(() => client.Core.UnansweredProbes == 3, 1, "three probe timeouts");
-        client.Core.TryMigrate(world.Now, new PathAddress(Other));
+        world.RunUntil(() => client.Core.ProbeTimeoutCount == 3, 1, "three probe timeouts");
+        client.Core.BeginMigration(world.Now, new PathAddress(Other));
         world.RunUntil(() => peer.Ended.Contains(id), 1, "the data on the other way");
-        Assert.Equal(0, client.Core.UnansweredProbes);
+        Assert.Equal(0, client.Core.ProbeTimeoutCount);
         Assert.Equal(Scenarios.Bytes(100_000), peer.Received[id]);
     }
 
@@ -151,7 +151,7 @@ public sealed class MigrationTests
         Node clientNode = world.Add("10.0.0.1:1000"), server = world.Add("10.0.0.2:2000");
         server.Aliases.Add(Other);
         var client = clientNode.Connect(server);
-        client.Core.TryMigrate(world.Now, new PathAddress(Other));
+        client.Core.BeginMigration(world.Now, new PathAddress(Other));
         world.Filter = d =>
         {
             Assert.True(client.Core.IsHandshakeConfirmed || !d.To.Equals(Other));
@@ -166,11 +166,11 @@ public sealed class MigrationTests
     {
         (var world, _, var server, var client, _) = Scenarios.Connected(server: static s => s with
         {
-            Knobs = new() { TransportParameters = static encoded => [.. encoded, 0x0c, 0] },
+            TestOptions = new() { RewriteTransportParameters = static encoded => [.. encoded, 0x0c, 0] },
         });
         world.RunFor(0.5);
         world.Filter = d => d.To.Equals(Other) ? throw new InvalidOperationException("a challenge") : true;
-        client.Core.TryMigrate(world.Now, new PathAddress(Other));
+        client.Core.BeginMigration(world.Now, new PathAddress(Other));
         Assert.False(client.Core.IsMigrating);
         world.RunFor(0.1);
         Assert.Equal(1, client.MigrationsEnded);
@@ -183,7 +183,7 @@ public sealed class MigrationTests
         (var world, _, var server, var client, _) = Connected();
         // Drop everything that the server sends from its other address.
         world.Filter = d => !d.From.Equals(Other);
-        client.Core.TryMigrate(world.Now, new PathAddress(Other));
+        client.Core.BeginMigration(world.Now, new PathAddress(Other));
         world.RunFor(8);
         Assert.False(client.Core.IsMigrating);
         Assert.Equal(server.Address, client.Core.Path.Remote);
@@ -201,7 +201,7 @@ public sealed class MigrationTests
 
     private static void Migrate(World world, Peer client, IPEndPoint to)
     {
-        client.Core.TryMigrate(world.Now, new PathAddress(to));
+        client.Core.BeginMigration(world.Now, new PathAddress(to));
         world.RunUntil(() => !client.Core.IsMigrating, 1, "a move to " + to);
         Assert.Equal(to, client.Core.Path.Remote);
     }

@@ -45,7 +45,7 @@ public sealed class MultipathTests
         pair.World.RunFor(10);
         Assert.Empty(pair.SentDirectly);
         pair.World.Send(new Datagram(pair.ServerNode.Address, pair.ClientNode.Address, [0]));   // opens the server's NAT
-        pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(pair.ServerNode.Address));
+        pair.Client.Core.BeginMigration(pair.World.Now, new PathAddress(pair.ServerNode.Address));
         pair.RunUntilDirect().Transfer(pair.Server, 10_000);
         Assert.True(pair.Client.Core.PathSlots.IsEmpty && pair.Server.Core.PathSlots.IsEmpty);
     }
@@ -58,7 +58,7 @@ public sealed class MultipathTests
         {
             pair.World.RunFor(100);
             Assert.False(pair.IsDirect);
-            node.Core.SetOwnAddresses(pair.World.Now, [node.Address]);
+            node.Core.SetLocalAddresses(pair.World.Now, [node.Address]);
         }
         pair.World.RunUntil(() => pair.IsDirect, seconds: 0.5);
     }
@@ -67,7 +67,7 @@ public sealed class MultipathTests
     public void A_server_whose_nat_changes_its_port_is_found_at_the_source_of_its_probe()
     {
         var pair = new RelayedPair(knowAddresses: false) { ServerSeenAt = IPEndPoint.Parse("10.0.0.2:51234"), IsClientBehindNat = false };
-        pair.ClientNode.Core.SetOwnAddresses(pair.World.Now, [pair.ClientNode.Address]);
+        pair.ClientNode.Core.SetLocalAddresses(pair.World.Now, [pair.ClientNode.Address]);
         pair.RunUntilDirect().Transfer(pair.Client, 10_000);
         Assert.Equal(pair.ServerSeenAt, pair.Client.Core.Path.Remote);
     }
@@ -79,10 +79,10 @@ public sealed class MultipathTests
         pair.World.RunFor(300);
         pair.SentDirectly.Clear();
         pair.World.RunFor(600);
-        Assert.Equal(10 * 2 * PathProbes.MaxAttempts, pair.SentDirectly.Count);
-        Assert.All(pair.SentDirectly, static sent => Assert.Equal(PathSet.SmallestUsefulDatagram, sent.Length));
+        Assert.Equal(10 * 2 * PathProber.MaxAttemptsPerAddress, pair.SentDirectly.Count);
+        Assert.All(pair.SentDirectly, static sent => Assert.Equal(PathAddressManager.MinUsefulDatagramSize, sent.Length));
         pair.IsDirectPathDown = false;
-        pair.World.RunUntil(() => pair.IsDirect, PathSearch.MaxInterval.TotalSeconds + 1);
+        pair.World.RunUntil(() => pair.IsDirect, PathProbeScheduler.MaxInterval.TotalSeconds + 1);
     }
 
     [Theory, InlineData(true), InlineData(false)]
@@ -112,7 +112,7 @@ public sealed class MultipathTests
             {
                 var node = clientMoves ? pair.ClientNode : pair.ServerNode;
                 node.Address = IPEndPoint.Parse("10.7.0.1:7000");
-                node.Core.SetOwnAddresses(pair.World.Now, [node.Address]);
+                node.Core.SetLocalAddresses(pair.World.Now, [node.Address]);
                 longest = TimeSpan.Zero;
             }
             from.Write(id, data.AsSpan(at, 1000));
@@ -139,7 +139,7 @@ public sealed class MultipathTests
         for (var second = 0; second < PathManager.SilenceTimeout.TotalSeconds + 2; second++)
         {
             pair.World.RunFor(1);
-            pair.Client.Core.PathOf(1)?.OnAcknowledged(ulong.MaxValue, pair.Client.Core.OneRttKeys);  // keeps trusting the path, like iroh
+            pair.Client.Core.FindPathById(1)?.OnAcknowledged(ulong.MaxValue, pair.Client.Core.OneRttKeys);  // keeps trusting the path, like iroh
         }
         Assert.Equal([0u], RelayedPair.OpenPaths(pair.Client));
         pair.Transfer(pair.Client, 10_000);
@@ -157,7 +157,7 @@ public sealed class MultipathTests
 
         // An explicit migration returns to the relay.
         (pair.IsRelayDown, pair.IsDirectPathDown) = (false, true);
-        pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
+        pair.Client.Core.BeginMigration(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
         pair.World.RunUntil(() => pair.Client.MigrationsEnded == 1, seconds: 1);
         Assert.Equal(RelayedPair.ServerAtRelay, pair.Client.Core.Path.Remote);
         pair.Transfer(pair.Server, 10_000);
@@ -169,7 +169,7 @@ public sealed class MultipathTests
         var pair = new RelayedPair().RunUntilDirect();
         for (var i = 1; i <= 3 * PathTable.MaxPaths; i++)
         {
-            pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
+            pair.Client.Core.BeginMigration(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
             pair.World.RunUntil(() => pair.Client.MigrationsEnded == i, seconds: 1);
             Assert.Equal(RelayedPair.ServerAtRelay, pair.Client.Core.Path.Remote);
             pair.RunUntilDirect().Transfer(i % 2 == 0 ? pair.Client : pair.Server, 5000);
@@ -187,7 +187,7 @@ public sealed class MultipathTests
         {
             if (datagram.To.Equals(pair.ClientNode.Address) && opened > 0)
             {
-                answered += datagram.Bytes.Length == PathSet.SmallestUsefulDatagram ? 0 : datagram.Bytes.Length;    // excludes probes
+                answered += datagram.Bytes.Length == PathAddressManager.MinUsefulDatagramSize ? 0 : datagram.Bytes.Length;    // excludes probes
                 return false;
             }
             var isDirect = datagram.To.Equals(pair.ServerNode.Address);
@@ -205,7 +205,7 @@ public sealed class MultipathTests
     public void Migration_to_an_unreachable_address_fails_and_changes_nothing()
     {
         var pair = new RelayedPair().RunUntilDirect();
-        pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(IPEndPoint.Parse("10.99.0.1:9")));
+        pair.Client.Core.BeginMigration(pair.World.Now, new PathAddress(IPEndPoint.Parse("10.99.0.1:9")));
         pair.World.RunUntil(() => pair.Client.MigrationsEnded == 1, seconds: 9);
         Assert.Equal(pair.ServerNode.Address, pair.Client.Core.Path.Remote);
         Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Client));
@@ -216,16 +216,16 @@ public sealed class MultipathTests
     {
         using var keys = PacketKeys.FromSecret(CipherSuite.Aes128GcmSha256, new byte[32]);
         var packet = new byte[32];
-        keys.Seal(5, [], packet, path: 1);
+        keys.Seal(5, [], packet, pathId: 1);
         Assert.False(keys.TryOpen(5, [], [.. packet]));
-        Assert.False(keys.TryOpen(5, [], [.. packet], path: 2));
-        Assert.True(keys.TryOpen(5, [], packet, path: 1));
+        Assert.False(keys.TryOpen(5, [], [.. packet], pathId: 2));
+        Assert.True(keys.TryOpen(5, [], packet, pathId: 1));
     }
 
     [Fact]
     public void Keys_are_updated_across_paths()
     {
-        static ConnectionSettings Often(ConnectionSettings settings) => settings with { Knobs = new ConnectionKnobs { KeyUpdateAfterPackets = 20 } };
+        static ConnectionSettings Often(ConnectionSettings settings) => settings with { TestOptions = new ConnectionTestOptions { KeyUpdateAfterPackets = 20 } };
         var pair = new RelayedPair(Often, Often).RunUntilDirect();
         for (var i = 0; i < 10; i++)
         {
@@ -277,7 +277,7 @@ public sealed class MultipathTests
             });
             pair.World.RunFor(0.01);
         }
-        Assert.InRange(pair.SentDirectly.Count, 1, 2 * PathProbes.MaxPerSecond);
+        Assert.InRange(pair.SentDirectly.Count, 1, 2 * PathProber.MaxChallengesPerSecond);
         Assert.Equal(AddressExchange.MaxPeerAddresses, pair.SentDirectly.DistinctBy(static sent => sent.To).Count());
     }
 

@@ -173,7 +173,7 @@ internal sealed class Peer(World world, QuicConnectionCore core) : IConnectionLi
             case ConnectionEventKind.MigrationEnded:
                 MigrationsEnded++;
                 break;
-            case ConnectionEventKind.Unanswered or ConnectionEventKind.Datagram or ConnectionEventKind.PathChanged
+            case ConnectionEventKind.ProbeTimedOut or ConnectionEventKind.Datagram or ConnectionEventKind.PathChanged
                 or ConnectionEventKind.AddressObserved:
                 break;
             default:

@@ -55,7 +55,7 @@ public sealed class NoqLikePeerTests
             var random = new SeededRandom(seed);
             (var world, _, var server, var client, _) = Scenarios.Connected(seed, client: s => s with { Random = random });
             Scenarios.EchoAtEnd(server);
-            var zero = client.Core.Level(EncryptionLevel.OneRtt).Space.SkippedNumbers.Contains(0UL);
+            var zero = client.Core.GetLevelState(EncryptionLevel.OneRtt).Space.SkippedNumbers.Contains(0UL);
             leftOut += zero ? 1 : 0;
             if (!zero)
                 continue;
@@ -90,12 +90,12 @@ public sealed class NoqLikePeerTests
         return settings with
         {
             Random = random,
-            Knobs = new ConnectionKnobs
+            TestOptions = new ConnectionTestOptions
             {
                 KeyUpdateAfterPackets = 10 + random.NextBelow(990UL) / 4,
                 MaxInitialFrameBytes = 150 + (int)random.NextBelow(500UL),
-                MtuProbes = [1326, 1389, 1452],
-                TransportParameters = encoded => Shuffle(encoded, random),
+                MtuProbeSizes = [1326, 1389, 1452],
+                RewriteTransportParameters = encoded => Shuffle(encoded, random),
                 OmitServerName = random.NextBelow(2UL) == 0,
             },
         };

@@ -90,7 +90,7 @@ public sealed class PathTests
         world.RunFor(0.5);
         var other = IPEndPoint.Parse("10.9.9.9:4444");
         var challenge = Forge.Frames((ref FrameWriter w) => w.TryWritePathChallenge(42));
-        var next = client.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber;
+        var next = client.Core.GetLevelState(EncryptionLevel.OneRtt).Space.NextPacketNumber;
         var newer = Forge.Packet(client, [0x01], number: next + 20);
         var older = Forge.Packet(client, [0x01], number: next + 10);
         server.Receive(new Datagram(clientNode.Address, server.Address, newer));
@@ -156,7 +156,7 @@ public sealed class PathTests
     [Fact]
     public void A_previous_address_that_was_never_validated_is_not_challenged()
     {
-        var first = new PathState(new PathAddress(IPEndPoint.Parse("10.0.0.1:1")), validated: false, RandomSource.Cryptographic, new(), new Cubic());
+        var first = new PathState(new PathAddress(IPEndPoint.Parse("10.0.0.1:1")), isValidated: false, RandomSource.Cryptographic, new(), new Cubic());
         var migration = new PathMigration(first, RandomSource.Cryptographic, static size => new Cubic(size));
         Assert.True(migration.TryMigrate(TimeSpan.Zero, new PathAddress(IPEndPoint.Parse("10.0.0.2:1")), TimeSpan.FromSeconds(1)));
         Assert.False(migration.TryTakeFallbackChallenge(out _, out _));
@@ -351,7 +351,7 @@ public sealed class PathTests
             var fresh = new byte[64];
             var layout = PacketHeaderWriter.WriteShort(fresh, peer.Core.LocalIds[i], false, number, 4);
             fresh[layout.HeaderLength] = 1;
-            PacketProtection.Seal(client.Core.OneRttKeys.Write, fresh.AsSpan(0, layout.HeaderLength + 17),
+            PacketProtection.Seal(client.Core.OneRttKeys.WriteKeys, fresh.AsSpan(0, layout.HeaderLength + 17),
                 layout.PacketNumberOffset, 4, number);
             var before = peer.Core.Statistics.PacketsReceived;
             server.Receive(new Datagram(world.Nodes[0].Address, server.Address, fresh[..(layout.HeaderLength + 17)]));

@@ -10,7 +10,7 @@ public sealed class QlogTraceTests
     {
         List<string> lines = [];
         (var world, _, _, var client, var peer) = Scenarios.Connected(
-            client: s => s with { Trace = _ => new QlogTrace(lines.Add), Knobs = new ConnectionKnobs { KeyUpdateAfterPackets = 10 } });
+            client: s => s with { TraceFactory = _ => new QlogTrace(lines.Add), TestOptions = new ConnectionTestOptions { KeyUpdateAfterPackets = 10 } });
         for (var i = 0; i < 20; i++)
         {
             client.Write(client.Open(bidirectional: false), [1], finish: true);

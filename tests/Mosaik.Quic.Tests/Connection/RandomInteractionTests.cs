@@ -35,8 +35,8 @@ public sealed class RandomInteractionTests
             ConnectionReceiveWindow = 150_000,
             MaxBidirectionalStreams = 8,
             MaxUnidirectionalStreams = 8,
-            Trace = _ => new NumberTrace(numbers),
-            Knobs = new ConnectionKnobs { KeyUpdateAfterPackets = update < 10 ? 0 : (ulong)update },
+            TraceFactory = _ => new NumberTrace(numbers),
+            TestOptions = new ConnectionTestOptions { KeyUpdateAfterPackets = update < 10 ? 0 : (ulong)update },
         };
         var world = new World(seed)
         {
@@ -142,7 +142,7 @@ public sealed class RandomInteractionTests
 
     private sealed class NumberTrace(PacketNumberCheck check) : ConnectionTrace
     {
-        public override void PacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
+        public override void OnPacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
             check.OnSent(this, level, packetNumber);
     }
 

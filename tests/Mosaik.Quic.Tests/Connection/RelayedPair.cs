@@ -88,7 +88,7 @@ internal sealed class RelayedPair
         });
         node.Aliases.Add(atRelay);
         if (knowsAddress)
-            node.Core.SetOwnAddresses(World.Now, [node.Address]);
+            node.Core.SetLocalAddresses(World.Now, [node.Address]);
         return node;
     }
 

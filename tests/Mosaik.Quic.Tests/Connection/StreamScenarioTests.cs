@@ -302,7 +302,7 @@ public sealed class StreamScenarioTests
         var id = client.Open();
         client.Write(id, Scenarios.Bytes(200_000), finish: true);
         world.RunUntil(() => client.Ended.Contains(id), 10);
-        var next = client.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber;
+        var next = client.Core.GetLevelState(EncryptionLevel.OneRtt).Space.NextPacketNumber;
         var sent = client.Core.Statistics.PacketsSent - 3;    // Initial ×2, Handshake
         Assert.InRange(next - sent, 1UL, 4UL);
     }

@@ -129,8 +129,8 @@ public sealed class TraceReplayTests
     private static void AssertDecrypts(TraceFile trace, TracePacket[] packets)
     {
         using var keys = new OneRttKeys(0);
-        keys.InstallRead(PacketKeys.FromSecret(trace.Suite, trace.KeyLogSecret("SERVER_TRAFFIC_SECRET_0")));
-        keys.InstallWrite(PacketKeys.FromSecret(trace.Suite, trace.KeyLogSecret("CLIENT_TRAFFIC_SECRET_0")));
+        keys.InstallReadKeys(PacketKeys.FromSecret(trace.Suite, trace.KeyLogSecret("SERVER_TRAFFIC_SECRET_0")));
+        keys.InstallWriteKeys(PacketKeys.FromSecret(trace.Suite, trace.KeyLogSecret("CLIENT_TRAFFIC_SECRET_0")));
         var protection = keys.ReadHeaderProtection;
         ulong? largest = null;
         foreach (var recorded in packets)
@@ -139,7 +139,7 @@ public sealed class TraceReplayTests
             Assert.True(PacketProtection.TryRemoveHeaderProtection(protection, packet, 9, out var length, out var truncated));
             var number = PacketNumber.Decode(truncated, length, largest);
             Assert.Equal(recorded.Pn, number);
-            var result = keys.TryOpen(TimeSpan.Zero, TimeSpan.FromSeconds(1), PacketHeader.KeyPhase(packet[0]), number, 1,
+            var result = keys.TryOpen(TimeSpan.Zero, TimeSpan.FromSeconds(1), PacketHeader.GetKeyPhase(packet[0]), number, 1,
                 packet.AsSpan(0, 9 + length), packet.AsSpan(9 + length), out var generation);
             Assert.NotEqual(OpenResult.Failed, result);
             Assert.NotEqual(OpenResult.UpdateViolation, result);
@@ -222,7 +222,7 @@ public sealed class TraceReplayTests
             Identity = Ed25519SigningKey.FromSeed(side.IdentitySeed),
             Random = new FixedRandom(own.Random),
             SkipPacketNumbers = false,
-            Knobs = new ConnectionKnobs
+            TestOptions = new ConnectionTestOptions
             {
                 FixedX25519PrivateKey = own.X25519PrivateKey,
                 OriginalDestination = trace.ConnectionIds.OriginalDestination,
@@ -242,7 +242,7 @@ public sealed class TraceReplayTests
         public StatelessResetToken GetResetToken(ulong connectionId) => new(
             connectionId == First && trace.Deterministic!.StatelessResetToken is { } token ? token : new byte[16]);
 
-        public void OnWork(QuicConnectionCore connection)
+        public void OnWorkAvailable(QuicConnectionCore connection)
         {
         }
 

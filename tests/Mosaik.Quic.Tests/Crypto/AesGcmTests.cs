@@ -59,7 +59,7 @@ public sealed class AesGcmTests
     [InlineData(32)]
     public void A_million_random_messages_are_those_of_the_base_class_library(int keyLength)
     {
-        Assert.SkipUnless(AesGcmInstructions.IsSupported, "the processor has no AES instructions");
+        Assert.SkipUnless(AesGcmIntrinsics.IsSupported, "the processor has no AES instructions");
         const int Messages = 500_000;
         const int MessagesPerKey = 100;
         const int LongestText = 2_000;
@@ -73,7 +73,7 @@ public sealed class AesGcmTests
         {
             var key = Some(keyLength);
             using var theirs = new PlatformAead(SuiteOf(keyLength), key);
-            using var ours = new AesGcmInstructions(key);
+            using var ours = new AesGcmIntrinsics(key);
             for (var j = 0; j < MessagesPerKey; j++)
             {
                 // Mostly short: that is where partial blocks and groups are.
@@ -131,8 +131,8 @@ public sealed class AesGcmTests
     [Fact]
     public void Disposing_zeroes_the_keys_and_ends_their_use()
     {
-        Assert.SkipUnless(AesGcmInstructions.IsSupported, "the processor has no AES instructions");
-        var aead = new AesGcmInstructions(Convert.FromHexString(Key128));
+        Assert.SkipUnless(AesGcmIntrinsics.IsSupported, "the processor has no AES instructions");
+        var aead = new AesGcmIntrinsics(Convert.FromHexString(Key128));
         Assert.DoesNotContain(Vector128<byte>.Zero, RoundKeysOf(aead));
         Assert.DoesNotContain(Vector128<ulong>.Zero, PowersOf(aead));
         aead.Dispose();
@@ -146,15 +146,15 @@ public sealed class AesGcmTests
     [Fact]
     public void Keys_of_other_lengths_are_refused()
     {
-        Assert.SkipUnless(AesGcmInstructions.IsSupported, "the processor has no AES instructions");
-        Assert.Throws<ArgumentException>(() => new AesGcmInstructions(new byte[24]));
+        Assert.SkipUnless(AesGcmIntrinsics.IsSupported, "the processor has no AES instructions");
+        Assert.Throws<ArgumentException>(() => new AesGcmIntrinsics(new byte[24]));
     }
 
     private static IEnumerable<Aead> Implementations(byte[] key)
     {
         yield return new PlatformAead(SuiteOf(key.Length), key);
-        if (AesGcmInstructions.IsSupported)
-            yield return new AesGcmInstructions(key);
+        if (AesGcmIntrinsics.IsSupported)
+            yield return new AesGcmIntrinsics(key);
     }
 
     private static CipherSuite SuiteOf(int keyLength) =>
@@ -172,8 +172,8 @@ public sealed class AesGcmTests
         message[^Aead.TagLength..], message.Slice(Aead.NonceLength, associatedLength));
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_roundKeys")]
-    private static extern ref readonly Vector128<byte>[] RoundKeysOf(AesGcmInstructions aead);
+    private static extern ref readonly Vector128<byte>[] RoundKeysOf(AesGcmIntrinsics aead);
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_powers")]
-    private static extern ref readonly Vector128<ulong>[] PowersOf(AesGcmInstructions aead);
+    private static extern ref readonly Vector128<ulong>[] PowersOf(AesGcmIntrinsics aead);
 }

@@ -15,7 +15,7 @@ public sealed class HeaderProtectionTests
     [InlineData(32)]
     public void Instructions_and_transform_agree_on_random_blocks(int keyLength)
     {
-        Assert.SkipUnless(AesGcmInstructions.IsSupported, "the processor has no AES instructions");
+        Assert.SkipUnless(AesGcmIntrinsics.IsSupported, "the processor has no AES instructions");
         var random = new SeededRandom(0x5eed + (ulong)keyLength);
         var key = new byte[keyLength];
         var sample = new byte[HeaderProtection.SampleLength];
@@ -26,7 +26,7 @@ public sealed class HeaderProtectionTests
         {
             random.Fill(key);
             using var transform = new AesTransformHeaderProtection(key);
-            using var instructions = new AesInstructionsHeaderProtection(key);
+            using var instructions = new AesIntrinsicsHeaderProtection(key);
             for (var j = 0; j < BlocksPerKey; j++)
             {
                 random.Fill(sample);

@@ -33,7 +33,7 @@ public sealed class KeyExchangeTests
             "de9edb7d7b7dc1b4d35b61c2ece435373f8343c85b78674dadfc7e146f882b4f",
             Convert.ToHexStringLower(bob.PublicShare));
         var secret = new byte[32];
-        Assert.True(alice.TryAgree(bob.PublicShare, secret));
+        Assert.True(alice.TryDeriveSharedSecret(bob.PublicShare, secret));
         Assert.Equal("4a5d9d5ba4ce2de1728e3bf480350f25e07e21c947d19e3376f09b3c1e161742", Convert.ToHexStringLower(secret));
     }
 
@@ -62,7 +62,7 @@ public sealed class KeyExchangeTests
     public void X25519_refuses_a_result_of_zero(string point)
     {
         using var exchange = X25519Exchange.Create(new SeededRandom(1));
-        Assert.False(exchange.TryAgree(Convert.FromHexString(point), new byte[32]));
+        Assert.False(exchange.TryDeriveSharedSecret(Convert.FromHexString(point), new byte[32]));
     }
 
     [Theory]
@@ -75,7 +75,7 @@ public sealed class KeyExchangeTests
         var share = new byte[length];
         if (length > 0)
             share[0] = 9;
-        Assert.False(exchange.TryAgree(share, new byte[32]));
+        Assert.False(exchange.TryDeriveSharedSecret(share, new byte[32]));
     }
 
     [Theory]
@@ -87,8 +87,8 @@ public sealed class KeyExchangeTests
         using var other = KeyExchange.Create(group, new SeededRandom(2));
         var a = new byte[32];
         var b = new byte[32];
-        Assert.True(one.TryAgree(other.PublicShare, a));
-        Assert.True(other.TryAgree(one.PublicShare, b));
+        Assert.True(one.TryDeriveSharedSecret(other.PublicShare, a));
+        Assert.True(other.TryDeriveSharedSecret(one.PublicShare, b));
         Assert.Equal(a, b);
         Assert.NotEqual(new byte[32], a);
     }
@@ -105,7 +105,7 @@ public sealed class KeyExchangeTests
             + "51812677c4d6d2237e85cf01d6910cfb83954e76ba7352830534159897e8065780",
             Convert.ToHexStringLower(client.PublicShare));
         var secret = new byte[32];
-        Assert.True(client.TryAgree(server.PublicShare, secret));
+        Assert.True(client.TryDeriveSharedSecret(server.PublicShare, secret));
         Assert.Equal("c142ce13ca11b5c2233652e63ad3d97844f1621fbfb9de69d547dc8fedeabeb4", Convert.ToHexStringLower(secret));
     }
 
@@ -116,34 +116,34 @@ public sealed class KeyExchangeTests
         using var peer = P256Exchange.Create(new SeededRandom(2));
         var good = peer.PublicShare.ToArray();
         var secret = new byte[32];
-        Assert.True(own.TryAgree(good, secret));
-        Assert.False(own.TryAgree(good.AsSpan(0, 64), secret));
-        Assert.False(own.TryAgree((byte[])[.. good, 0], secret));
-        Assert.False(own.TryAgree((byte[])[(byte)(2 | (good[64] & 1)), .. good[1..33]], secret));
-        Assert.False(own.TryAgree((byte[])[0], secret));
-        Assert.False(own.TryAgree(default, secret));
+        Assert.True(own.TryDeriveSharedSecret(good, secret));
+        Assert.False(own.TryDeriveSharedSecret(good.AsSpan(0, 64), secret));
+        Assert.False(own.TryDeriveSharedSecret((byte[])[.. good, 0], secret));
+        Assert.False(own.TryDeriveSharedSecret((byte[])[(byte)(2 | (good[64] & 1)), .. good[1..33]], secret));
+        Assert.False(own.TryDeriveSharedSecret((byte[])[0], secret));
+        Assert.False(own.TryDeriveSharedSecret(default, secret));
         foreach (var marker in (byte[])[0, 2, 3, 5, 6, 7])
         {
             var marked = good.ToArray();
             marked[0] = marker;
-            Assert.False(own.TryAgree(marked, secret));
+            Assert.False(own.TryDeriveSharedSecret(marked, secret));
         }
         var zero = new byte[65];
         zero[0] = 4;
-        Assert.False(own.TryAgree(zero, secret));
+        Assert.False(own.TryDeriveSharedSecret(zero, secret));
         // Flipping any bit of a coordinate leaves the curve.
         for (var i = 1; i < good.Length; i++)
         {
             var off = good.ToArray();
             off[i] ^= 1;
-            Assert.False(own.TryAgree(off, secret));
+            Assert.False(own.TryDeriveSharedSecret(off, secret));
         }
         // x + p has the same residue, but is not canonical; only small x can be written that way, p itself is one.
         var beyond = good.ToArray();
         Convert.FromHexString("ffffffff00000001000000000000000000000000ffffffffffffffffffffffff").CopyTo(beyond, 1);
-        Assert.False(own.TryAgree(beyond, secret));
+        Assert.False(own.TryDeriveSharedSecret(beyond, secret));
         beyond.AsSpan(1).Fill(0xff);
-        Assert.False(own.TryAgree(beyond, secret));
+        Assert.False(own.TryDeriveSharedSecret(beyond, secret));
     }
 
     [Fact]
@@ -199,7 +199,7 @@ public sealed class KeyExchangeTests
     {
         using var exchange = X25519Exchange.FromPrivateKey(scalar);
         var secret = new byte[32];
-        Assert.True(exchange.TryAgree(point, secret));
+        Assert.True(exchange.TryDeriveSharedSecret(point, secret));
         return Convert.ToHexStringLower(secret);
     }
 }

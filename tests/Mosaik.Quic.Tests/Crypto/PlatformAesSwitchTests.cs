@@ -17,7 +17,7 @@ public sealed class PlatformAesSwitchTests : IDisposable
     {
         var (suite, key, nonce, tag) = ((CipherSuite)code, new byte[keyLength], new byte[Aead.NonceLength], new byte[Aead.TagLength]);
         using var sender = Aead.Create(suite, key);
-        Assert.Equal(AesGcmInstructions.IsSupported, sender is AesGcmInstructions);
+        Assert.Equal(AesGcmIntrinsics.IsSupported, sender is AesGcmIntrinsics);
 
         AppContext.SetSwitch(Switch, true);
         using var receiver = Aead.Create(suite, key);

@@ -79,17 +79,17 @@ public sealed class Rfc8448Tests
         using var server = X25519Exchange.FromPrivateKey(
             Hex("b1580eeadf6dd589b8ef4f2d5652578cc810e9980191ec8d058308cea216a21e"));
         var shared = new byte[32];
-        Assert.True(client.TryAgree(server.PublicShare, shared));
+        Assert.True(client.TryDeriveSharedSecret(server.PublicShare, shared));
         AssertHex("8bd4054fb55b9d63fdfbacf9f04b9f0d35e6d63f537563efd46272900f89492d", shared);
 
         using var transcript = new TlsTranscript();
-        transcript.Select(CipherSuite.Aes128GcmSha256);
+        transcript.SelectHash(CipherSuite.Aes128GcmSha256);
         transcript.Append(Hex(ClientHello));
         transcript.Append(Hex(ServerHello));
         AssertHex("860c06edc07858ee8e78f0e7428c58edd6b43f2ca3e6e95f02ed063cf0e1cad8", Hash(transcript));
         using var schedule = new TlsKeySchedule(CipherSuite.Aes128GcmSha256);
-        schedule.EnterHandshake(shared, Hash(transcript));
-        AssertHex("1dc826e93606aa6fdc0aadc12f741b01046aa6b99f691ed221a9f0ca043fbeac", schedule.Current);
+        schedule.DeriveHandshakeSecrets(shared, Hash(transcript));
+        AssertHex("1dc826e93606aa6fdc0aadc12f741b01046aa6b99f691ed221a9f0ca043fbeac", schedule.CurrentSecret);
         AssertHex("b3eddb126e067f35a780b3abf45e2d8f3b1a950738f52e9600746a0e27a55a21", schedule.ClientHandshakeTraffic);
         AssertHex("b67b7d690cc16c4e75e54213cb2d37b4e9c912bcded9105d42befd59d391ad38", schedule.ServerHandshakeTraffic);
 
@@ -99,8 +99,8 @@ public sealed class Rfc8448Tests
         AssertHex(ServerFinished[8..], Finished(schedule, schedule.ServerHandshakeTraffic, transcript));
         transcript.Append(Hex(ServerFinished));
 
-        schedule.EnterApplication(Hash(transcript));
-        AssertHex("18df06843d13a08bf2a449844c5f8a478001bc4d4c627984d5a41da8d0402919", schedule.Current);
+        schedule.DeriveApplicationSecrets(Hash(transcript));
+        AssertHex("18df06843d13a08bf2a449844c5f8a478001bc4d4c627984d5a41da8d0402919", schedule.CurrentSecret);
         AssertHex("9e40646ce79a7f9dc05af8889bce6552875afa0b06df0087f792ebb7c17504a5", schedule.ClientApplicationTraffic);
         AssertHex("a11af9f05531f856ad47116b45a950328204b4f44bfb6b3a4b4f1f3fcb631643", schedule.ServerApplicationTraffic);
         AssertHex("fe22f881176eda18eb8f44529e6792c50c9a3f89452f68d8ae311b4309d3cf50", schedule.ExporterMaster);
@@ -129,19 +129,19 @@ public sealed class Rfc8448Tests
         var serverHello = Hex(RetryServerHello);
         var shared = new byte[32];
         // The share ends before supported_versions, which has six bytes.
-        Assert.True(client.TryAgree(serverHello.AsSpan(serverHello.Length - 6 - 65, 65), shared));
+        Assert.True(client.TryDeriveSharedSecret(serverHello.AsSpan(serverHello.Length - 6 - 65, 65), shared));
 
         using var transcript = new TlsTranscript();
         transcript.AppendBeforeSelection(Hex(RetryClientHello1));
-        transcript.Select(CipherSuite.Aes128GcmSha256);
-        transcript.ReplaceByMessageHash();
+        transcript.SelectHash(CipherSuite.Aes128GcmSha256);
+        transcript.ReplaceWithMessageHash();
         transcript.Append(Hex(HelloRetryRequest));
         transcript.Append([.. Hex(RetryClientHello2), .. new byte[0xaf]]);
         transcript.Append(serverHello);
         AssertHex("8aa8e828ec2f8a884fec95a3139de01c15a3daa7ff5bfc3f4bfcc21b438d7bf8", Hash(transcript));
         using var schedule = new TlsKeySchedule(CipherSuite.Aes128GcmSha256);
-        schedule.EnterHandshake(shared, Hash(transcript));
-        AssertHex("ce022e5e6e81e50736d773f2d3adfce8220d049bf510f0dbfac927ef4243b148", schedule.Current);
+        schedule.DeriveHandshakeSecrets(shared, Hash(transcript));
+        AssertHex("ce022e5e6e81e50736d773f2d3adfce8220d049bf510f0dbfac927ef4243b148", schedule.CurrentSecret);
         AssertHex("158aa7ab8855073582b41d674b4055cabcc534728f659314861b4e08e2011566", schedule.ClientHandshakeTraffic);
         AssertHex("3403e781e2af7b6508da28574f6e95a1abf162de83a97927c37672a4a0cef8a1", schedule.ServerHandshakeTraffic);
     }
@@ -151,7 +151,7 @@ public sealed class Rfc8448Tests
     private static void AssertHex(string expected, ReadOnlySpan<byte> actual) =>
         Assert.Equal(expected, Convert.ToHexStringLower(actual));
 
-    private static byte[] Hash(TlsTranscript transcript) => transcript.Current(new byte[48]).ToArray();
+    private static byte[] Hash(TlsTranscript transcript) => transcript.GetCurrentHash(new byte[48]).ToArray();
 
     private static byte[] Finished(TlsKeySchedule schedule, ReadOnlySpan<byte> secret, TlsTranscript transcript) =>
         schedule.ComputeFinished(secret, Hash(transcript), new byte[48]).ToArray();

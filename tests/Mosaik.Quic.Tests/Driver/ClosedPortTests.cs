@@ -19,7 +19,7 @@ public sealed class ClosedPortTests
         using var socket = SystemSockets.Wrap(
             isDualStack ? new Socket(SocketType.Dgram, ProtocolType.Udp) : new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
         List<byte[]> reports = [];
-        socket.ReportClosedPorts(quoted => reports.Add(quoted.ToArray()));
+        socket.SetPortUnreachableHandler(quoted => reports.Add(quoted.ToArray()));
 
         socket.SetDestination((IPEndPoint)closed.Client.LocalEndPoint!, null, default);
         socket.Send([1, 2, 3]);
@@ -41,7 +41,7 @@ public sealed class ClosedPortTests
         await using var client = LoopbackTests.Bind(2);
         var connection = (await client.ConnectAsync(server.LocalEndPoints[0], server.PublicKey, [LoopbackTests.Alpn])).Driver;
         var (reports, handled) = (0, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
-        connection.Connection.PortClosed = () => reports++;
+        connection.Connection.PortUnreachableCallback = () => reports++;
 
         connection.Driver.EventLoop.Run(
             driver =>

@@ -1,5 +1,5 @@
 using Mosaik.Quic.Driver;
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 
 namespace Mosaik.Quic.Tests.Driver;
 
@@ -20,7 +20,7 @@ public sealed class DriverLockTests
         Assert.True(work.Gate.TryEnter());
         work.Gate.Post(work, EventLoopBudget.DriverThread);
         work.Gate.Leave(EventLoopBudget.ApplicationThread);
-        Assert.Equal((20 - EventLoopBudget.ApplicationThread.Passes, 1), (work.Left, work.HandOvers));
+        Assert.Equal((20 - EventLoopBudget.ApplicationThread.MaxPasses, 1), (work.Left, work.HandOvers));
         Assert.All(work.Budgets, static budget => Assert.Equal(EventLoopBudget.ApplicationThread, budget));
         // The next turn finishes the work that was handed over.
         work.Gate.RequestTurn();
@@ -28,7 +28,7 @@ public sealed class DriverLockTests
     }
 
     /// <summary>A work item that requeues itself, like continuous traffic.</summary>
-    private sealed class Work : IWork
+    private sealed class Work : IDriverWorkItem
     {
         public Work(int count)
         {
@@ -44,9 +44,9 @@ public sealed class DriverLockTests
 
         public List<EventLoopBudget> Budgets { get; } = [];
 
-        public IWork? Next { get; set; }
+        public IDriverWorkItem? Next { get; set; }
 
-        void IWork.Run()
+        void IDriverWorkItem.Run()
         {
             if (--Left > 0)
                 Gate.Post(this, EventLoopBudget.DriverThread);
@@ -54,8 +54,8 @@ public sealed class DriverLockTests
 
         private void Run(EventLoopBudget budget)
         {
-            Gate.TakeTurnRequest();
-            if (Gate.TakePosted() is not { } work)
+            Gate.TryClearTurnRequest();
+            if (Gate.TakePostedWork() is not { } work)
                 return;
             Budgets.Add(budget);
             work.Run();

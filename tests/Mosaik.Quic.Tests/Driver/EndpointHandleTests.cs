@@ -277,9 +277,9 @@ public sealed class EndpointHandleTests
             var traces = new List<ThrowingTrace>();
             var listener = world.Add(o => o with
             {
-                AdjustConnections = settings => settings with
+                ConfigureConnectionSettings = settings => settings with
                 {
-                    Trace = _ =>
+                    TraceFactory = _ =>
                     {
                         traces.Add(new ThrowingTrace());
                         return traces[^1];
@@ -306,7 +306,7 @@ public sealed class EndpointHandleTests
     {
         public bool IsArmed { get; set; }
 
-        public override void PacketReceived(
+        public override void OnPacketReceived(
             TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload)
         {
             if (IsArmed)

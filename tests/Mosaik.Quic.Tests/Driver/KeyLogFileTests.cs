@@ -82,6 +82,6 @@ public sealed class KeyLogFileTests
     private static Action<string>? Sink(string path, out KeyLogFile? file)
     {
         Environment.SetEnvironmentVariable(Variable, path);
-        return KeyLogFile.SinkFor(Options, NullLogger.Instance, out file);
+        return KeyLogFile.CreateSink(Options, NullLogger.Instance, out file);
     }
 }

@@ -97,5 +97,5 @@ public sealed class OptionsTests
         "197f6b23e16c8532c6abc838facd5ea789be0c76b2920334039bfa8b3d368d61",
         "35vmm8v1di2j5hlbp0sfljauku4rs33mma906d03jft8mf9mhlgg.iroh.invalid")]
     public void Server_names_are_derived_from_keys(string key, string name) =>
-        Assert.Equal(name, Mosaik.Quic.Driver.ServerNames.Of(Convert.FromHexString(key)));
+        Assert.Equal(name, Mosaik.Quic.Driver.ServerNames.FromPublicKey(Convert.FromHexString(key)));
 }

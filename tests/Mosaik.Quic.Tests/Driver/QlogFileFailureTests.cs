@@ -10,7 +10,7 @@ public sealed class QlogFileFailureTests
     public void A_failed_write_closes_the_file()
     {
         using var disk = new FullDisk();
-        using var file = new QlogFiles.QlogFile(new StreamWriter(disk), "trace", NullLogger.Instance);
+        using var file = new QlogTraceFactory.QlogFile(new StreamWriter(disk), "trace", NullLogger.Instance);
         file.Write(new string('x', 10_000));
         Assert.False(disk.CanWrite);
         file.Write("ignored");

@@ -104,7 +104,7 @@ public sealed class SocketFailureTests
                 o => o with
                 {
                     TimeProvider = clock,
-                    AdjustConnections = settings => settings with { Trace = _ => new NumberTrace(numbers) },
+                    ConfigureConnectionSettings = settings => settings with { TraceFactory = _ => new NumberTrace(numbers) },
                 },
                 inner => socket = new HoldingSocket(inner));
             var accepting = listener.AcceptAsync();
@@ -310,7 +310,7 @@ public sealed class SocketFailureTests
 
     private sealed class NumberTrace(List<ulong> numbers) : ConnectionTrace
     {
-        public override void PacketReceived(
+        public override void OnPacketReceived(
             TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
             numbers.Add(packetNumber);
     }

@@ -183,7 +183,7 @@ public sealed class EndpointTests
         var world = new World();
         var client = world.Add("10.0.0.1:1000", configureConnections: s => s with
         {
-            Knobs = new ConnectionKnobs { OriginalDestination = new byte[idLength] },
+            TestOptions = new ConnectionTestOptions { OriginalDestination = new byte[idLength] },
         });
         var server = world.Add("10.0.0.2:2000");
         world.Filter = d =>
@@ -212,7 +212,7 @@ public sealed class EndpointTests
         client.Connect(server);
         world.RunFor(5);
         Assert.Equal(0, server.Core.ConnectionCount);
-        Assert.Equal(0, server.Core.UnfinishedHandshakes);
+        Assert.Equal(0, server.Core.UnfinishedHandshakeCount);
         Assert.Equal(0, server.Sent);
         Assert.Null(server.Core.NextTimeout);
         Assert.Empty(server.Peers);
@@ -266,13 +266,13 @@ public sealed class EndpointTests
         for (var i = 0; i < 25; i++)
             server.Receive(new Datagram(one, server.Address, initials[i]));
         // Below the threshold, the per-source limit does not apply. Above it, every client is sent a Retry.
-        Assert.Equal(20, server.Core.UnfinishedHandshakes);
+        Assert.Equal(20, server.Core.UnfinishedHandshakeCount);
         for (var i = 25; i < 30; i++)
             server.Receive(new Datagram(IPEndPoint.Parse($"2.2.2.{i}:1"), server.Address, initials[i]));
-        Assert.Equal(20, server.Core.UnfinishedHandshakes);
+        Assert.Equal(20, server.Core.UnfinishedHandshakeCount);
         Assert.Equal(10UL, server.Core.Statistics.RetriesSent);
         world.RunFor(11);
-        Assert.Equal(0, server.Core.UnfinishedHandshakes);
+        Assert.Equal(0, server.Core.UnfinishedHandshakeCount);
         Assert.Equal(0, server.Core.ConnectionCount);
     }
 
@@ -286,7 +286,7 @@ public sealed class EndpointTests
         for (var i = 0; i < 800; i++)
             careless.Connect(server);
         world.RunFor(0.1);
-        Assert.Equal(256, server.Core.UnfinishedHandshakes);
+        Assert.Equal(256, server.Core.UnfinishedHandshakeCount);
         var newcomer = world.Add("10.0.0.1:1001").Connect(server);
         world.RunUntil(() => newcomer.Confirmed, 0.04, "a Retry and a handshake");
     }
@@ -301,7 +301,7 @@ public sealed class EndpointTests
         for (var i = 0; i < 15; i++)
             greedy.Connect(server);
         world.RunFor(0.1);
-        Assert.Equal((10, 5UL), (server.Core.UnfinishedHandshakes, server.Core.Statistics.HandshakesDropped));
+        Assert.Equal((10, 5UL), (server.Core.UnfinishedHandshakeCount, server.Core.Statistics.HandshakesDropped));
         var other = world.Add("10.0.0.3:1000").Connect(server);
         world.RunUntil(() => other.Confirmed, 0.04, "a client from elsewhere");
     }
@@ -496,7 +496,7 @@ public sealed class EndpointTests
         var server = world.Add("10.0.0.2:2000", s => s with { AcceptQueueCapacity = 1 });
         var first = client.Connect(server);
         world.RunUntil(() => first.Confirmed);
-        Assert.Equal(1, server.Core.AwaitingAccept);
+        Assert.Equal(1, server.Core.AwaitingAcceptCount);
         var second = client.Connect(server);
         world.RunUntil(() => second.Closed, 5);
         Assert.Equal(new QuicCloseInfo(QuicCloseKind.Transport, true, (ulong)QuicError.ConnectionRefused, ""), second.CloseInfo);
@@ -596,12 +596,12 @@ public sealed class EndpointTests
         for (var i = 0; i < 5000; i++)
         {
             var core = cores[(int)world.Random.NextBelow(40)];
-            heap.Set(core, world.Random.NextBelow(4) == 0 ? null : TimeSpan.FromTicks((long)world.Random.NextBelow(50)));
+            heap.SetDeadline(core, world.Random.NextBelow(4) == 0 ? null : TimeSpan.FromTicks((long)world.Random.NextBelow(50)));
             QuicConnectionCore[] set = [.. cores.Where(c => c.Bookkeeping.Deadline is not null)];
             Assert.Equal(set.Length, heap.Count);
-            Assert.Equal(set.Length == 0 ? null : set.Min(c => c.Bookkeeping.Deadline), heap.Next);
+            Assert.Equal(set.Length == 0 ? null : set.Min(c => c.Bookkeeping.Deadline), heap.EarliestDeadline);
             if (set.Length > 0)
-                Assert.Equal(set.OrderBy(c => c.Bookkeeping.Deadline).ThenBy(c => c.Id).First(), heap.First);
+                Assert.Equal(set.OrderBy(c => c.Bookkeeping.Deadline).ThenBy(c => c.Id).First(), heap.EarliestConnection);
         }
     }
 

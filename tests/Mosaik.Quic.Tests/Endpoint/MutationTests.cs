@@ -34,7 +34,7 @@ public sealed class MutationTests
                 while (server.Core.TryPollEvent(out _, out _))
                 {
                 }
-                Assert.InRange(server.Core.UnfinishedHandshakes, 0, 50);
+                Assert.InRange(server.Core.UnfinishedHandshakeCount, 0, 50);
                 Assert.InRange(server.Core.ConnectionCount, 0, 2000);
             }
         }

@@ -31,5 +31,5 @@ public sealed class AddressTokenTests
     [Fact]
     public void An_address_token_is_not_accepted_as_a_Retry_token() => Assert.Equal(
         RetryTokenStatus.Unknown,
-        RetryToken.Check(Key, T0, new IPEndPoint(Client, 1), new(new byte[8]), AddressToken.Create(Key, T0, Client, 1), out _));
+        RetryToken.Validate(Key, T0, new IPEndPoint(Client, 1), new(new byte[8]), AddressToken.Create(Key, T0, Client, 1), out _));
 }

@@ -14,7 +14,7 @@ public sealed class MtuDiscoveryTests
         Assert.Equal(1452, size);
         Assert.False(mtu.TryTakeProbe(T0, out _));
         mtu.OnAcknowledged(1452);
-        Assert.Equal(1452, mtu.Current);
+        Assert.Equal(1452, mtu.CurrentSize);
         Assert.False(mtu.TryTakeProbe(T0 + TimeSpan.FromDays(1), out _));
     }
 
@@ -29,12 +29,12 @@ public sealed class MtuDiscoveryTests
     {
         var mtu = new MtuDiscovery(1200, 60_000);
         var probes = Search(mtu, T0, pathMtu);
-        Assert.InRange(mtu.Current, pathMtu - MtuDiscovery.Resolution, pathMtu);
+        Assert.InRange(mtu.CurrentSize, pathMtu - MtuDiscovery.Resolution, pathMtu);
         Assert.InRange(probes, 1, 45);
         // Routes change, so the search repeats after the search interval.
         Assert.False(mtu.TryTakeProbe(T0 + MtuDiscovery.SearchInterval - TimeSpan.FromSeconds(1), out _));
         Search(mtu, T0 + MtuDiscovery.SearchInterval, 60_000);
-        Assert.Equal(60_000, mtu.Current);
+        Assert.Equal(60_000, mtu.CurrentSize);
     }
 
     [Fact]
@@ -50,7 +50,7 @@ public sealed class MtuDiscoveryTests
             else
                 mtu.OnLost(size);
         }
-        Assert.Equal(1452, mtu.Current);
+        Assert.Equal(1452, mtu.CurrentSize);
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class MtuDiscoveryTests
     {
         var mtu = new MtuDiscovery(1200, 9000);
         Assert.True(mtu.TryTakeProbe(T0, out var size));
-        mtu.OnRefused(T0, size);
+        mtu.OnDatagramTooLarge(T0, size);
         Assert.True(mtu.TryTakeProbe(T0, out var next));
         Assert.InRange(next, 1200, 5200);
     }
@@ -69,12 +69,12 @@ public sealed class MtuDiscoveryTests
         var mtu = new MtuDiscovery(1200, 1452);
         Search(mtu, T0, 1452);
         mtu.OnBlackHole(T0);
-        Assert.Equal(1200, mtu.Current);
+        Assert.Equal(1200, mtu.CurrentSize);
         mtu.OnAcknowledged(1452);       // a late answer to an old probe
-        Assert.Equal(1200, mtu.Current);
+        Assert.Equal(1200, mtu.CurrentSize);
         Assert.False(mtu.TryTakeProbe(T0 + MtuDiscovery.BlackHoleCooldown - TimeSpan.FromSeconds(1), out _));
         Search(mtu, T0 + MtuDiscovery.BlackHoleCooldown, 1452);
-        Assert.Equal(1452, mtu.Current);
+        Assert.Equal(1452, mtu.CurrentSize);
     }
 
     private static int Search(MtuDiscovery mtu, TimeSpan now, int pathMtu)
@@ -82,7 +82,7 @@ public sealed class MtuDiscoveryTests
         var probes = 0;
         for (; mtu.TryTakeProbe(now, out var size); probes++)
         {
-            Assert.True(size > mtu.Current);
+            Assert.True(size > mtu.CurrentSize);
             if (size <= pathMtu)
                 mtu.OnAcknowledged(size);
             else

@@ -77,7 +77,7 @@ public sealed class PathTests
         var path = Path();
         Assert.False(path.TryTakeChallenge(isFullSize: true, out _));
         path.BeginValidation(T0, Ms(300));
-        Assert.True(path.HasChallenge);
+        Assert.True(path.HasPendingChallenge);
         Assert.True(path.TryTakeChallenge(isFullSize: true, out var data));
         Assert.False(path.TryTakeChallenge(isFullSize: true, out _));
         Assert.False(path.OnPathResponse(data + 1));
@@ -101,7 +101,7 @@ public sealed class PathTests
             data.Add(value);
             Assert.Equal(T0 + Ms(999 * i), path.NextTimeout);
             path.OnTimeout(T0 + Ms(999 * i - 1));
-            Assert.False(path.HasChallenge);
+            Assert.False(path.HasPendingChallenge);
             if (i < 3)
                 path.OnTimeout(T0 + Ms(999 * i));
         }
@@ -192,7 +192,7 @@ public sealed class PathTests
         Assert.True(migration.TryMigrate(T0, Address(2000), Ms(300)));
         Assert.True(migration.TryMigrate(T0 + Ms(500), Address(3000), Ms(300)));
         Assert.Equal(Address(3000), migration.Current.Address);
-        Assert.True(migration.Current.HasChallenge);
+        Assert.True(migration.Current.HasPendingChallenge);
         Assert.Same(proved, migration.Fallback);
         Assert.True(migration.OnTimeout(T0 + Ms(500 + 2997)));
         Assert.Same(proved, migration.Current);

@@ -65,7 +65,7 @@ public sealed class TokenTests
         var original = new ConnectionId(Original.ToArray().AsSpan(0, idLength));
         var token = Retry(original: original);
         Assert.Equal(8 + 1 + idLength + (2 * 16), token.Length);
-        Assert.Equal(RetryTokenStatus.Valid, RetryToken.Check(Key, T0 + TimeSpan.FromSeconds(14.9), Client, RetrySource, token, out var found));
+        Assert.Equal(RetryTokenStatus.Valid, RetryToken.Validate(Key, T0 + TimeSpan.FromSeconds(14.9), Client, RetrySource, token, out var found));
         Assert.Equal(original, found);
     }
 
@@ -73,14 +73,14 @@ public sealed class TokenTests
     public void A_retry_token_is_good_for_15_seconds_one_address_and_one_pair_of_ids()
     {
         var token = Retry();
-        Assert.Equal(RetryTokenStatus.Stale, RetryToken.Check(Key, T0 + TimeSpan.FromSeconds(15), Client, RetrySource, token, out _));
-        Assert.Equal(RetryTokenStatus.OtherAddress, RetryToken.Check(Key, T0, new IPEndPoint(Client.Address, 51235), RetrySource, token, out _));
-        Assert.Equal(RetryTokenStatus.OtherAddress, RetryToken.Check(Key, T0, new IPEndPoint(IPAddress.Parse("192.0.2.34"), 51234), RetrySource, token, out _));
-        Assert.Equal(RetryTokenStatus.OtherAddress, RetryToken.Check(Key, T0, new IPEndPoint(IPAddress.IPv6Loopback, 51234), RetrySource, token, out _));
-        Assert.NotEqual(RetryTokenStatus.Valid, RetryToken.Check(Key, T0, Client, ConnectionId.FromUInt64(9), token, out var found));
+        Assert.Equal(RetryTokenStatus.Stale, RetryToken.Validate(Key, T0 + TimeSpan.FromSeconds(15), Client, RetrySource, token, out _));
+        Assert.Equal(RetryTokenStatus.AddressMismatch, RetryToken.Validate(Key, T0, new IPEndPoint(Client.Address, 51235), RetrySource, token, out _));
+        Assert.Equal(RetryTokenStatus.AddressMismatch, RetryToken.Validate(Key, T0, new IPEndPoint(IPAddress.Parse("192.0.2.34"), 51234), RetrySource, token, out _));
+        Assert.Equal(RetryTokenStatus.AddressMismatch, RetryToken.Validate(Key, T0, new IPEndPoint(IPAddress.IPv6Loopback, 51234), RetrySource, token, out _));
+        Assert.NotEqual(RetryTokenStatus.Valid, RetryToken.Validate(Key, T0, Client, ConnectionId.FromUInt64(9), token, out var found));
         Assert.True(found.IsEmpty);
-        Assert.Equal(RetryTokenStatus.Stale, RetryToken.Check([.. Key.Reverse()], T0, Client, RetrySource, token, out _));
-        Assert.Equal(RetryTokenStatus.Valid, RetryToken.Check(Key, T0, new IPEndPoint(Client.Address.MapToIPv6(), Client.Port), RetrySource, token, out _));
+        Assert.Equal(RetryTokenStatus.Stale, RetryToken.Validate([.. Key.Reverse()], T0, Client, RetrySource, token, out _));
+        Assert.Equal(RetryTokenStatus.Valid, RetryToken.Validate(Key, T0, new IPEndPoint(Client.Address.MapToIPv6(), Client.Port), RetrySource, token, out _));
     }
 
     [Fact]
@@ -91,17 +91,17 @@ public sealed class TokenTests
         {
             byte[] changed = [.. token];
             changed[bit / 8] ^= (byte)(1 << (bit % 8));
-            Assert.NotEqual(RetryTokenStatus.Valid, RetryToken.Check(Key, T0, Client, RetrySource, changed, out _));
+            Assert.NotEqual(RetryTokenStatus.Valid, RetryToken.Validate(Key, T0, Client, RetrySource, changed, out _));
         }
         for (var length = 0; length < token.Length; length++)
-            Assert.NotEqual(RetryTokenStatus.Valid, RetryToken.Check(Key, T0, Client, RetrySource, token.AsSpan(0, length), out _));
-        Assert.NotEqual(RetryTokenStatus.Valid, RetryToken.Check(Key, T0, Client, RetrySource, [.. token, 0], out _));
+            Assert.NotEqual(RetryTokenStatus.Valid, RetryToken.Validate(Key, T0, Client, RetrySource, token.AsSpan(0, length), out _));
+        Assert.NotEqual(RetryTokenStatus.Valid, RetryToken.Validate(Key, T0, Client, RetrySource, [.. token, 0], out _));
     }
 
     [Fact]
     public void Random_bytes_are_no_retry_token()
     {
         Gen.Byte.Array[0, 60].ForAll(
-            bytes => RetryToken.Check(Key, T0, Client, RetrySource, bytes, out _) != RetryTokenStatus.Valid, iterations: 2000);
+            bytes => RetryToken.Validate(Key, T0, Client, RetrySource, bytes, out _) != RetryTokenStatus.Valid, iterations: 2000);
     }
 }

@@ -51,7 +51,7 @@ public sealed class AckPolicyTests
         Assert.True(policy.IsDue(T0));
         policy.OnAckSent();
         Assert.False(policy.IsDue(At(1000)));
-        Assert.False(policy.HasUnreported);
+        Assert.False(policy.HasUnreportedPackets);
         Assert.Null(policy.Deadline);
     }
 
@@ -97,7 +97,7 @@ public sealed class AckPolicyTests
             policy.OnPacketReceived(T0, n, Full, ackEliciting: false);
         Assert.False(policy.IsDue(At(10_000)));
         Assert.Null(policy.Deadline);
-        Assert.True(policy.HasUnreported);
+        Assert.True(policy.HasUnreportedPackets);
         Assert.False(policy.IsPending);
     }
 
@@ -107,8 +107,8 @@ public sealed class AckPolicyTests
         var policy = new AckPolicy(PacketSpaceId.Application);
         policy.OnPacketReceived(At(0), 7, Full, ackEliciting: true);
         policy.OnPacketReceived(At(3), 6, Full, ackEliciting: true);
-        Assert.Equal(TimeSpan.FromMilliseconds(10), policy.AckDelay(At(10)));
+        Assert.Equal(TimeSpan.FromMilliseconds(10), policy.GetAckDelay(At(10)));
         policy.OnPacketReceived(At(9), 8, Full, ackEliciting: true);
-        Assert.Equal(TimeSpan.FromMilliseconds(1), policy.AckDelay(At(10)));
+        Assert.Equal(TimeSpan.FromMilliseconds(1), policy.GetAckDelay(At(10)));
     }
 }

@@ -38,7 +38,7 @@ public sealed class AllocationTests
                 var frames = new SentFrameList();
                 for (var f = 0; f < _framesPerPacket; f++)
                     frames.Add(new SentFrame(SentFrameKind.Stream, (ulong)f, _space.NextPacketNumber, 1000, false));
-                _pacer.Budget(_now, _loss.Rtt.Smoothed, _loss.Congestion.Window, 1200);
+                _pacer.GetBudget(_now, _loss.Rtt.Smoothed, _loss.Congestion.Window, 1200);
                 var number = _loss.OnPacketSent(_now, PacketSpaceId.Application, 1200, true, true, ref frames);
                 _pacer.OnSent(1200);
                 _received.TryAdd(number);
@@ -50,7 +50,7 @@ public sealed class AllocationTests
         public bool Acknowledge()
         {
             var largest = _space.NextPacketNumber - 1;
-            var first = _space.Sent.First;
+            var first = _space.Sent.FirstNumber;
             _now += TimeSpan.FromMilliseconds(5);
             if (largest - first > 20)
             {

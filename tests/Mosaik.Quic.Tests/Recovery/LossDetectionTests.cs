@@ -22,7 +22,7 @@ public sealed class LossDetectionTests
         Assert.Equal([1ul], h.Lost);
         Assert.Equal([3ul, 4ul], h.Acked);
         Assert.Equal(1200, h.Congestion.BytesInFlight);
-        Assert.Equal(1ul, h.Loss.LostPackets);
+        Assert.Equal(1ul, h.Loss.LostPacketCount);
     }
 
     [Fact]
@@ -166,7 +166,7 @@ public sealed class LossDetectionTests
         h.Loss.IsEcnMarking = true;
         h.Send();
         Assert.Null(h.Loss.OnAckReceived(h.Now, PacketSpaceId.Application, 0, [new(0, 1)], new EcnCounts(1, 0, 0)));
-        Assert.Equal(new EcnCounts(1, 0, 0), h.Loss[PacketSpaceId.Application].Ecn);
+        Assert.Equal(new EcnCounts(1, 0, 0), h.Loss[PacketSpaceId.Application].PeerEcnCounts);
     }
 
     [Fact]

@@ -13,7 +13,7 @@ internal static class LossDetectorExtensions
             return error;
         foreach (var range in newestFirst)
         {
-            if (loss.AckRange(range.Smallest, range.Largest) is { } rangeError)
+            if (loss.ProcessAckRange(range.Smallest, range.Largest) is { } rangeError)
                 return rangeError;
         }
 

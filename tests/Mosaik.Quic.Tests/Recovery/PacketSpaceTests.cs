@@ -26,11 +26,11 @@ public sealed class PacketSpaceTests
                 }
                 Assert.Single(left);
                 Assert.Equal(left[0], space.SkippedNumbers[intervals]);
-                Assert.True(space.CoversUnsent(left[0], left[0]));
-                Assert.True(space.CoversUnsent(start, end - 1));
+                Assert.True(space.ContainsUnsent(left[0], left[0]));
+                Assert.True(space.ContainsUnsent(start, end - 1));
             }
             Assert.Equal(7, intervals);
-            Assert.False(space.CoversUnsent(used.First(), used.First()));
+            Assert.False(space.ContainsUnsent(used.First(), used.First()));
         }, iterations: 200);
     }
 
@@ -63,8 +63,8 @@ public sealed class PacketSpaceTests
         var space = new PacketSpace(PacketSpaceId.Initial);
         for (ulong n = 0; n < 1000; n++)
             Assert.Equal(n, space.TakePacketNumber(true));
-        Assert.False(space.CoversUnsent(0, 999));
-        Assert.True(space.CoversUnsent(1000, 1000));
+        Assert.False(space.ContainsUnsent(0, 999));
+        Assert.True(space.ContainsUnsent(1000, 1000));
     }
 
     [Fact]

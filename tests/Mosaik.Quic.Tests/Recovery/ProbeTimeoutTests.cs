@@ -19,11 +19,11 @@ public sealed class ProbeTimeoutTests
         Assert.Equal(999, h.TimeoutInMs);
         Expire(h);
         Assert.Equal(1, h.Loss.ProbeTimeoutCount);
-        Assert.Equal(2, h.Loss[PacketSpaceId.Initial].ProbesPending);
+        Assert.Equal(2, h.Loss[PacketSpaceId.Initial].PendingProbeCount);
         Assert.Equal([0ul], h.Lost);                                    // its frames are retransmitted
         Assert.Equal(1200, h.Congestion.BytesInFlight);                 // the packet is not lost
         h.Send(PacketSpaceId.Initial);
-        Assert.Equal(1, h.Loss[PacketSpaceId.Initial].ProbesPending);
+        Assert.Equal(1, h.Loss[PacketSpaceId.Initial].PendingProbeCount);
         Assert.Equal(1998, h.TimeoutInMs);
         Expire(h);
         Assert.Equal(2 * 1998, h.TimeoutInMs!.Value + 1998);
@@ -117,11 +117,11 @@ public sealed class ProbeTimeoutTests
         Assert.False(h.Loss.HasAckElicitingInFlight);
         Assert.Equal(300, h.TimeoutInMs);
         Expire(h);
-        Assert.Equal(1, h.Loss[PacketSpaceId.Initial].ProbesPending);   // no Handshake keys yet
+        Assert.Equal(1, h.Loss[PacketSpaceId.Initial].PendingProbeCount);   // no Handshake keys yet
         Assert.Equal(600, h.TimeoutInMs);
         h.Loss.HasHandshakeKeys = true;
         Expire(h);
-        Assert.Equal(1, h.Loss[PacketSpaceId.Handshake].ProbesPending);
+        Assert.Equal(1, h.Loss[PacketSpaceId.Handshake].PendingProbeCount);
         h.Loss.OnHandshakeConfirmed(h.Now);
         Assert.Null(h.TimeoutInMs);
     }
@@ -149,8 +149,8 @@ public sealed class ProbeTimeoutTests
         h.Send(PacketSpaceId.Initial);
         h.Send(PacketSpaceId.Handshake);
         Expire(h);
-        Assert.Equal(2, h.Loss[PacketSpaceId.Initial].ProbesPending);
-        Assert.Equal(1, h.Loss[PacketSpaceId.Handshake].ProbesPending);
+        Assert.Equal(2, h.Loss[PacketSpaceId.Initial].PendingProbeCount);
+        Assert.Equal(1, h.Loss[PacketSpaceId.Handshake].PendingProbeCount);
         Assert.Equal([0ul, 0ul], h.Lost);
     }
 
@@ -183,7 +183,7 @@ public sealed class ProbeTimeoutTests
         Assert.Equal(0, h.Loss.ProbeTimeoutCount);
         Assert.Equal(999, h.TimeoutInMs);
         Assert.True(h.Loss[PacketSpaceId.Initial].IsDiscarded);
-        Assert.Equal(0, h.Loss[PacketSpaceId.Initial].ProbesPending);
+        Assert.Equal(0, h.Loss[PacketSpaceId.Initial].PendingProbeCount);
         Assert.Throws<InvalidOperationException>(() => h.Send(PacketSpaceId.Initial));
     }
 

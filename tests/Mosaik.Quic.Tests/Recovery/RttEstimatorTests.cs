@@ -68,7 +68,7 @@ public sealed class RttEstimatorTests
         var rtt = new RttEstimator();
         rtt.Update(Ms(10), TimeSpan.Zero);
         rtt.Update(Ms(200), TimeSpan.Zero);
-        rtt.RestartMinimum();
+        rtt.ResetMinimum();
         Assert.Equal(Ms(200), rtt.Min);
     }
 }

@@ -19,7 +19,7 @@ public sealed class SentPacketsTests
         for (ulong n = 5; n < 1005; n++)
             Add(sent, n);
         Assert.Equal(1000, sent.Count);
-        Assert.Equal(5ul, sent.First);
+        Assert.Equal(5ul, sent.FirstNumber);
         for (ulong n = 5; n < 1005; n++)
         {
             Assert.Equal(n, sent[n].Frames[0].Id);
@@ -42,7 +42,7 @@ public sealed class SentPacketsTests
         Assert.False(sent.IsOutstanding(999));
         Add(sent, 1001);
         Assert.True(sent.IsOutstanding(1001));
-        Assert.Equal(1001ul, sent.First);
+        Assert.Equal(1001ul, sent.FirstNumber);
     }
 
     [Fact]
@@ -53,10 +53,10 @@ public sealed class SentPacketsTests
             Add(sent, n);
         sent.Resolve(2, SentPacketState.Acknowledged);
         sent.Resolve(1, SentPacketState.Acknowledged);
-        Assert.Equal(0ul, sent.First);
+        Assert.Equal(0ul, sent.FirstNumber);
         Assert.False(sent.IsOutstanding(2));
         sent.Resolve(0, SentPacketState.Lost);
-        Assert.Equal(3ul, sent.First);
+        Assert.Equal(3ul, sent.FirstNumber);
         Assert.True(sent.SkippedAcknowledgedPacket);
         sent.Resolve(3, SentPacketState.Lost);
         Assert.False(sent.SkippedAcknowledgedPacket);
@@ -78,12 +78,12 @@ public sealed class SentPacketsTests
         Assert.False(sent.IsOutstanding(3));
         Assert.False(sent.IsOutstanding(5));
         sent.Resolve(1, SentPacketState.Acknowledged);
-        Assert.Equal(4ul, sent.First);
+        Assert.Equal(4ul, sent.FirstNumber);
         Assert.False(sent.SkippedAcknowledgedPacket);
         sent.Resolve(4, SentPacketState.Acknowledged);
         Assert.Equal(0, sent.Count);
         Add(sent, 1_000_000);
-        Assert.Equal(1_000_000ul, sent.First);
+        Assert.Equal(1_000_000ul, sent.FirstNumber);
     }
 
     [Fact]
@@ -93,7 +93,7 @@ public sealed class SentPacketsTests
         for (ulong n = 0; n < 10_000; n++)
             Add(sent, n, ackEliciting: false);
         Assert.Equal(8, sent.Count); // the ring has not grown
-        Assert.Equal(9_999ul, sent.End - 1);
+        Assert.Equal(9_999ul, sent.EndNumber - 1);
         Add(sent, 10_000);
         for (ulong n = 10_001; n < 10_100; n++)
             Add(sent, n, ackEliciting: false);

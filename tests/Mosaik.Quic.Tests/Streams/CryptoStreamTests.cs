@@ -42,16 +42,16 @@ public sealed class CryptoStreamTests
                     else
                         sender.OnAcknowledged(frame);
                 }
-                while (!receiver.Readable.IsEmpty)
+                while (!receiver.ReadableSpan.IsEmpty)
                 {
-                    var count = Math.Min(receiver.Readable.Length, 1 + random.Below(700));
-                    read.AddRange(receiver.Readable[..count]);
+                    var count = Math.Min(receiver.ReadableSpan.Length, 1 + random.Below(700));
+                    read.AddRange(receiver.ReadableSpan[..count]);
                     receiver.Advance(count);
                 }
             }
             Assert.Equal(message, read);
-            Assert.False(receiver.HasUnread);
-            Assert.Equal((0, 0), (sender.MemoryHeld, receiver.MemoryHeld));
+            Assert.False(receiver.HasUnreadData);
+            Assert.Equal((0, 0), (sender.AllocatedBytes, receiver.AllocatedBytes));
         }
     }
 
@@ -59,14 +59,14 @@ public sealed class CryptoStreamTests
     public void More_than_64_KiB_ahead_of_the_reader_is_refused()
     {
         using var stream = new CryptoStream();
-        Assert.Null(stream.OnCrypto(StreamLimits.CryptoBuffer - 1, [1]));
-        Assert.True(stream.HasUnread);
-        Assert.Equal(QuicError.CryptoBufferExceeded, stream.OnCrypto(StreamLimits.CryptoBuffer, [1]));
+        Assert.Null(stream.OnCrypto(StreamLimits.MaxCryptoBufferBytes - 1, [1]));
+        Assert.True(stream.HasUnreadData);
+        Assert.Equal(QuicError.CryptoBufferExceeded, stream.OnCrypto(StreamLimits.MaxCryptoBufferBytes, [1]));
         Assert.Equal(QuicError.CryptoBufferExceeded, stream.OnCrypto(VarInt.MaxValue - 5, [1]));
         Assert.Null(stream.OnCrypto(0, new byte[1000]));
         stream.Advance(1000);
-        Assert.Null(stream.OnCrypto(StreamLimits.CryptoBuffer + 999, [1]));
-        Assert.Equal(QuicError.CryptoBufferExceeded, stream.OnCrypto(StreamLimits.CryptoBuffer + 1000, [1]));
+        Assert.Null(stream.OnCrypto(StreamLimits.MaxCryptoBufferBytes + 999, [1]));
+        Assert.Equal(QuicError.CryptoBufferExceeded, stream.OnCrypto(StreamLimits.MaxCryptoBufferBytes + 1000, [1]));
     }
 
     [Fact]

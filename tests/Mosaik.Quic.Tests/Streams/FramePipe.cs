@@ -30,7 +30,7 @@ internal sealed class FramePipe : IDisposable
     }
 
     /// <summary>The buffer pool of both sides. Returned blocks are overwritten, so that a use after free corrupts the data.</summary>
-    internal BlockPool Pool { get; } = new() { Poison = true };
+    internal BlockPool Pool { get; } = new() { PoisonOnReturn = true };
 
     internal StreamSet Client { get; }
 
@@ -63,7 +63,7 @@ internal sealed class FramePipe : IDisposable
         var writer = new FrameWriter(_buffer.AsSpan(0, _random.Chance(0.05) ? 60 : _buffer.Length));
         var sent = default(SentFrameList);
         set.WriteFrames(ref writer, ref sent);
-        Assert.Equal(pending, writer.Written > 0);
+        Assert.Equal(pending, writer.BytesWritten > 0);
         Assert.Equal(pending, sent.Count > 0);
         if (!pending)
             return;

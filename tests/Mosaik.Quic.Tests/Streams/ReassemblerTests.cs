@@ -26,19 +26,19 @@ public sealed class ReassemblerTests
                 Assert.True(reassembler.TryInsert((ulong)at, source.AsSpan(at, length)));
                 Array.Fill(present, true, at, length);
                 var ready = Array.IndexOf(present, false) is >= 0 and var gap ? gap : total;
-                Assert.Equal((ulong)ready, reassembler.ReadyEnd);
+                Assert.Equal((ulong)ready, reassembler.ReadableEnd);
                 if (seed % 10 != 0)
-                    Assert.Equal(CountRanges(present, ready), reassembler.Ranges);
+                    Assert.Equal(CountRanges(present, ready), reassembler.RangeCount);
                 if (random.Chance(0.3))
                 {
                     var count = reassembler.Read(buffer.AsSpan(0, random.Below(buffer.Length)));
                     read.AddRange(buffer.AsSpan(0, count));
                 }
-                Assert.True(reassembler.MemoryHeld <= (2 * (reassembler.Readable + reassembler.OutOfOrderBytes))
-                    + (2 * ByteQueue.LargestBlock) + (16 * 1024));
+                Assert.True(reassembler.AllocatedBytes <= (2 * (reassembler.ReadableBytes + reassembler.OutOfOrderBytes))
+                    + (2 * ByteQueue.MaxBlockSize) + (16 * 1024));
             }
             Assert.Equal(source, read);
-            Assert.Equal((0, 0, 0), (reassembler.Ranges, reassembler.OutOfOrderBytes, reassembler.MemoryHeld));
+            Assert.Equal((0, 0, 0), (reassembler.RangeCount, reassembler.OutOfOrderBytes, reassembler.AllocatedBytes));
         }
     }
 
@@ -53,7 +53,7 @@ public sealed class ReassemblerTests
         Assert.Equal(8, reassembler.Read(read));
         Assert.Equal("abcdXXYY"u8, read.AsSpan(0, 8));
         Assert.True(reassembler.TryInsert(0, "zzzzzzzz"u8));
-        Assert.Equal(0, reassembler.Readable);
+        Assert.Equal(0, reassembler.ReadableBytes);
     }
 
     [Fact]
@@ -62,8 +62,8 @@ public sealed class ReassemblerTests
         var reassembler = new Reassembler(new BlockPool());
         for (var i = 0; i < Reassembler.MaxRanges; i++)
             Assert.True(reassembler.TryInsert((ulong)(2 * i) + 1, [1]));
-        Assert.Equal(Reassembler.MaxRanges, reassembler.Ranges);
-        Assert.True(reassembler.MemoryHeld <= (16 * Reassembler.MaxRanges) + (16 * 1024));
+        Assert.Equal(Reassembler.MaxRanges, reassembler.RangeCount);
+        Assert.True(reassembler.AllocatedBytes <= (16 * Reassembler.MaxRanges) + (16 * 1024));
         Assert.True(reassembler.TryInsert(3, [1]));   // a duplicate adds no range
         Assert.False(reassembler.TryInsert(5000, [1]));
     }
@@ -80,8 +80,8 @@ public sealed class ReassemblerTests
         {
             var at = backwards ? Total - i : i;
             Assert.True(reassembler.TryInsert((ulong)at, source.AsSpan(at, 1)));
-            Assert.Equal(1, reassembler.Ranges);
-            Assert.True(reassembler.MemoryHeld <= (2 * reassembler.OutOfOrderBytes) + (16 * 1024) + (16 * 600));
+            Assert.Equal(1, reassembler.RangeCount);
+            Assert.True(reassembler.AllocatedBytes <= (2 * reassembler.OutOfOrderBytes) + (16 * 1024) + (16 * 600));
         }
         Assert.True(reassembler.TryInsert(0, source.AsSpan(0, 1)));
         var read = new byte[Total];
@@ -97,11 +97,11 @@ public sealed class ReassemblerTests
         var reassembler = new Reassembler(new BlockPool());
         for (var i = 1; i < Total; i += 2)
             Assert.True(reassembler.TryInsert((ulong)i, source.AsSpan(i, 1)));
-        Assert.Equal(Total / 2, reassembler.Ranges);
+        Assert.Equal(Total / 2, reassembler.RangeCount);
         for (var i = Total - 2; i >= 0; i -= 2)
         {
             Assert.True(reassembler.TryInsert((ulong)i, source.AsSpan(i, 1)));
-            Assert.Equal(i == 0 ? 0 : Math.Max(1, i / 2), reassembler.Ranges);
+            Assert.Equal(i == 0 ? 0 : Math.Max(1, i / 2), reassembler.RangeCount);
         }
         var read = new byte[Total];
         Assert.Equal(Total, reassembler.Read(read));
@@ -113,9 +113,9 @@ public sealed class ReassemblerTests
     {
         var reassembler = new Reassembler(new BlockPool());
         Assert.True(reassembler.TryInsert((1UL << 62) - 11, new byte[10]));
-        Assert.Equal(1, reassembler.Ranges);
+        Assert.Equal(1, reassembler.RangeCount);
         reassembler.Clear();
-        Assert.Equal((0, 0), (reassembler.Ranges, reassembler.MemoryHeld));
+        Assert.Equal((0, 0), (reassembler.RangeCount, reassembler.AllocatedBytes));
     }
 
     private static int CountRanges(bool[] present, int from)

@@ -14,16 +14,16 @@ public sealed class SendBufferTests
             buffer.MarkSent(at, 20);
         buffer.OnLost(40, 20);
         buffer.OnLost(0, 20);
-        Assert.True(buffer.TryGetNext(1000, out var range));
+        Assert.True(buffer.TryGetNextRange(1000, out var range));
         Assert.Equal(new ByteRange(0, 20), range);
         Assert.Equal(0, buffer.MarkSent(0, 20));
-        Assert.True(buffer.TryGetNext(1000, out range));
+        Assert.True(buffer.TryGetNextRange(1000, out range));
         Assert.Equal(new ByteRange(40, 60), range);
         Assert.Equal(0, buffer.MarkSent(40, 20));
-        Assert.True(buffer.TryGetNext(70, out range));
+        Assert.True(buffer.TryGetNextRange(70, out range));
         Assert.Equal(new ByteRange(60, 70), range);
         Assert.Equal(10, buffer.MarkSent(60, 10));
-        Assert.False(buffer.TryGetNext(70, out _));
+        Assert.False(buffer.TryGetNextRange(70, out _));
     }
 
     [Fact]
@@ -34,15 +34,15 @@ public sealed class SendBufferTests
         buffer.MarkSent(0, 30);
         buffer.OnLost(0, 30);
         Assert.Equal(0, buffer.OnAcknowledged(10, 10));
-        Assert.True(buffer.TryGetNext(30, out var range));
+        Assert.True(buffer.TryGetNextRange(30, out var range));
         Assert.Equal(new ByteRange(0, 10), range);
         Assert.Equal(20, buffer.OnAcknowledged(0, 10));
         buffer.OnLost(5, 25);   // a second copy is declared lost: only unacknowledged bytes are resent
-        Assert.True(buffer.TryGetNext(30, out range));
+        Assert.True(buffer.TryGetNextRange(30, out range));
         Assert.Equal(new ByteRange(20, 30), range);
         Assert.Equal(10, buffer.OnAcknowledged(20, 10));
-        Assert.False(buffer.HasLost);
-        Assert.Equal(0, buffer.MemoryHeld);
+        Assert.False(buffer.HasLostData);
+        Assert.Equal(0, buffer.AllocatedBytes);
     }
 
     [Fact]
@@ -69,7 +69,7 @@ public sealed class SendBufferTests
                     state.AddRange(Enumerable.Repeat('u', data.Length));
                     break;
                 case 1 or 2:
-                    if (!buffer.TryGetNext((ulong)written.Count, out var range))
+                    if (!buffer.TryGetNextRange((ulong)written.Count, out var range))
                     {
                         Assert.DoesNotContain('u', state);
                         Assert.DoesNotContain('l', state);
@@ -105,13 +105,13 @@ public sealed class SendBufferTests
                     }
                     break;
             }
-            Assert.Equal(state.Count(c => c == 'u'), buffer.Unsent);
-            Assert.Equal(state.Contains('l'), buffer.HasLost);
-            Assert.Equal(written.Count - Base(state), buffer.Unacknowledged);
-            Assert.True(buffer.MemoryHeld <= 2 * buffer.Unacknowledged + 2 * ByteQueue.LargestBlock);
+            Assert.Equal(state.Count(c => c == 'u'), buffer.UnsentBytes);
+            Assert.Equal(state.Contains('l'), buffer.HasLostData);
+            Assert.Equal(written.Count - Base(state), buffer.UnacknowledgedBytes);
+            Assert.True(buffer.AllocatedBytes <= 2 * buffer.UnacknowledgedBytes + 2 * ByteQueue.MaxBlockSize);
         }
         buffer.Clear();
-        Assert.Equal(0, buffer.MemoryHeld);
+        Assert.Equal(0, buffer.AllocatedBytes);
 
         static int Base(List<char> state)
         {

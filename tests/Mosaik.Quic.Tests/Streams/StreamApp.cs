@@ -93,7 +93,7 @@ internal sealed class StreamApp(StreamSet set, bool isServer, SeededRandom rando
                 break;
             case StreamEventKind.ResetReceived:
                 Assert.True(e.Code == e.Id.Value + 2000 || e.Code == e.Id.Value + 1000, "unknown code");
-                Assert.True(set.Read(e.Id, _buffer).Status is StreamStatus.Aborted or StreamStatus.Ended);
+                Assert.True(set.Read(e.Id, _buffer).Status is StreamStatus.Aborted or StreamStatus.AlreadyClosed);
                 entry.Receiving = false;
                 break;
             case StreamEventKind.Finished:
@@ -153,7 +153,7 @@ internal sealed class StreamApp(StreamSet set, bool isServer, SeededRandom rando
     {
         var wanted = 1 + random.Below(_buffer.Length);
         var (status, count, _) = set.Read(entry.Id, _buffer.AsSpan(0, wanted));
-        if (status is StreamStatus.Aborted or StreamStatus.Ended)
+        if (status is StreamStatus.Aborted or StreamStatus.AlreadyClosed)
             return;   // reset by the peer; the event is on its way
         for (var i = 0; i < count; i++)
         {

@@ -44,7 +44,7 @@ public sealed class StreamSetPairTests
         Assert.Equal((0, 0), (pipe.Client.Count, pipe.Server.Count));
         Assert.Equal((0UL, 0UL), (pipe.Client.UnacknowledgedBytes, pipe.Server.UnacknowledgedBytes));
         Assert.Equal((0UL, 0UL), (pipe.Client.BufferedReceiveBytes, pipe.Server.BufferedReceiveBytes));
-        Assert.Equal(0, pipe.Pool.Outstanding);
+        Assert.Equal(0, pipe.Pool.RentedCount);
         Assert.Equal(client.Finished, server.Finished);
         Assert.True(client.Finished > 0);
         AssertComplete(client, server);

@@ -129,7 +129,7 @@ public sealed class StreamSetTests
         Assert.Null(server.OnStream(2, 0, "x"u8, true));
         Assert.Null(server.OnResetStream(2, 0, 1));
         Assert.Empty(Events(server));
-        Assert.Equal((0, StreamStatus.Ended), (server.Count, server.Read(2, new byte[1]).Status));
+        Assert.Equal((0, StreamStatus.AlreadyClosed), (server.Count, server.Read(2, new byte[1]).Status));
     }
 
     [Fact]
@@ -152,13 +152,13 @@ public sealed class StreamSetTests
     public void A_frozen_endpoint_raises_no_connection_window()
     {
         using var server = Create(isServer: true);
-        server.WindowsFrozen = true;
+        server.IsWithholdingCredit = true;
         Assert.Null(server.OnStream(0, 0, new byte[Window], true));
         Assert.Null(server.OnStream(4, 0, new byte[Window], true));
         Assert.Equal((int)Window, server.Read(0, new byte[Window]).Count);
         Assert.Equal((int)Window, server.Read(4, new byte[Window]).Count);
         Assert.False(server.HasPendingFrames);
-        server.WindowsFrozen = false;
+        server.IsWithholdingCredit = false;
         Assert.Equal(["MaxData 0 4500"], Frames(server));
     }
 
@@ -250,7 +250,7 @@ public sealed class StreamSetTests
         using var server = Create(isServer: true);
         for (ulong id = 2; id < 402; id += 4)
             Assert.Null(server.OnResetStream(id, 9, 0));
-        Assert.Equal(100UL, server.EarlyResets);
+        Assert.Equal(100UL, server.EarlyResetCount);
         Assert.False(server.HasPendingFrames);
         Assert.Equal(QuicError.StreamLimitError, CreateAndReset(402));
         Assert.Equal(StreamStatus.Aborted, server.Read(2, new byte[1]).Status);   // the application has seen the reset of one
@@ -342,7 +342,7 @@ public sealed class StreamSetTests
         client.Write(id, "hello"u8);
         client.Finish(id);
         Assert.Equal(new SentFrame(SentFrameKind.Stream, 0, 0, 5, true), Sent(client).Single());
-        Assert.Equal(StreamStatus.Ended, client.Write(id, "more"u8).Status);
+        Assert.Equal(StreamStatus.AlreadyClosed, client.Write(id, "more"u8).Status);
     }
 
     [Fact]
@@ -363,7 +363,7 @@ public sealed class StreamSetTests
         using var client = new StreamSet(isServer: false, TransportParametersTests.Profile());
         client.ApplyPeerParameters(TransportParametersTests.Profile());
         client.TryOpen(true, out var id);
-        Assert.Equal(StreamLimits.UnsentPerStream, client.Write(id, new byte[1_000_000]).Count);
+        Assert.Equal(StreamLimits.MaxUnsentBytesPerStream, client.Write(id, new byte[1_000_000]).Count);
         Assert.Equal(0, client.Write(id, new byte[1]).Count);
         var packets = 0;
         while (!client.TryPollEvent(out _))
@@ -389,12 +389,12 @@ public sealed class StreamSetTests
         {
             client.TryOpen(true, out var id);
             ids.Add(id);
-            var accepted = client.Write(id, new byte[StreamLimits.UnsentPerStream]).Count;
-            Assert.True(accepted <= StreamLimits.UnsentPerStream);
+            var accepted = client.Write(id, new byte[StreamLimits.MaxUnsentBytesPerStream]).Count;
+            Assert.True(accepted <= StreamLimits.MaxUnsentBytesPerStream);
             while (client.HasPendingFrames)
                 sent.AddRange(Sent(client, 60_000));
         }
-        Assert.Equal((ulong)StreamLimits.UnacknowledgedPerConnection, client.UnacknowledgedBytes);
+        Assert.Equal((ulong)StreamLimits.MaxUnacknowledgedBytes, client.UnacknowledgedBytes);
         Assert.Empty(Events(client));
         foreach (var frame in sent)
             client.OnAcknowledged(frame);
@@ -410,10 +410,10 @@ public sealed class StreamSetTests
         using var server = Create(isServer: true);
         Assert.Null(server.OnStream(0, 0, new byte[300], false));
         server.StopSending(0, 1);
-        Assert.Equal((0UL, 0L), (server.BufferedReceiveBytes, server.MemoryHeld));
-        Assert.Equal(StreamStatus.Ended, server.Read(0, new byte[1]).Status);
+        Assert.Equal((0UL, 0L), (server.BufferedReceiveBytes, server.AllocatedBytes));
+        Assert.Equal(StreamStatus.AlreadyClosed, server.Read(0, new byte[1]).Status);
         Assert.Null(server.OnStream(0, 400, new byte[600], false));
-        Assert.Equal((0UL, 0L), (server.BufferedReceiveBytes, server.MemoryHeld));
+        Assert.Equal((0UL, 0L), (server.BufferedReceiveBytes, server.AllocatedBytes));
         Assert.Equal(QuicError.FlowControlError, server.OnStream(0, 1000, [1], false));   // its own window still holds
         Assert.Contains("StopSending 0 1", Frames(server));
     }

@@ -40,9 +40,9 @@ public sealed class TlsHandshakeTests
         using var client = TlsPair.StartClient();
         using var server = TlsPair.StartServer();
         Run(client, server, int.MaxValue);
-        foreach (var schedule in new[] { client.Core.Schedule!, server.Core.Schedule! }) // created with the ServerHello
+        foreach (var schedule in new[] { client.Core.KeySchedule!, server.Core.KeySchedule! }) // created with the ServerHello
         {
-            Assert.All(schedule.Current.ToArray(), static b => Assert.Equal(0, b));
+            Assert.All(schedule.CurrentSecret.ToArray(), static b => Assert.Equal(0, b));
             Assert.All(schedule.ClientHandshakeTraffic.ToArray(), static b => Assert.Equal(0, b));
             Assert.All(schedule.ServerHandshakeTraffic.ToArray(), static b => Assert.Equal(0, b));
             Assert.All(schedule.ClientApplicationTraffic.ToArray(), static b => Assert.Equal(0, b));
@@ -222,13 +222,13 @@ public sealed class TlsHandshakeTests
     [Fact]
     public void Settings_that_cannot_work_are_refused()
     {
-        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.Server(TlsPair.ServerSettings with { Alpn = [] }));
-        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.Server(TlsPair.ServerSettings with { Alpn = [""] }));
-        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.Server(TlsPair.ServerSettings with { Alpn = [new string('a', 256)] }));
-        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.Server(TlsPair.ServerSettings with { Groups = [] }));
-        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.Server(TlsPair.ServerSettings with { Groups = [(NamedGroup)24] }));
-        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.Server(TlsPair.ServerSettings with { CipherSuites = [(CipherSuite)0x1304] }));
-        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.Client(TlsPair.ClientSettings with { ExpectedPeerKey = new byte[31] }));
+        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.CreateServer(TlsPair.ServerSettings with { Alpn = [] }));
+        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.CreateServer(TlsPair.ServerSettings with { Alpn = [""] }));
+        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.CreateServer(TlsPair.ServerSettings with { Alpn = [new string('a', 256)] }));
+        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.CreateServer(TlsPair.ServerSettings with { Groups = [] }));
+        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.CreateServer(TlsPair.ServerSettings with { Groups = [(NamedGroup)24] }));
+        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.CreateServer(TlsPair.ServerSettings with { CipherSuites = [(CipherSuite)0x1304] }));
+        Assert.Throws<ArgumentException>(() => TlsHandshakeCore.CreateClient(TlsPair.ClientSettings with { ExpectedPeerKey = new byte[31] }));
     }
 
     private static void Run(TlsHarness client, TlsHarness server, int pieceLength)

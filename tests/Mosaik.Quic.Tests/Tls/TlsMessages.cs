@@ -28,7 +28,7 @@ internal static class TlsMessages
     {
         var list = new List<(ushort, byte[])>();
         var extensions = new TlsExtensions(block);
-        while (extensions.TryNext(out var type, out var data))
+        while (extensions.TryReadNext(out var type, out var data))
             list.Add((type, data.ToArray()));
         return list;
     }
@@ -145,14 +145,14 @@ internal sealed class TlsPuppet : IDisposable
 
     internal void Observe(byte[] message)
     {
-        if (!_transcript.IsSelected)
-            _transcript.Select(Suite);
+        if (!_transcript.IsHashSelected)
+            _transcript.SelectHash(Suite);
         _transcript.Append(message);
     }
 
     internal void ObserveRetry(byte[] retry)
     {
-        _transcript.ReplaceByMessageHash();
+        _transcript.ReplaceWithMessageHash();
         _transcript.Append(retry);
     }
 
@@ -172,9 +172,9 @@ internal sealed class TlsPuppet : IDisposable
     internal void EnterHandshake(ReadOnlySpan<byte> peerShare)
     {
         var secret = new byte[32];
-        Assert.True(Exchange.TryAgree(peerShare, secret));
+        Assert.True(Exchange.TryDeriveSharedSecret(peerShare, secret));
         _schedule = new TlsKeySchedule(Suite);
-        _schedule.EnterHandshake(secret, Hash());
+        _schedule.DeriveHandshakeSecrets(secret, Hash());
     }
 
     /// <summary>The Handshake flight of this side.</summary>
@@ -227,5 +227,5 @@ internal sealed class TlsPuppet : IDisposable
         Exchange.Dispose();
     }
 
-    private byte[] Hash() => _transcript.Current(new byte[48]).ToArray();
+    private byte[] Hash() => _transcript.GetCurrentHash(new byte[48]).ToArray();
 }

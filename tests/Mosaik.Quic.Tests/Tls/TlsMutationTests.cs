@@ -40,7 +40,7 @@ public sealed class TlsMutationTests
             (index, mutations) =>
             {
                 var bytes = Apply(corpus[index], mutations.Mutations, mutations.FixLength);
-                var core = TlsHandshakeCore.Server(TlsPair.ServerSettings with { Random = new SeededRandom(2) });
+                var core = TlsHandshakeCore.CreateServer(TlsPair.ServerSettings with { Random = new SeededRandom(2) });
                 Feed(core, EncryptionLevel.Initial, bytes, mutations.Piece);
             },
             iterations: 40_000);
@@ -55,16 +55,16 @@ public sealed class TlsMutationTests
             mutations =>
             {
                 var bytes = Apply(hello, mutations.Mutations, fixLength: false);
-                if (!ClientHello.TryParse(bytes, out var parsed) || TlsExtensions.Check(parsed.Extensions) is not null)
+                if (!ClientHello.TryParse(bytes, out var parsed) || TlsExtensions.Validate(parsed.Extensions) is not null)
                     return;
                 Assert.True(ClientHello.TryParse(other, out var second));
                 parsed.IsValidSecondHello(second);
                 var extensions = new TlsExtensions(parsed.Extensions);
                 var total = 0;
-                while (extensions.TryNext(out _, out var data))
+                while (extensions.TryReadNext(out _, out var data))
                 {
-                    ClientHello.TryReadNumbers(data, out _);
-                    ClientHello.TryReadShare(data, NamedGroup.X25519, out _, out _, out _);
+                    ClientHello.TryReadUInt16List(data, out _);
+                    ClientHello.TryReadKeyShare(data, NamedGroup.X25519, out _, out _, out _);
                     total += 4 + data.Length;
                 }
                 Assert.Equal(parsed.Extensions.Length, total);
@@ -82,7 +82,7 @@ public sealed class TlsMutationTests
         Gen.Select(Gen.Int[0, corpus.Length - 1], Mutations).ForAll(
             (index, mutations) =>
             {
-                var core = TlsHandshakeCore.Client(TlsPair.ClientSettings with { Random = new SeededRandom(1) });
+                var core = TlsHandshakeCore.CreateClient(TlsPair.ClientSettings with { Random = new SeededRandom(1) });
                 core.Start();
                 var bytes = Apply(corpus[index], mutations.Mutations, mutations.FixLength);
                 Feed(core, EncryptionLevel.Initial, bytes, mutations.Piece);
@@ -104,7 +104,7 @@ public sealed class TlsMutationTests
         Mutations.ForAll(
             mutations =>
             {
-                var core = TlsHandshakeCore.Client(ReplayedClient());
+                var core = TlsHandshakeCore.CreateClient(ReplayedClient());
                 core.Start();
                 Assert.True(core.Receive(EncryptionLevel.Initial, hello));
                 // If a mutated flight completes the handshake, the tampering went undetected.
@@ -132,7 +132,7 @@ public sealed class TlsMutationTests
         Mutations.ForAll(
             mutations =>
             {
-                var core = TlsHandshakeCore.Server(ReplayedServer());
+                var core = TlsHandshakeCore.CreateServer(ReplayedServer());
                 Assert.True(core.Receive(EncryptionLevel.Initial, clientHello));
                 var bytes = Apply(flight, mutations.Mutations, fixLength: false);
                 var accepted = Feed(core, EncryptionLevel.Handshake, bytes, mutations.Piece);

@@ -35,7 +35,7 @@ internal static class TlsPair
 
     internal static TlsHarness StartClient(TlsClientSettings? settings = null)
     {
-        var harness = new TlsHarness(TlsHandshakeCore.Client(settings ?? ClientSettings with { Random = new SeededRandom(1) }));
+        var harness = new TlsHarness(TlsHandshakeCore.CreateClient(settings ?? ClientSettings with { Random = new SeededRandom(1) }));
         harness.Core.Start();
         harness.Drain();
         return harness;
@@ -43,7 +43,7 @@ internal static class TlsPair
 
     internal static TlsHarness StartServer(TlsServerSettings? settings = null)
     {
-        var harness = new TlsHarness(TlsHandshakeCore.Server(settings ?? ServerSettings with { Random = new SeededRandom(2) }));
+        var harness = new TlsHarness(TlsHandshakeCore.CreateServer(settings ?? ServerSettings with { Random = new SeededRandom(2) }));
         harness.Core.Start();
         return harness;
     }
@@ -66,7 +66,7 @@ internal static class TlsPair
     {
         Assert.True(ClientHello.TryParse(clientHello.AsSpan(4), out var hello));
         Assert.True(TlsExtensions.TryFind(hello.Extensions, ExtensionType.KeyShare, out var shares));
-        Assert.True(ClientHello.TryReadShare(shares, group, out var share, out _, out _));
+        Assert.True(ClientHello.TryReadKeyShare(shares, group, out var share, out _, out _));
         return share.ToArray();
     }
 

@@ -21,7 +21,7 @@ internal sealed class TraceKeyring : IDisposable
             var application = PacketKeys.FromSecret(trace.Suite, trace.KeyLogSecret(prefix + "_TRAFFIC_SECRET_0"));
             _keys[(side, "Handshake", 0)] = handshake;
             _keys[(side, "1-RTT", 0)] = application;
-            _keys[(side, "1-RTT", 1)] = application.NextGeneration();
+            _keys[(side, "1-RTT", 1)] = application.DeriveNextGeneration();
         }
     }
 

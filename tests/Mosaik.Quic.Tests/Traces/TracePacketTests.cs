@@ -142,7 +142,7 @@ public sealed class TracePacketTests
         var keys = first;
         for (var i = 1; i < trace.Keys.OneRtt.Length; i++)
         {
-            var next = keys.NextGeneration();
+            var next = keys.DeriveNextGeneration();
             Assert.Same(keys.HeaderProtection, next.HeaderProtection);
             // The header protection outlives the generation that made it.
             keys.Dispose();

@@ -25,7 +25,7 @@ public sealed class TraceTlsTests
     {
         var trace = TraceFile.Get(name);
         using var transcript = new TlsTranscript();
-        transcript.Select(trace.Suite);
+        transcript.SelectHash(trace.Suite);
         foreach (var message in trace.Tls)
         {
             if (message.Name == "NewSessionTicket")
@@ -34,7 +34,7 @@ public sealed class TraceTlsTests
                 continue;
             }
             if (message.Name == "HelloRetryRequest")
-                transcript.ReplaceByMessageHash();
+                transcript.ReplaceWithMessageHash();
             transcript.Append(message.Bytes);
             Assert.Equal(message.TranscriptHash, Hash(transcript));
         }
@@ -135,19 +135,19 @@ public sealed class TraceTlsTests
         using var exchange = X25519Exchange.FromPrivateKey(fixedInputs.X25519PrivateKey);
         Assert.Equal(fixedInputs.X25519PublicKey, exchange.PublicShare.ToArray());
         var shared = new byte[KeyExchange.SharedSecretLength];
-        Assert.True(exchange.TryAgree(fixedInputs.PeerX25519PublicKey, shared));
+        Assert.True(exchange.TryDeriveSharedSecret(fixedInputs.PeerX25519PublicKey, shared));
         Assert.Equal(secrets.Ecdhe, shared);
 
         using var schedule = new TlsKeySchedule(trace.Suite);
-        schedule.EnterHandshake(shared, HashAfter(trace, "ServerHello", "server"));
-        Assert.Equal(secrets.Handshake, schedule.Current.ToArray());
+        schedule.DeriveHandshakeSecrets(shared, HashAfter(trace, "ServerHello", "server"));
+        Assert.Equal(secrets.Handshake, schedule.CurrentSecret.ToArray());
         Assert.Equal(secrets.ClientHandshakeTraffic, schedule.ClientHandshakeTraffic.ToArray());
         Assert.Equal(secrets.ServerHandshakeTraffic, schedule.ServerHandshakeTraffic.ToArray());
         Assert.Equal(trace.KeyLogSecret("CLIENT_HANDSHAKE_TRAFFIC_SECRET"), secrets.ClientHandshakeTraffic);
         Assert.Equal(trace.KeyLogSecret("SERVER_HANDSHAKE_TRAFFIC_SECRET"), secrets.ServerHandshakeTraffic);
 
-        schedule.EnterApplication(HashAfter(trace, "Finished", "server"));
-        Assert.Equal(secrets.Master, schedule.Current.ToArray());
+        schedule.DeriveApplicationSecrets(HashAfter(trace, "Finished", "server"));
+        Assert.Equal(secrets.Master, schedule.CurrentSecret.ToArray());
         Assert.Equal(secrets.ClientApplicationTraffic0, schedule.ClientApplicationTraffic.ToArray());
         Assert.Equal(secrets.ServerApplicationTraffic0, schedule.ServerApplicationTraffic.ToArray());
         Assert.Equal(secrets.ExporterMaster, schedule.ExporterMaster.ToArray());
@@ -155,12 +155,12 @@ public sealed class TraceTlsTests
         Assert.Equal(trace.KeyLogSecret("SERVER_TRAFFIC_SECRET_0"), secrets.ServerApplicationTraffic0);
         Assert.Equal(trace.Exporter.MasterSecret, secrets.ExporterMaster);
         var resumption = new byte[trace.Suite.HashLength];
-        HkdfLabel.Expand(hash, schedule.Current, "res master"u8, HashAfter(trace, "Finished", "client"), resumption);
+        HkdfLabel.Expand(hash, schedule.CurrentSecret, "res master"u8, HashAfter(trace, "Finished", "client"), resumption);
         Assert.Equal(secrets.ResumptionMaster, resumption);
 
         // A transcript that includes the client's messages is the classic mistake: it gives other values.
-        schedule.EnterHandshake(shared, HashAfter(trace, "ServerHello", "server"));
-        schedule.EnterApplication(HashAfter(trace, "Finished", "client"));
+        schedule.DeriveHandshakeSecrets(shared, HashAfter(trace, "ServerHello", "server"));
+        schedule.DeriveApplicationSecrets(HashAfter(trace, "Finished", "client"));
         var output = new byte[ExporterLength];
         schedule.Export(trace.Exporter.Outputs[0].Label, trace.Exporter.Context, output);
         Assert.NotEqual(trace.Exporter.Outputs[0].Value, output);
@@ -209,7 +209,7 @@ public sealed class TraceTlsTests
         var trace = TraceFile.Get(name);
         SystemCiphers.Need(trace.Suite);
         using var identity = Ed25519SigningKey.FromSeed(trace.Server.IdentitySeed);
-        using var core = TlsHandshakeCore.Server(new TlsServerSettings
+        using var core = TlsHandshakeCore.CreateServer(new TlsServerSettings
         {
             Identity = identity,
             Alpn = [trace.Negotiated.Alpn],
@@ -239,7 +239,7 @@ public sealed class TraceTlsTests
     {
         var inputs = trace.Deterministic!;
         return inputs.Role == "client"
-            ? TlsHandshakeCore.Client(new TlsClientSettings
+            ? TlsHandshakeCore.CreateClient(new TlsClientSettings
             {
                 Identity = identity,
                 ExpectedPeerKey = trace.Server.PublicKey,
@@ -250,7 +250,7 @@ public sealed class TraceTlsTests
                 FixedX25519PrivateKey = inputs.X25519PrivateKey,
                 KeyLog = keyLog,
             })
-            : TlsHandshakeCore.Server(new TlsServerSettings
+            : TlsHandshakeCore.CreateServer(new TlsServerSettings
             {
                 Identity = identity,
                 Alpn = [trace.Negotiated.Alpn],
@@ -290,5 +290,5 @@ public sealed class TraceTlsTests
         trace.Tls.Single(m => m.Name == message && m.From == from).TranscriptHash!;
 
     private static byte[] Hash(TlsTranscript transcript) =>
-        transcript.Current(new byte[TlsKeySchedule.MaxHashLength]).ToArray();
+        transcript.GetCurrentHash(new byte[TlsKeySchedule.MaxHashLength]).ToArray();
 }

@@ -1,4 +1,4 @@
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 
 namespace Mosaik.Quic.Tests.Turns;
 
@@ -11,15 +11,15 @@ public sealed class AdaptivePollingTests
         Assert.Equal(default, polling.PollTime);
         var needed = 0;
         for (; polling.PollTime == default; needed++)
-            polling.OnArrived(1, TimeSpan.FromMicroseconds(20));
+            polling.OnDatagramsReceived(1, TimeSpan.FromMicroseconds(20));
         Assert.InRange(needed, 20, 100);
 
         // Polling continues for bursts at the same average rate, and after a short pause.
         for (var i = 0; i < 100; i++)
-            polling.OnArrived(5, TimeSpan.FromMicroseconds(100));
-        polling.OnArrived(1, TimeSpan.FromMicroseconds(150));
+            polling.OnDatagramsReceived(5, TimeSpan.FromMicroseconds(100));
+        polling.OnDatagramsReceived(1, TimeSpan.FromMicroseconds(150));
         Assert.NotEqual(default, polling.PollTime);
-        polling.OnArrived(1, TimeSpan.FromMilliseconds(1));
+        polling.OnDatagramsReceived(1, TimeSpan.FromMilliseconds(1));
         Assert.Equal(default, polling.PollTime);
     }
 
@@ -28,7 +28,7 @@ public sealed class AdaptivePollingTests
     {
         var polling = new AdaptivePolling(default);
         for (var i = 0; i < 1000; i++)
-            polling.OnArrived(1, TimeSpan.FromMicroseconds(100));
+            polling.OnDatagramsReceived(1, TimeSpan.FromMicroseconds(100));
         Assert.Equal(default, polling.PollTime);
     }
 
@@ -39,7 +39,7 @@ public sealed class AdaptivePollingTests
         var polling = new AdaptivePolling(wanted);
         Assert.Equal(wanted, polling.PollTime);
         for (var i = 0; i < 1000; i++)
-            polling.OnArrived(1, TimeSpan.FromMicroseconds(5));
+            polling.OnDatagramsReceived(1, TimeSpan.FromMicroseconds(5));
         Assert.Equal(wanted, polling.PollTime);
     }
 }

@@ -1,4 +1,4 @@
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 
 namespace Mosaik.Quic.Tests.Turns;
 
@@ -11,7 +11,7 @@ public sealed class ArrivalPolicyTests
     [InlineData(160, 0, false)]
     [InlineData(1, 50, false)]
     public void A_drain_ends_after_many_datagrams_or_some_time(int datagrams, int elapsed, bool continues) =>
-        Assert.Equal(continues, ArrivalPolicy.ShouldKeepDraining(datagrams, TimeSpan.FromMicroseconds(elapsed)));
+        Assert.Equal(continues, ReceiveSchedulingPolicy.ShouldKeepDraining(datagrams, TimeSpan.FromMicroseconds(elapsed)));
 
     [Theory]
     // A fast reader leaves the cooldown unchanged.
@@ -24,14 +24,14 @@ public sealed class ArrivalPolicyTests
     [InlineData(0, 3_000_000, 200_000)]
     public void Slow_readers_cause_a_cooldown(int cooldown, int run, int expected) => Assert.Equal(
         TimeSpan.FromMicroseconds(expected),
-        ArrivalPolicy.CooldownAfter(TimeSpan.FromMicroseconds(cooldown), TimeSpan.FromMicroseconds(run)));
+        ReceiveSchedulingPolicy.ComputeCooldown(TimeSpan.FromMicroseconds(cooldown), TimeSpan.FromMicroseconds(run)));
 
     [Fact]
     public void One_slow_reader_is_tolerated_and_two_disable_inlining()
     {
         var longest = TimeSpan.FromSeconds(1);
-        var once = ArrivalPolicy.CooldownAfter(TimeSpan.Zero, longest);
-        Assert.True(ArrivalPolicy.AllowsInlining(once));
-        Assert.False(ArrivalPolicy.AllowsInlining(ArrivalPolicy.CooldownAfter(once, longest)));
+        var once = ReceiveSchedulingPolicy.ComputeCooldown(TimeSpan.Zero, longest);
+        Assert.True(ReceiveSchedulingPolicy.AllowsInlining(once));
+        Assert.False(ReceiveSchedulingPolicy.AllowsInlining(ReceiveSchedulingPolicy.ComputeCooldown(once, longest)));
     }
 }

@@ -1,4 +1,4 @@
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 
 namespace Mosaik.Quic.Tests.Turns;
 
@@ -36,9 +36,9 @@ public sealed class TurnPolicyTests
         int now, int lastWrite, int lastNotified, int pendingReaders, int length, bool hasWork, string expectedAction)
     {
         var policy = new SendSchedulingPolicy();
-        policy.AfterWrite(At(lastWrite), 1, 0, hasWork: false);
+        policy.DecideAfterWrite(At(lastWrite), 1, 0, hasWork: false);
         policy.OnReaderNotified(At(lastNotified));
-        Assert.Equal(expectedAction, policy.AfterWrite(At(now), length, pendingReaders, hasWork).ToString());
+        Assert.Equal(expectedAction, policy.DecideAfterWrite(At(now), length, pendingReaders, hasWork).ToString());
     }
 
     /// <summary>Each write takes 20 µs, as a system call does on some platforms.</summary>
@@ -55,7 +55,7 @@ public sealed class TurnPolicyTests
 
         SendAction Write(int after)
         {
-            var action = policy.AfterWrite(At(now += after), 64, 0, hasWork: true);
+            var action = policy.DecideAfterWrite(At(now += after), 64, 0, hasWork: true);
             policy.OnWriteFinished(At(now += 20));
             return action;
         }
@@ -68,7 +68,7 @@ public sealed class TurnPolicyTests
         policy.OnReaderNotified(At(1000));
         var actions = new List<SendAction>();
         for (var left = 7; left >= 0; left--)
-            actions.Add(policy.AfterWrite(At(1100 - (10 * left)), 64, left, hasWork: true));
+            actions.Add(policy.DecideAfterWrite(At(1100 - (10 * left)), 64, left, hasWork: true));
         Assert.Equal([.. Enumerable.Repeat(SendAction.Schedule, 7), SendAction.SendInline], actions);
     }
 
@@ -77,12 +77,12 @@ public sealed class TurnPolicyTests
     [InlineData(false, true, nameof(SendAction.Schedule))]
     [InlineData(true, true, nameof(SendAction.None))]
     public void Credit_from_a_read_uses_an_already_pending_turn(bool wasTurnPending, bool hasWork, string expected) =>
-        Assert.Equal(expected, SendSchedulingPolicy.AfterRead(wasTurnPending, hasWork).ToString());
+        Assert.Equal(expected, SendSchedulingPolicy.DecideAfterRead(wasTurnPending, hasWork).ToString());
 
     [Theory]
     [InlineData(false, nameof(SendAction.None))]
     [InlineData(true, nameof(SendAction.Schedule))]
-    public void Other_operations_schedule_a_turn_if_there_is_work(bool hasWork, string expected) => Assert.Equal(expected, SendSchedulingPolicy.AfterOther(hasWork).ToString());
+    public void Other_operations_schedule_a_turn_if_there_is_work(bool hasWork, string expected) => Assert.Equal(expected, SendSchedulingPolicy.DecideAfterOtherOperation(hasWork).ToString());
 
     [Theory]
     [InlineData(64, true), InlineData(4096, true), InlineData(4097, false)]
@@ -98,7 +98,7 @@ public sealed class TurnPolicyTests
     public void An_application_thread_has_a_smaller_budget_than_a_driver_thread()
     {
         var (application, driver) = (EventLoopBudget.ApplicationThread, EventLoopBudget.DriverThread);
-        Assert.True(application.Time < driver.Time && application.Batches < driver.Batches && application.Passes < driver.Passes);
+        Assert.True(application.MaxTime < driver.MaxTime && application.MaxBatches < driver.MaxBatches && application.MaxPasses < driver.MaxPasses);
     }
 
     private static TimeSpan At(int microseconds) => TimeSpan.FromMicroseconds(microseconds);

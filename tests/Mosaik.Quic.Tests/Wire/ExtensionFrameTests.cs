@@ -32,10 +32,10 @@ public sealed class ExtensionFrameTests
     [Fact]
     public void Frames_for_additional_paths_start_with_the_path_id()
     {
-        Assert.Equal("3e0205000001", Hex(static (ref writer) => writer.TryWriteAck([new PacketNumberRange(4, 5)], 0, path: 2)));
+        Assert.Equal("3e0205000001", Hex(static (ref writer) => writer.TryWriteAck([new PacketNumberRange(4, 5)], 0, pathId: 2)));
         Assert.Equal("3f02050000010a0000", Hex(static (ref writer) => writer.TryWriteAck([new PacketNumberRange(4, 5)], 0, new EcnCounts(10, 0, 0), 2)));
-        Assert.Equal("7e790201", Hex(static (ref writer) => writer.TryWriteRetireConnectionId(1, path: 2)));
-        Assert.Equal(Samples[5], Hex(static (ref writer) => writer.TryWriteNewConnectionId(1, 0, new ConnectionId([0xaa]), new byte[16], path: 2)));
+        Assert.Equal("7e790201", Hex(static (ref writer) => writer.TryWriteRetireConnectionId(1, pathId: 2)));
+        Assert.Equal(Samples[5], Hex(static (ref writer) => writer.TryWriteNewConnectionId(1, 0, new ConnectionId([0xaa]), new byte[16], pathId: 2)));
     }
 
     [Fact]

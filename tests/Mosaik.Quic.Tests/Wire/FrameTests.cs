@@ -69,7 +69,7 @@ public sealed class FrameTests
 
         var exact = new FrameWriter(new byte[bytes.Length]);
         Assert.True(write(ref exact));
-        Assert.Equal(0, exact.Remaining);
+        Assert.Equal(0, exact.RemainingBytes);
 
         var reader = new FrameReader(bytes, PacketType.OneRtt, receiverIsServer: false);
         Assert.True(reader.TryRead(out var frame));
@@ -219,7 +219,7 @@ public sealed class FrameTests
                 read.Add(range);
             Assert.Equal(frame.AckRangeCount, read.Count);
             Assert.Equal(ranges.Take(read.Count), read);
-            Assert.True(read.Count == ranges.Count || writer.Remaining < 16);
+            Assert.True(read.Count == ranges.Count || writer.RemainingBytes < 16);
         }
     }
 
@@ -242,12 +242,12 @@ public sealed class FrameTests
 
         static void AssertFits(int room)
         {
-            var length = FrameWriter.MaxDataLength(room, 5, int.MaxValue);
+            var length = FrameWriter.GetMaxDataLength(room, 5, int.MaxValue);
             Assert.Equal(length < 0, room < 6);
             if (length < 0)
                 return;
-            Assert.True(5 + VarInt.Length((ulong)length) + length <= room);
-            Assert.True(5 + VarInt.Length((ulong)length + 1) + length + 1 > room);
+            Assert.True(5 + VarInt.GetLength((ulong)length) + length <= room);
+            Assert.True(5 + VarInt.GetLength((ulong)length + 1) + length + 1 > room);
         }
     }
 

@@ -52,7 +52,7 @@ public sealed class PacketHeaderTests
             else
             {
                 var type = Enum.Parse<PacketType>(packet.Type);
-                var lengthSize = packet.Header.Length - PacketHeaderWriter.LongHeaderLength(
+                var lengthSize = packet.Header.Length - PacketHeaderWriter.GetLongHeaderLength(
                     type, packet.Dcid.Length, packet.Scid!.Length, packet.Token?.Length ?? 0, 0, packet.PnLength);
                 layout = PacketHeaderWriter.WriteLong(written, type, new ConnectionId(packet.Dcid),
                     new ConnectionId(packet.Scid), packet.Token ?? [], lengthSize, packet.Pn, packet.PnLength);
@@ -77,7 +77,7 @@ public sealed class PacketHeaderTests
         Assert.Equal((PacketType.Initial, 1u, 18, 1200),
             (parsed.Type, parsed.Version, parsed.PacketNumberOffset, parsed.End));
         Assert.Equal("8394c8f03e515708", parsed.DestinationConnectionId.ToString());
-        Assert.Equal(4, PacketHeader.PacketNumberLength(packet[0]));
+        Assert.Equal(4, PacketHeader.GetPacketNumberLength(packet[0]));
     }
 
     [Fact]
@@ -165,8 +165,8 @@ public sealed class PacketHeaderTests
         Assert.False(PacketHeader.HasReservedBits(0x67));   // spin, key phase, length
         Assert.True(PacketHeader.HasReservedBits(0x48));
         Assert.True(PacketHeader.HasReservedBits(0x50));
-        Assert.True(PacketHeader.KeyPhase(0x44));
-        Assert.False(PacketHeader.KeyPhase(0x63));
+        Assert.True(PacketHeader.GetKeyPhase(0x44));
+        Assert.False(PacketHeader.GetKeyPhase(0x63));
     }
 
     [Fact]
@@ -188,7 +188,7 @@ public sealed class PacketHeaderTests
                 PacketHeaderWriter.WriteLong(packet, type, destination, source, token, lengthSize, number, numberLength);
             var end = layout.HeaderLength + payload;
             PacketHeaderWriter.PatchLength(packet, layout, end);
-            Assert.Equal(layout.HeaderLength, PacketHeaderWriter.LongHeaderLength(
+            Assert.Equal(layout.HeaderLength, PacketHeaderWriter.GetLongHeaderLength(
                 type, destination.Length, source.Length, token.Length, lengthSize, numberLength));
             byte[] datagram = [.. random.Bytes(7), .. packet.AsSpan(0, end), 1, 2, 3];
             Assert.True(PacketHeader.TryParse(datagram, 7, out var parsed));
@@ -196,7 +196,7 @@ public sealed class PacketHeaderTests
                 parsed.SourceConnectionId, parsed.Start, parsed.End));
             Assert.Equal(layout.PacketNumberOffset + 7, parsed.PacketNumberOffset);
             Assert.Equal(token, datagram.AsSpan(parsed.TokenRange.Offset, parsed.TokenRange.Length).ToArray());
-            Assert.Equal(numberLength, PacketHeader.PacketNumberLength(datagram[7]));
+            Assert.Equal(numberLength, PacketHeader.GetPacketNumberLength(datagram[7]));
             Assert.Equal((uint)(number & ((1UL << (8 * numberLength)) - 1)),
                 PacketNumber.Read(datagram.AsSpan(parsed.PacketNumberOffset), numberLength));
         }

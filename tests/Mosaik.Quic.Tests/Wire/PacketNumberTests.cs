@@ -8,8 +8,8 @@ public sealed class PacketNumberTests
     [Fact]   // RFC 9000 A.2
     public void Encodes_the_examples_of_the_rfc()
     {
-        Assert.Equal(2, PacketNumber.EncodedLength(0xac5c02, 0xabe8b3));
-        Assert.Equal(3, PacketNumber.EncodedLength(0xace8fe, 0xabe8b3));
+        Assert.Equal(2, PacketNumber.GetEncodedLength(0xac5c02, 0xabe8b3));
+        Assert.Equal(3, PacketNumber.GetEncodedLength(0xace8fe, 0xabe8b3));
     }
 
     [Fact]   // RFC 9000 A.3
@@ -19,9 +19,9 @@ public sealed class PacketNumberTests
     [Fact]
     public void Works_before_anything_was_received_or_acknowledged()
     {
-        Assert.Equal(1, PacketNumber.EncodedLength(0, null));
-        Assert.Equal(1, PacketNumber.EncodedLength(127, null));
-        Assert.Equal(2, PacketNumber.EncodedLength(128, null));
+        Assert.Equal(1, PacketNumber.GetEncodedLength(0, null));
+        Assert.Equal(1, PacketNumber.GetEncodedLength(127, null));
+        Assert.Equal(2, PacketNumber.GetEncodedLength(128, null));
         Assert.Equal(0UL, PacketNumber.Decode(0, 1, null));
         Assert.Equal(1UL, PacketNumber.Decode(1, 1, null));   // number 0 may have been skipped
         Assert.Equal(127UL, PacketNumber.Decode(127, 1, null));
@@ -45,7 +45,7 @@ public sealed class PacketNumberTests
                 ulong? acknowledged = none && number < (1UL << 30) ? null : number - Math.Min(number, Math.Max(1, distance));
                 if (acknowledged >= number)
                     return true;   // number 0 has nothing before it
-                var length = PacketNumber.EncodedLength(number, acknowledged);
+                var length = PacketNumber.GetEncodedLength(number, acknowledged);
                 // The receiver's largest number lies anywhere between what it acknowledged and the number before this one.
                 var low = acknowledged ?? 0;
                 ulong? largest = number == 0 ? null : low + (ulong)((number - 1 - low) * part);

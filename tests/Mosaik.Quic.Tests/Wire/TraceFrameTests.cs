@@ -40,14 +40,14 @@ public sealed class TraceFrameTests
             var fits = true;
             while (reader.TryRead(out var frame))
                 fits &= FrameEcho.Write(ref writer, frame, (reader.LastFrameType & 0x02) != 0);
-            if (fits && writer.Remaining == 0)
+            if (fits && writer.RemainingBytes == 0)
             {
                 Assert.Equal(packet.Payload, written);
                 same++;
                 continue;
             }
             // ngtcp2 writes lengths of CRYPTO and STREAM in more bytes than needed; what we write is then shorter.
-            Assert.True(fits && writer.Remaining > 0);
+            Assert.True(fits && writer.RemainingBytes > 0);
             longer++;
         }
         Assert.True(same > longer, $"{same} same, {longer} longer");

@@ -40,7 +40,7 @@ public sealed class VarIntTests
     public void Takes_the_shortest_form_at_every_border(ulong value, int length)
     {
         var bytes = new byte[8];
-        Assert.Equal(length, VarInt.Length(value));
+        Assert.Equal(length, VarInt.GetLength(value));
         Assert.Equal(length, VarInt.Write(bytes, value));
         Assert.True(VarInt.TryRead(bytes, out var read, out var readLength));
         Assert.Equal((value, length), (read, readLength));

@@ -40,9 +40,9 @@ internal static class BackupIncidentScenarios
     private static async Task DamageOwnerAsync(BackupWorld world)
     {
         var cluster = await DeployAndBackUpAsync(world, replicas: 1);
-        world.Store.Objects[BackupNames.Owner][^1] ^= 1;
+        world.Store.Objects[BackupNames.OwnerObject][^1] ^= 1;
         await world.EventuallyAsync(() => cluster[0].Reports("backup-check"), Reported, "the leader reports the damage");
-        world.Store.Objects[BackupNames.Owner][^1] ^= 1;
+        world.Store.Objects[BackupNames.OwnerObject][^1] ^= 1;
         await world.EventuallyAsync(() => !cluster[0].Reports("backup-check"), Reported, "the finding clears");
     }
 
@@ -66,7 +66,7 @@ internal static class BackupIncidentScenarios
 
     private static async Task RestoreIntoGapAsync(BackupWorld world)
     {
-        world.Limits = new BackupLimits { LogObjectBytes = 64, BufferBytes = 600, ReservedBytes = 256 };
+        world.Limits = new BackupLimits { MaxLogObjectBytes = 64, MaxBufferedBytes = 600, ReservedBytesPerGroup = 256 };
         var cluster = await DeployAndBackUpAsync(world, replicas: 1);
         world.Store.IsDown = static _ => true;
         var state = await world.WriteAsync(cluster, count: 60, interval: 0.15);
@@ -114,7 +114,7 @@ internal static class BackupIncidentScenarios
 
     private static async Task RejectSnapshotsAsync(BackupWorld world)
     {
-        world.Limits = new BackupLimits { SnapshotAfterBytes = 4 * LogChain.RequestCost };
+        world.Limits = new BackupLimits { SnapshotThresholdBytes = 4 * LogChain.RequestCostBytes };
         var cluster = await DeployAndBackUpAsync(world, replicas: 1);
         world.Store.IsDown = static name => name.Contains("/state/0", StringComparison.Ordinal);
         await world.WriteAsync(cluster, count: 25, interval: 2);

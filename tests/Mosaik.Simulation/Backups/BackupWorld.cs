@@ -43,7 +43,7 @@ internal sealed class BackupWorld : NodeWorld
     /// <summary>The options of the pods that start next.</summary>
     public NetworkOptions Settings { get; set; }
 
-    public BackupLimits Limits { get; set; } = new() { ChunkBytes = 64 };
+    public BackupLimits Limits { get; set; } = new() { TargetChunkBytes = 64 };
 
     public TimeSpan Retention { get; set; } = TimeSpan.FromDays(7);
 
@@ -78,7 +78,7 @@ internal sealed class BackupWorld : NodeWorld
             BindAddresses = [new IPEndPoint(address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. cluster.Select(static pod => pod.Address).Append(address).Distinct()]),
-            PortProbe = (at, _) => Task.FromResult(Transports.Find(at) is null),
+            PortProbe = (at, _) => Task.FromResult(Transports.FindTransport(at) is null),
             Disk = disk?.Mount(isEmpty: false, Time) ?? new DiskSetup(),
             AdjustBackup = settings => settings with { Limits = Limits, Retention = Retention, StoreFactory = url => url.Host == "main" ? Store : OtherStore },
         }, []);

@@ -16,11 +16,11 @@ internal static class FaultyStoreScenario
         world.Retention = TimeSpan.FromSeconds(random.Pick(4, 12, 600));
         world.Limits = new BackupLimits
         {
-            ChunkBytes = random.Pick(128, 1024),
-            LogObjectBytes = random.Pick(24, 200),
-            BufferBytes = random.Pick(400, 100_000),
-            ReservedBytes = 256,
-            SnapshotAfterBytes = random.Pick(4, 20) * LogChain.RequestCost,
+            TargetChunkBytes = random.Pick(128, 1024),
+            MaxLogObjectBytes = random.Pick(24, 200),
+            MaxBufferedBytes = random.Pick(400, 100_000),
+            ReservedBytesPerGroup = 256,
+            SnapshotThresholdBytes = random.Pick(4, 20) * LogChain.RequestCostBytes,
         };
         var cluster = await world.DeployAsync();
         store.FaultRate = random.Pick(0.03, 0.2);

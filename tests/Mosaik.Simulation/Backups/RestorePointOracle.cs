@@ -28,10 +28,10 @@ internal sealed class RestorePointOracle(BackupWorld world, List<uint> history)
         var (point, expected) = await RestoreAsync(store, group.Folder, time);
         var (snapshot, manifest) = point.Snapshot.GetValueOrDefault();
         var name = world.Random.Pick<string>(
-            [snapshot.Manifest, snapshot.GetChunk(world.Random.NextBelow(manifest.Chunks)), .. point.Logs.Select(log => log.Format(snapshot.Epoch))]);
+            [snapshot.ManifestName, snapshot.GetChunkName(world.Random.NextBelow(manifest.ChunkCount)), .. point.Logs.Select(log => log.Format(snapshot.Epoch))]);
 
         // Only a later object can prove that an object is missing, so the newest objects of a range are corrupted instead.
-        var isLast = name == snapshot.Manifest || (LogName.Parse(name, 0) is { } damaged && !point.Logs.Any(log => log.IsLinked && log.First > damaged.Last));
+        var isLast = name == snapshot.ManifestName || (LogObjectName.Parse(name, 0) is { } damaged && !point.Logs.Any(log => log.IsLinked && log.FirstIndex > damaged.LastIndex));
         if (isLast || world.Random.OneIn(2))
             (store.Objects[name] = [.. store.Objects[name]])[world.Random.NextBelow(store.Objects[name].Length)] ^= 1;
         else
@@ -67,8 +67,8 @@ internal sealed class RestorePointOracle(BackupWorld world, List<uint> history)
     private async Task<(RestorePoint Point, List<uint> Numbers)> RestoreAsync(SimulatedStore store, string folder, DateTimeOffset time)
     {
         var (reader, machine) = (CreateReader(store), new NumberList(hasSnapshots: true));
-        var point = await reader.FindAsync(folder, time, default) ?? throw new InvalidOperationException("A listed group was not found.");
-        machine.Load([.. (await reader.ReadPiecesAsync(point, default).ToListAsync()).SelectMany(static chunk => chunk)]);
+        var point = await reader.FindRestorePointAsync(folder, time, default) ?? throw new InvalidOperationException("A listed group was not found.");
+        machine.Load([.. (await reader.ReadStateChunksAsync(point, default).ToListAsync()).SelectMany(static chunk => chunk)]);
         await foreach (var entries in reader.ReadEntriesAsync(point, default))
             machine.Numbers.AddRange(entries.Where(static entry => entry.Bytes.Span[0] == (byte)EntryKind.Command).Select(static entry => Decode(entry.Bytes.Span[1..])));
         var numbers = machine.Numbers;

@@ -126,7 +126,7 @@ internal static class RestoreScenarios
     private static async Task SurviveOutageAsync(BackupWorld world)
     {
         const int Budget = 600;
-        world.Limits = new BackupLimits { LogObjectBytes = 64, BufferBytes = Budget, ReservedBytes = 256 };
+        world.Limits = new BackupLimits { MaxLogObjectBytes = 64, MaxBufferedBytes = Budget, ReservedBytesPerGroup = 256 };
         var cluster = await world.DeployAsync();
         await world.WriteAsync(cluster);
         world.Store.IsDown = static _ => true;
@@ -189,7 +189,7 @@ internal static class RestoreScenarios
         var cluster = await world.DeployAsync();
         var state = await world.WriteAsync(cluster, interval: 2);
         await world.StopAsync(cluster, crashes: false);
-        var logs = world.Store.Objects.Keys.Select(static name => (Name: name, Log: LogName.Parse(name, 0))).Where(static item => item.Log is not null).ToList();
+        var logs = world.Store.Objects.Keys.Select(static name => (Name: name, Log: LogObjectName.Parse(name, 0))).Where(static item => item.Log is not null).ToList();
         world.SetRestoreFrom(MainUrl);
         world.ExpectsFailedGroup = true;
         world.Store.Objects[logs[1].Name][^9] ^= 1;
@@ -262,7 +262,7 @@ internal static class RestoreScenarios
         await world.ExpectBackedUpAsync(cluster);
         var targets = cluster.ConvertAll(Migrate);
         var copied = world.Random.Pick(4, 4, 6);
-        await world.UntilAsync(() => targets.Exists(map => map.Shared.State.Items.Count >= copied), 60, Whole, "the copy starts", TimeSpan.FromMilliseconds(1));
+        await world.UntilAsync(() => targets.Exists(map => map.SharedInstance.State.Items.Count >= copied), 60, Whole, "the copy starts", TimeSpan.FromMilliseconds(1));
         await world.PassAsync(copied == 6 ? world.Random.NextDouble() : 0);
         await world.StopAsync(cluster, crashes: true);
         world.SetRestoreFrom(MainUrl);

@@ -149,7 +149,7 @@ internal static class RollbackScenarios
         world.Require(await request is null, Exact, "the request is refused");
         await world.EventuallyAsync(() => cluster.TrueForAll(pod => pod.Status.History?.Supersedes(report.HistoryId) == true), Exact, "all pods have the new history");
         await world.ExpectReadyAsync(cluster);
-        var undoTime = await client.GetUndoTimeAsync(MemberReports.Of(leader.Driver), default);
+        var undoTime = await client.GetUndoTimeAsync(MemberReports.Create(leader.Driver), default);
         await WritePointAsync(world, cluster);
         await RollBackAsync(world, cluster, new Point(state, undoTime.GetValueOrDefault()));
     }
@@ -178,7 +178,7 @@ internal static class RollbackScenarios
     {
         var leader = cluster.Single(static pod => pod.Status.IsLeader);
         var client = new ClusterClient(cluster.First(pod => pod != leader).Node.Local, static _ => GroupKey.FromSecret(UniqueId.From("numbers")));
-        return (leader, client, MemberReports.Of(leader.Driver));
+        return (leader, client, MemberReports.Create(leader.Driver));
     }
 
     private sealed record Point(List<uint> State, DateTimeOffset Time);

@@ -39,7 +39,7 @@ internal sealed class BroadcastsWorld(ulong seed, RunOptions options) : NodeWorl
 
     protected override string Describe() => Missing() ?? "No message is missing.";
 
-    private static Topic TopicOf(int topic) => Topic.Of(1, $"topic {topic}");
+    private static Topic TopicOf(int topic) => Topic.FromName(1, $"topic {topic}");
 
     private int Next(int bound) => (int)(Random.NextUInt64() % (ulong)bound);
 

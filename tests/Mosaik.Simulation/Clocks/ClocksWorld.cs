@@ -31,7 +31,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
             _skewed.Add(node);
     }
 
-    protected override string Describe() => string.Join("; ", _pods.Select(static pod => $"{pod.Name} at {pod.Table.Shared.Group.Time.Current:O}"));
+    protected override string Describe() => string.Join("; ", _pods.Select(static pod => $"{pod.Name} at {pod.Table.SharedInstance.Group.Time.Current:O}"));
 
     protected override async Task RunAsync()
     {
@@ -39,7 +39,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(Script.Pick(2, 25)), 0);
         await StartAsync([.. Enumerable.Range(0, count).Select(i => new NodeDisk(this, i, 2))]);
         var (isSingle, error, seconds) = (count > 1 && Script.OneIn(2), Script.Pick(-3600, -40, 40, 3600, 86_400), Script.Pick(0.2, 12, 45));
-        var leader = _pods.Single(static pod => pod.Table.Shared.Group.IsLeader);
+        var leader = _pods.Single(static pod => pod.Table.SharedInstance.Group.IsLeader);
         List<Pod> wrong = isSingle ? [Script.OneIn(3) ? Any : leader] : [.. _pods];
         if (isSingle && Script.OneIn(3))
             await StopAsync(_pods.First(pod => pod != leader && pod != wrong[0])); // the remaining two clocks disagree
@@ -82,7 +82,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
         if (isSingle || error <= 40)
             await CheckRowAsync("before", exists: true);
         var isBrief = isSingle || Math.Abs(error) <= 40 || (error < 0 && seconds < 20);
-        Check(!isBrief || Any.Table.Shared.Group.When.Status.Current.Core.ActiveLevel == 1, "only a lasting error activates a level", "the table has level 2");
+        Check(!isBrief || Any.Table.SharedInstance.Group.When.Status.Current.Core.ActiveLevel == 1, "only a lasting error activates a level", "the table has level 2");
         Check(!isBrief || restarts || _runs.Where(static run => run.Job > 0).CountBy(static run => run.Job).All(static runs => runs.Value == 1), "an occurrence runs once", "one ran twice");
     }
 
@@ -176,7 +176,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
                 BindAddresses = [new IPEndPoint(addresses[i], Port)],
                 Peers = [$"dns:service:{Port}"],
                 HostLookup = (_, _) => Task.FromResult(addresses),
-                PortProbe = (at, _) => Task.FromResult(Transports.Find(at) is null),
+                PortProbe = (at, _) => Task.FromResult(Transports.FindTransport(at) is null),
                 Disk = disk.Mount(isEmpty: false, Time),
                 TimeProvider = clock,
             }, []);

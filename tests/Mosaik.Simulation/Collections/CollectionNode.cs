@@ -50,7 +50,7 @@ internal sealed class CollectionNode
     public CollectionState? LastSeen { get; set; }
 
     /// <summary>Whether the node has rolled-back changes that it has not written again yet.</summary>
-    public bool IsMerging => Handle is { } handle && Network is not null && handle.Shared.Merger.IsMerging;
+    public bool IsMerging => Handle is { } handle && Network is not null && handle.SharedInstance.Merger.IsMerging;
 
     /// <summary>Whether a fault is being applied to the node.</summary>
     public bool IsBusy { get; set; }

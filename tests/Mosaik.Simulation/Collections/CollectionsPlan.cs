@@ -130,7 +130,7 @@ internal sealed class CollectionsPlan
         Sync = _sync,
         Safety = IsMajority ? Safety.Majority(Voters) : Safety.Available,
         Preference = role == MemberRole.Visitor ? LeadershipPreference.Observer : LeadershipPreference.Normal,
-        IsPlain = IsMixed && node % 2 == 1,
+        DisablesExtensions = IsMixed && node % 2 == 1,
     };
 
     /// <inheritdoc/>

@@ -37,11 +37,11 @@ internal sealed class HealthOracle(DeploymentsWorld world)
             HostLookup = (_, _) => Task.FromResult(world.Cluster.Addresses()),
             Discovery = new() { IsObserver = true },
         }, []);
-        await using var watcher = _watcher = observer.Monitor.Watch(new WatchSettings { Interval = TimeSpan.FromSeconds(1), MaxRefreshInterval = TimeSpan.FromSeconds(1) });
+        await using var watcher = _watcher = observer.Monitor.CreateWatcher(new WatchSettings { Interval = TimeSpan.FromSeconds(1), MaxRefreshInterval = TimeSpan.FromSeconds(1) });
         while (!world.IsStopping)
         {
             // The CLI does not report an incomplete view as healthy.
-            if (await watcher.NextAsync(default) is not { IsSettled: true, Health.Level: Level.Healthy })
+            if (await watcher.WaitForNextAsync(default) is not { IsSettled: true, Health.Level: Level.Healthy })
                 _problemSeenAt = world.Now;
         }
     }

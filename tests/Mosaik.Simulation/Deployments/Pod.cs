@@ -54,10 +54,10 @@ internal sealed class Pod(DeploymentsWorld world, int index, Release release)
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult(world.Cluster.Addresses()),
-            PortProbe = (at, _) => Task.FromResult(world.Transports.Find(at) is null && !world.Transports.Links.IsBlocked(Address, at.Address)),
+            PortProbe = (at, _) => Task.FromResult(world.Transports.FindTransport(at) is null && !world.Transports.Links.IsBlocked(Address, at.Address)),
             Disk = Disk.Mount(isEmpty: false, world.Time),
             ReportsHealth = world.Health is not null,
-            HungJobTime = HealthOracle.HungJobTime,
+            HungJobThreshold = HealthOracle.HungJobTime,
         }, []);
         Replicas = [.. Release.Stores.Select(store => StoreReplica.Open(world, this, network, store))];
         Network = network;

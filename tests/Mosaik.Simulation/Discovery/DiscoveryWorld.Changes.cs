@@ -20,7 +20,7 @@ internal sealed partial class DiscoveryWorld
         {
             foreach (var dead in _nodes.Where(_facts.MustHaveExpired))
             {
-                if (node.State!.Signed.ContainsKey(dead.Id)) // all live nodes have started and converged
+                if (node.State!.SignedEntries.ContainsKey(dead.Id)) // all live nodes have started and converged
                     _facts.Fail("DI-1", $"n{node.Index} still lists n{dead.Index}, which ended at {dead.StoppedAt}");
             }
         }
@@ -39,7 +39,7 @@ internal sealed partial class DiscoveryWorld
             foreach (var subject in Live.Where(subject => subject != node))
             {
                 // The age is measured on the signer's clock.
-                var age = subject.Clock.GetUtcNow().ToUnixTimeMilliseconds() - driver.State.Signed[subject.Id].Version.Update;
+                var age = subject.Clock.GetUtcNow().ToUnixTimeMilliseconds() - driver.State.SignedEntries[subject.Id].Version.Update;
                 if (age > (long)oldest.TotalMilliseconds)
                     _facts.Fail("GO-1", $"n{node.Index} has heard nothing of n{subject.Index} for {age} ms; {_plan}");
             }
@@ -94,7 +94,7 @@ internal sealed partial class DiscoveryWorld
         var node = RandomLiveNode();
         Stop(node);
         var begin = Scheduler.Now;
-        while (Live.FirstOrDefault(other => other.State!.Signed.ContainsKey(node.Id)) is { } other) // all are running
+        while (Live.FirstOrDefault(other => other.State!.SignedEntries.ContainsKey(node.Id)) is { } other) // all are running
         {
             if (Scheduler.Now - begin > OneChangeBound + _plan.MixedNetworkSlack)
                 throw new InvariantViolationException("DI-1", $"n{other.Index} has not heard after {OneChangeBound} that n{node.Index} left; {_plan}");

@@ -31,13 +31,13 @@ internal sealed partial class DiscoveryWorld
         var views = topic.Membership;
         var tree = topic.Broadcasts;
         var limits = new GossipOptions();
-        var problem = views.Active.Count > limits.ActiveViewCapacity ? $"{views.Active.Count} neighbors"
-            : views.Passive.Count > limits.PassiveViewCapacity ? $"{views.Passive.Count} peers in reserve"
-            : views.Active.Intersect(views.Passive).Any() ? "a neighbor in reserve"
-            : views.Active.Concat(views.Passive).Contains(node.Id) ? "itself in a view"
-            : tree.Eager.Intersect(tree.Lazy).Any() ? "a neighbor that is eager and lazy"
-            : !tree.Eager.Concat(tree.Lazy).ToHashSet().SetEquals(views.Active) ? "other peers in its tree than in its view"
-            : tree.Remembered > PlumTreeCore.MaxReceived || tree.Missing > PlumTreeCore.MaxMissing ? "tables of gossip above their bounds"
+        var problem = views.ActiveView.Count > limits.ActiveViewCapacity ? $"{views.ActiveView.Count} neighbors"
+            : views.PassiveView.Count > limits.PassiveViewCapacity ? $"{views.PassiveView.Count} peers in reserve"
+            : views.ActiveView.Intersect(views.PassiveView).Any() ? "a neighbor in reserve"
+            : views.ActiveView.Concat(views.PassiveView).Contains(node.Id) ? "itself in a view"
+            : tree.EagerPeers.Intersect(tree.LazyPeers).Any() ? "a neighbor that is eager and lazy"
+            : !tree.EagerPeers.Concat(tree.LazyPeers).ToHashSet().SetEquals(views.ActiveView) ? "other peers in its tree than in its view"
+            : tree.RecentIdCount > PlumTreeCore.MaxRecentIds || tree.MissingPayloadCount > PlumTreeCore.MaxMissingPayloads ? "tables of gossip above their bounds"
             : null;
         if (problem is not null)
             _facts.Fail("GO-2", $"n{node.Index} has {problem}; {_plan}");
@@ -50,8 +50,8 @@ internal sealed partial class DiscoveryWorld
     private void CheckTree()
     {
         var nodes = Live.Count();
-        var links = Live.Sum(node => TopicOf(node).Membership.Active.Count) / 2;
-        if (links >= nodes + MinRedundantLinks && Live.All(node => TopicOf(node).Broadcasts.Lazy.Count == 0))
+        var links = Live.Sum(node => TopicOf(node).Membership.ActiveView.Count) / 2;
+        if (links >= nodes + MinRedundantLinks && Live.All(node => TopicOf(node).Broadcasts.LazyPeers.Count == 0))
             _facts.Fail("RE-3", $"payloads take every one of the {links} links of {nodes} nodes; {_plan}");
     }
 
@@ -62,7 +62,7 @@ internal sealed partial class DiscoveryWorld
     private void CheckConnections()
     {
         var ends = _transports.OpenConnections;
-        var bound = Live.Sum(node => (2 * TopicOf(node).Membership.Active.Count) + ExtraConnectionsPerNode);
+        var bound = Live.Sum(node => (2 * TopicOf(node).Membership.ActiveView.Count) + ExtraConnectionsPerNode);
         if (ends > bound)
         {
             _facts.Fail("RE-1", string.Create(
@@ -73,7 +73,7 @@ internal sealed partial class DiscoveryWorld
     private const int ExtraConnectionsPerNode = 3;
 
     private TopicCore TopicOf(SimulatedNode node) =>
-        ((GossipDriver)node.Process!.Discovery.Driver.Gossip!).Find(TopicId.Of(_network))!; // all nodes have converged
+        ((GossipDriver)node.Process!.Discovery.Driver.Gossip!).FindTopic(TopicId.FromNetworkId(_network))!; // all nodes have converged
 
     private List<(SimulatedNode Node, SimulatedNode Other)> OneSided() =>
     [

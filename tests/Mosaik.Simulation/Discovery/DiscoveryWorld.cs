@@ -274,8 +274,8 @@ internal sealed partial class DiscoveryWorld : IDisposable
         // The cheap check comes first, because it usually finds a difference.
         foreach (var node in live)
         {
-            if (node.State!.Signed.Count < live.Count - 1)
-                return $"n{node.Index} knows {node.State.Signed.Count} peers, and {live.Count} nodes live: {Missing(node, live)}";
+            if (node.State!.SignedEntries.Count < live.Count - 1)
+                return $"n{node.Index} knows {node.State.SignedEntries.Count} peers, and {live.Count} nodes live: {Missing(node, live)}";
         }
         // Check the pair that differed last time first. The subjects before it matched then, so they are checked last.
         if (_lastMismatch is { } last && last.Node.ShouldRun && last.Subject.ShouldRun
@@ -298,7 +298,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
 
     private static string? CompareEntry(SimulatedNode node, SimulatedNode subject, PeerEntry own)
     {
-        if (!node.State!.Signed.TryGetValue(subject.Id, out var known)) // the node is running
+        if (!node.State!.SignedEntries.TryGetValue(subject.Id, out var known)) // the node is running
             return $"n{node.Index} does not know n{subject.Index}";
         if (known.Version.Start != own.Version.Start)
             return $"n{node.Index} knows another run of n{subject.Index}";
@@ -306,7 +306,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
     }
 
     private string Missing(SimulatedNode node, List<SimulatedNode> live) => "without "
-        + string.Join(' ', live.Where(other => other != node && !node.State!.Signed.ContainsKey(other.Id)).Take(10).Select(static n => $"n{n.Index}"));
+        + string.Join(' ', live.Where(other => other != node && !node.State!.SignedEntries.ContainsKey(other.Id)).Take(10).Select(static n => $"n{n.Index}"));
 
     private static EndpointAddress AddressOf(SimulatedNode node) => new(node.Id, new TransportAddress.Ip(node.EndPoint));
 

@@ -64,7 +64,7 @@ internal sealed class SimulatedNode
     public LocalEntry? FindDeparture(PeerVersion version) => _departures.Find(local => local.IsOwnVersion(version));
 
     /// <summary>A process that started after this version's and announced its departure, which also removes the earlier entry.</summary>
-    public LocalEntry? FindLaterDeparture(PeerVersion version) => _departures.Find(local => local.FirstStart > version.Start);
+    public LocalEntry? FindLaterDeparture(PeerVersion version) => _departures.Find(local => local.ProcessStartMs > version.Start);
 
     /// <summary>The local entry of the last process that left gracefully, or null.</summary>
     public LocalEntry? LastDeparture => _departures.LastOrDefault();

@@ -16,24 +16,24 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
     public long Length => _cache.Length;
 
     /// <inheritdoc/>
-    public void Read(long at, Span<byte> into)
+    public void Read(long offset, Span<byte> destination)
     {
-        into.Clear();
-        if (at < _cache.Length)
-            _cache.AsSpan((int)at, (int)Math.Min(into.Length, _cache.Length - at)).CopyTo(into);
+        destination.Clear();
+        if (offset < _cache.Length)
+            _cache.AsSpan((int)offset, (int)Math.Min(destination.Length, _cache.Length - offset)).CopyTo(destination);
     }
 
     /// <inheritdoc/>
-    public void Write(long at, ReadOnlySpan<byte> bytes)
+    public void Write(long offset, ReadOnlySpan<byte> bytes)
     {
         disk.Step();
-        var end = at + bytes.Length;
+        var end = offset + bytes.Length;
         disk.Grow(end - _cache.Length);
         if (end > _cache.Length)
             Array.Resize(ref _cache, (int)end);
-        bytes.CopyTo(_cache.AsSpan((int)at));
+        bytes.CopyTo(_cache.AsSpan((int)offset));
         disk.BytesWritten += bytes.Length;
-        for (var sector = at / Sector; sector * Sector < end; sector++)
+        for (var sector = offset / Sector; sector * Sector < end; sector++)
             _dirty.Add(sector);
     }
 

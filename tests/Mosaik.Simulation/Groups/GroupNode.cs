@@ -120,7 +120,7 @@ internal sealed class GroupNode
                 return _tap;
             },
         }, []);
-        network.Groups.Context.Connections.Opening = OnDialled;
+        network.Groups.Context.Connections.LinkOpening = OnDialled;
         if (_world.Plan.HasTickets)
             network.Discovery.AddTicket(_world.TicketIssuer.Issue(null));
         Network = network;

@@ -137,7 +137,7 @@ internal sealed class GroupPlan
             MaxBatchCommands = MaxBatchCommands,
             MaxBufferedBytes = MaxBufferedBytes,
             RepeatableCalls = IsRepeatable,
-            IsPlain = IsMixed && node % 2 == 1,
+            DisablesExtensions = IsMixed && node % 2 == 1,
             CommandQueueCapacity = Capacity,
         };
     }

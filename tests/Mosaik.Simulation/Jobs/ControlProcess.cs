@@ -10,12 +10,12 @@ internal sealed class ControlProcess : SessionProcess
     private readonly Dictionary<JobRequest, LocalAttempt> _followUps = [];
     private readonly Dictionary<string, int> _starts = [];
 
-    public ControlProcess(ControlWorld world, int index, Admission admission)
+    public ControlProcess(ControlWorld world, int index, AdmissionSettings admission)
         : base(world, index, admission, TimeSpan.FromSeconds(world.Random.Pick(3, 4, 100)))
     {
         _world = world;
-        Session.AddWorker(new LocalWorker(new Offer("a", Concurrency, MaxCrashes: 3)));
-        Session.AddWorker(new Subscriber(new Offer("b", Concurrency, MaxCrashes: 3), new("b", ["wanted"], world.Random.Pick(0, 1024), 0)));
+        Session.AddWorker(new LocalWorker(new WorkerOffer("a", Concurrency, MaxCrashes: 3)));
+        Session.AddWorker(new Subscriber(new WorkerOffer("b", Concurrency, MaxCrashes: 3), new("b", ["wanted"], world.Random.Pick(0, 1024), 0)));
     }
 
     /// <summary>The running handlers, by fencing token.</summary>
@@ -25,15 +25,15 @@ internal sealed class ControlProcess : SessionProcess
 
     protected override void RunEffects(JobEffects effects)
     {
-        effects.Started.ForEach(Start);
-        foreach (var attempt in effects.Canceled.Where(_ => !_world.Random.OneIn(4)))
+        effects.AttemptsToStart.ForEach(Start);
+        foreach (var attempt in effects.AttemptsToCancel.Where(_ => !_world.Random.OneIn(4)))
             After(Latency, () => Finish(attempt, Outcome.Returned));
-        foreach (var request in effects.Answered)
+        foreach (var request in effects.CompletedRequests)
         {
             if (_followUps.Remove(request, out var attempt))
                 After(Latency, () => Finish(attempt, request.Result >= 0 ? Outcome.Completed : Outcome.Returned));
             else if (request.Control?.Batch is { } batch && !_world.Random.OneIn(3))
-                _world.OnForwarded(Session.Table.Receipts.Find(batch.Source));
+                _world.OnForwarded(Session.Replica.Receipts.Find(batch.OutboxId));
         }
     }
 
@@ -42,7 +42,7 @@ internal sealed class ControlProcess : SessionProcess
         var (held, random) = (attempt.Assignment, _world.Random);
         _world.Loop.Record(Index, "starts", (ulong)held.Job.Number);
         _starts[held.Group] = CountStarts(held.Group) + 1;
-        Handlers.Add(held.Token, attempt);
+        Handlers.Add(held.FencingToken, attempt);
         if (held.Group == "a" && new JobBody(held.Job.Body).Payload is [.., 1])
         {
             var followUp = _world.CreateJob(JobOrigin.OwnHandler);
@@ -51,7 +51,7 @@ internal sealed class ControlProcess : SessionProcess
             return;
         }
 
-        var outcome = random.OneIn(3) ? random.Pick(Outcome.Retry, Outcome.Retry, Outcome.Dead, Outcome.Discarded) : Outcome.Completed;
+        var outcome = random.OneIn(3) ? random.Pick(Outcome.Retry, Outcome.Retry, Outcome.DeadLetter, Outcome.Discarded) : Outcome.Completed;
         if (random.OneIn(4))
             After(Latency, () => Session.Settle(attempt, Outcome.Completed));
         After(random.Milliseconds(0, random.OneIn(held.Job.Number < 100 ? 8 : 100) ? 8000 : 200), () => Finish(attempt, outcome));
@@ -59,13 +59,13 @@ internal sealed class ControlProcess : SessionProcess
 
     private void Finish(LocalAttempt attempt, Outcome outcome)
     {
-        if (!Handlers.Remove(attempt.Assignment.Token))
+        if (!Handlers.Remove(attempt.Assignment.FencingToken))
             return;
         Session.Settle(attempt, outcome, _world.Random.Milliseconds(1, 1500), outcome is Outcome.Completed or Outcome.Returned ? "" : "a planned failure");
         Session.OnHandlerReturned(attempt);
     }
 
-    private sealed class Subscriber(Offer offer, Subscription subscription) : LocalWorker(offer)
+    private sealed class Subscriber(WorkerOffer offer, Subscription subscription) : LocalWorker(offer)
     {
         public override Subscription Subscription => subscription;
     }

@@ -25,7 +25,7 @@ internal sealed class ControlWorld(ulong seed, RunOptions options) : LogWorld(se
     private readonly List<int> _committedRows = [];
     private Dictionary<string, TimeSpan> _pendingSince = [];
     private TimeSpan _upgradeAt, _calmAt;
-    private Admission _admission = new(0, 0, []);
+    private AdmissionSettings _admission = new(0, 0, []);
     private ulong _confirmedToken, _batches;
     private int _jobs, _jobsPerFollowUp;
 
@@ -50,7 +50,7 @@ internal sealed class ControlWorld(ulong seed, RunOptions options) : LogWorld(se
     /// <summary>Deletes the rows that a forwarder's replica shows as enqueued.</summary>
     public void OnForwarded(OutboxReceipt? receipt)
     {
-        if (receipt?.Previous != _confirmedToken)
+        if (receipt?.PreviousToken != _confirmedToken)
             return;
         _outbox.RemoveAll(row => receipt.Ids.Contains(row.Id));
         _confirmedToken = receipt.Token;
@@ -93,7 +93,7 @@ internal sealed class ControlWorld(ulong seed, RunOptions options) : LogWorld(se
         if (isNew)
             _model.Follow(command, Table);
         Check(IsUpgraded || Table.Level == 1, "an upgrade alone activates no level", command);
-        Check(command.Admission.MaxBytes <= _admission.MaxBytes + Math.Max(_admission.MaxBytes / 4, 2 * LargestJobBytes), "the reserve is bounded", command.Admission);
+        Check(command.AdmissionSettings.MaxBytes <= _admission.MaxBytes + Math.Max(_admission.MaxBytes / 4, 2 * LargestJobBytes), "the reserve is bounded", command.AdmissionSettings);
     }
 
     private void Repeat(int count, TimeSpan start, int spreadMs, Action<SessionProcess> action)
@@ -162,23 +162,23 @@ internal sealed class ControlWorld(ulong seed, RunOptions options) : LogWorld(se
         var workers = Processes.Cast<ControlProcess>().ToList();
         foreach (var process in workers)
         {
-            foreach (var worker in process.Session.Workers.Where(static worker => !worker.IsStopping && worker.Executing < worker.Offer.Slots))
+            foreach (var worker in process.Session.Workers.Where(static worker => !worker.IsStopping && worker.RunningHandlerCount < worker.Offer.Slots))
             {
                 if (_model.HasRunnableJob(worker.Offer.Group, Time))
                     Expect("idle workers get waiting jobs", $"{process} in {worker.Offer.Group} after {process.CountStarts(worker.Offer.Group)} jobs", Patience);
             }
         }
 
-        foreach (var attempt in Table.Running)
+        foreach (var attempt in Table.RunningJobs)
         {
-            var presence = Table.FindHolder(attempt.Session)!.Presence; // a running job has a holder
-            Check(presence.LeaseMs < JobLimits.IdleLeaseMs, "no job runs under an idle lease", attempt);
+            var presence = Table.FindProcess(attempt.Session)!.Heartbeat; // a running job has a holder
+            Check(presence.LeaseMs < JobLimits.MinIdleLeaseMs, "no job runs under an idle lease", attempt);
             if (workers.Find(process => process.ToString() == presence.Node) is not { } owner)
-                Expect("a crashed worker's lease expires", $"{attempt.Token}", Patience + TimeSpan.FromMilliseconds(presence.LeaseMs * 2));
-            else if (!owner.Handlers.TryGetValue(attempt.Token, out var handler))
-                Expect("an assigned job starts", $"{attempt.Token}", Patience);
-            else if (!handler.IsCanceled && _model.Jobs.Exists(job => job.Attempt?.Token == attempt.Token && job.IsCanceled))
-                Expect("a canceled handler is signaled", $"{attempt.Token}", Patience);
+                Expect("a crashed worker's lease expires", $"{attempt.FencingToken}", Patience + TimeSpan.FromMilliseconds(presence.LeaseMs * 2));
+            else if (!owner.Handlers.TryGetValue(attempt.FencingToken, out var handler))
+                Expect("an assigned job starts", $"{attempt.FencingToken}", Patience);
+            else if (!handler.IsCanceled && _model.Jobs.Exists(job => job.Attempt?.FencingToken == attempt.FencingToken && job.IsCanceled))
+                Expect("a canceled handler is signaled", $"{attempt.FencingToken}", Patience);
         }
 
         _pendingSince = pending;

@@ -9,11 +9,11 @@ internal sealed class CoreProcess : SessionProcess, IJobProcess
     private readonly CoresWorld _world;
 
     public CoreProcess(CoresWorld world, int index)
-        : base(world, index, new Admission(world.Random.Pick(6000, 1 << 20), JobLimits.DelayMs, world.Ledger.Groups), TimeSpan.FromSeconds(world.Random.Pick(3, 4)))
+        : base(world, index, new AdmissionSettings(world.Random.Pick(6000, 1 << 20), JobLimits.MaxDelayMs, world.Ledger.Groups), TimeSpan.FromSeconds(world.Random.Pick(3, 4)))
     {
         _world = world;
         foreach (var group in world.Ledger.Groups)
-            Session.AddWorker(new LocalWorker(new Offer(group, Concurrency, MaxCrashes: 3)));
+            Session.AddWorker(new LocalWorker(new WorkerOffer(group, Concurrency, MaxCrashes: 3)));
     }
 
     public void EnqueueSome() => After(default, () =>
@@ -27,36 +27,36 @@ internal sealed class CoreProcess : SessionProcess, IJobProcess
     });
 
     public void Propose(long at) => After(Latency, () => SubmitNow(
-        new JobRequest { Job = new NewJob(JobBody.Encode(BitConverter.GetBytes((int)(-at / 1000)), key: "recurring"), 0, new Occurrence("recurring", "", at)) }));
+        new JobRequest { Job = new NewJob(JobBody.Encode(BitConverter.GetBytes((int)(-at / 1000)), key: "recurring"), 0, new ScheduleOccurrence("recurring", "", at)) }));
 
     protected override void RunEffects(JobEffects effects)
     {
-        foreach (var attempt in effects.Settled)
+        foreach (var attempt in effects.SettledAttempts)
         {
             if (attempt is { IsAccepted: true, Settlement.Outcome: Outcome.Completed, Execution: Run run })
                 _world.Ledger.OnConfirmed(run);
         }
 
-        foreach (var attempt in effects.Canceled)
+        foreach (var attempt in effects.AttemptsToCancel)
         {
             if (!_world.Random.OneIn(4))
                 After(Latency, () => Finish(attempt, Outcome.Returned));
         }
 
-        effects.Started.ForEach(Start);
-        foreach (var call in effects.Answered.OfType<Call>())
+        effects.AttemptsToStart.ForEach(Start);
+        foreach (var call in effects.CompletedRequests.OfType<Call>())
             call.Planned.IsEnqueued = call.Result == JobReply.Unknown ? null : call.Result == JobReply.Accepted;
     }
 
     private void Start(LocalAttempt attempt)
     {
         var (held, random) = (attempt.Assignment, _world.Random);
-        var run = new Run(this, held.Group, _world.Ledger.Find(BitConverter.ToInt32(new JobBody(held.Job.Body).Payload)), held.Job.Number, held.Token, () => attempt.IsLost);
+        var run = new Run(this, held.Group, _world.Ledger.Find(BitConverter.ToInt32(new JobBody(held.Job.Body).Payload)), held.Job.Number, held.FencingToken, () => attempt.IsLeaseLost);
         attempt.Execution = run;
         _world.Loop.Record(Index, "starts", (ulong)held.Job.Number);
         _world.Ledger.OnStarted(run);
         var number = held.Job.CountAttempts() + 1;
-        var outcome = random.OneIn(20) ? Outcome.Declined : number > run.Job.Failures ? Outcome.Completed : number < JobLedger.MaxAttempts ? Outcome.Retry : Outcome.Dead;
+        var outcome = random.OneIn(20) ? Outcome.Declined : number > run.Job.Failures ? Outcome.Completed : number < JobLedger.MaxAttempts ? Outcome.Retry : Outcome.DeadLetter;
         if (_world.Ledger.Crashes(run))
             After(default, () => _world.Crash(this));
         else

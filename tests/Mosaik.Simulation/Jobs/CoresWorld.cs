@@ -19,7 +19,7 @@ internal sealed class CoresWorld : LogWorld
 
     public JobLedger Ledger { get; }
 
-    public override JobTableCore NewTable() => new(_promotionLimit);
+    public override QueueReplicaCore NewTable() => new(_promotionLimit);
 
     public override void Remove(SessionProcess process)
     {
@@ -47,14 +47,14 @@ internal sealed class CoresWorld : LogWorld
 
     private void CheckEnd()
     {
-        if (Processes.Exists(static process => process.OpenCalls > 0) || JobReports.Statistics(Table, 0).Any(static group => group.Waiting + group.Delayed + group.Running > 0))
+        if (Processes.Exists(static process => process.OpenCalls > 0) || JobReports.GetStatistics(Table, 0).Any(static group => group.Waiting + group.Delayed + group.Running > 0))
         {
             Ledger.Check(Loop.Now < Limit, "the queue drains", Table.Bytes);
             After(TimeSpan.FromMilliseconds(500), CheckEnd);
             return;
         }
 
-        Ledger.CheckEnd([.. JobReports.Dead(Table, null, int.MaxValue).Select(static row => (row.Group, BitConverter.ToInt32(row.Payload), row.Error.Length > 0))]);
+        Ledger.CheckEnd([.. JobReports.GetDeadLetters(Table, null, int.MaxValue).Select(static row => (row.Group, BitConverter.ToInt32(row.Payload), row.Error.Length > 0))]);
         Check(Table.Level == 1, "an upgrade alone activates no level", Table.Level);
         Finish();
     }

@@ -36,7 +36,7 @@ internal sealed class JobPod(NodesWorld world, int index)
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult(world.Addresses),
-            PortProbe = (at, _) => Task.FromResult(world.Transports.Find(at) is null && !world.Transports.Links.IsBlocked(Address, at.Address)),
+            PortProbe = (at, _) => Task.FromResult(world.Transports.FindTransport(at) is null && !world.Transports.Links.IsBlocked(Address, at.Address)),
             Disk = _disk.Mount(isEmpty: false, processor.Clock),
             TimeProvider = new JumpingClock(this, processor.Clock),
             Scheduler = processor,

@@ -27,7 +27,7 @@ internal abstract class LogWorld
     public List<SessionProcess> Processes { get; } = [];
 
     /// <summary>The replica that has applied every command, and has never loaded a snapshot.</summary>
-    public JobTableCore Table => field ??= NewTable();
+    public QueueReplicaCore Table => field ??= NewTable();
 
     public List<(JobCommand Command, long Time, long Digest)> Log { get; } = [];
 
@@ -43,13 +43,13 @@ internal abstract class LogWorld
             throw new InvariantViolationException(invariant, $"{subject}");
     }
 
-    public static long DigestOf(JobTableCore table)
+    public static long DigestOf(QueueReplicaCore table)
     {
         var digest = table.Bytes;
-        foreach (var attempt in table.Holders.SelectMany(static holder => holder.Running.Values))
-            digest = unchecked((digest * 31) + (attempt.Token * attempt.Job.Number) + (long)attempt.Session);
+        foreach (var attempt in table.Processes.SelectMany(static holder => holder.RunningJobs.Values))
+            digest = unchecked((digest * 31) + (attempt.FencingToken * attempt.Job.Number) + (long)attempt.Session);
         foreach (var group in table.Groups)
-            digest = unchecked((digest * 31) + group.Waiting + (group.Delayed << 8) + (group.Dead.Count << 16) + (group.Totals.Completed << 24));
+            digest = unchecked((digest * 31) + group.WaitingCount + (group.Delayed << 8) + (group.DeadLetters.Count << 16) + (group.Totals.CompletedCount << 24));
         return digest;
     }
 
@@ -76,17 +76,17 @@ internal abstract class LogWorld
     public int Append(JobCommand command)
     {
         Check(command.IsValid(), "a session sends valid commands", command);
-        var (time, enqueued) = (Time, Table.Groups.Sum(static group => group.Totals.Enqueued));
+        var (time, enqueued) = (Time, Table.Groups.Sum(static group => group.Totals.EnqueuedCount));
         Apply(command, time);
-        if (Table.Groups.Sum(static group => group.Totals.Enqueued) > enqueued && command.Expirations is [])
-            Check(Table.Bytes - Table.Receipts.Bytes <= command.Admission.MaxBytes, "the queue is bounded", Table.Bytes);
+        if (Table.Groups.Sum(static group => group.Totals.EnqueuedCount) > enqueued && command.Expirations is [])
+            Check(Table.Bytes - Table.Receipts.Bytes <= command.AdmissionSettings.MaxBytes, "the queue is bounded", Table.Bytes);
         Log.Add((command, time, DigestOf(Table)));
         foreach (var process in Processes)
             process.OnAppended();
         return Log.Count;
     }
 
-    public virtual JobTableCore NewTable() => new();
+    public virtual QueueReplicaCore NewTable() => new();
 
     public void Crash(SessionProcess process)
     {
@@ -152,7 +152,7 @@ internal abstract class LogWorld
     {
         var purge = new JobCommand(Table.Sessions.CreateCommandNumber(0, 1), new("", 0, 1, []), new(0, 0, []), [], [], [new(Verb.Remove, "", 0, "")], []);
         Table.Apply(purge, Time);
-        Table.Apply(purge with { Number = Table.Sessions.CreateCommandNumber(0, 2) }, Time + JobLimits.DelayMs);
+        Table.Apply(purge with { Number = Table.Sessions.CreateCommandNumber(0, 2) }, Time + JobLimits.MaxDelayMs);
         Check(Table.Bytes == Table.Receipts.Bytes && Table.Groups.All(static group => group.Bytes == 0), "an empty queue has no bytes", Table.Bytes);
         IsOver = true;
     }

@@ -31,28 +31,28 @@ internal sealed class QueueModel
     {
         var busyKeys = Jobs.Where(job => job.Group == group && job is { HasStarted: true, IsDead: false, Key: not null }).Select(static job => job.Key).ToHashSet();
         return HasPermit(group) && Jobs.Exists(job => job.Group == group && job.GetState(now) == JobState.Waiting
-            && job.Crashes < JobTableCore.SuspectCrashes && (job.HasStarted || !busyKeys.Contains(job.Key)));
+            && job.Crashes < QueueReplicaCore.SuspectCrashThreshold && (job.HasStarted || !busyKeys.Contains(job.Key)));
     }
 
     /// <summary>Applies a command that the real queue has just applied, and compares the results.</summary>
-    public void Follow(JobCommand command, JobTableCore table)
+    public void Follow(JobCommand command, QueueReplicaCore table)
     {
-        var results = new Queue<int>(PostcardSerializer.Default.Decode<JobReply>(table.Sessions.ReplyTo(command.Number)).Results);
-        (_time, _windowMs, _renewals[command.Number.Session]) = (table.Time, command.Admission.IdWindowMs, command.Presence.Renewal);
-        _groups.UnionWith(command.Admission.Groups);
+        var results = new Queue<int>(PostcardSerializer.Default.Decode<JobReply>(table.Sessions.FindReply(command.Number)).Results);
+        (_time, _windowMs, _renewals[command.Number.Session]) = (table.Time, command.AdmissionSettings.DeduplicationWindowMs, command.WorkerHeartbeat.RenewalTicks);
+        _groups.UnionWith(command.AdmissionSettings.Groups);
         foreach (var id in _ids.Where(entry => entry.Value.EndedAt + _windowMs <= _time && !Jobs.Exists(job => job.Id == entry.Key)).Select(static entry => entry.Key).ToList())
             _ids.Remove(id);
         foreach (var settlement in command.Settlements)
-            Check(results.Dequeue() == Change(job => job.Attempt?.Token == settlement.Token, job => Settle(job, settlement)), "replies match the model", settlement);
+            Check(results.Dequeue() == Change(job => job.Attempt?.FencingToken == settlement.Token, job => Settle(job, settlement)), "replies match the model", settlement);
         foreach (var (i, job) in command.Jobs.Index())
             Enqueue(job, command.Extension?.Details[i] ?? default, results.Dequeue(), table);
         foreach (var operation in command.Operations)
             Check(results.Dequeue() == Operate(operation), "replies match the model", operation);
         foreach (var control in command.Extension?.Controls ?? [])
-            Check(results.Dequeue() == Control(control, command.Admission, table), "replies match the model", control);
-        foreach (var expiration in command.Expirations.Where(item => _renewals[item.Session] == item.Renewal))
-            Change(job => job.Attempt?.Session == expiration.Session, job => Settle(job, new(0, ++job.Crashes < job.Attempt?.MaxCrashes ? Outcome.Retry : Outcome.Dead, 0, "")));
-        foreach (var attempt in table.Running)
+            Check(results.Dequeue() == Control(control, command.AdmissionSettings, table), "replies match the model", control);
+        foreach (var expiration in command.Expirations.Where(item => _renewals[item.Session] == item.RenewalTicks))
+            Change(job => job.Attempt?.Session == expiration.Session, job => Settle(job, new(0, ++job.Crashes < job.Attempt?.MaxCrashes ? Outcome.Retry : Outcome.DeadLetter, 0, "")));
+        foreach (var attempt in table.RunningJobs)
             Assign(attempt);
         Compare(table);
     }
@@ -77,7 +77,7 @@ internal sealed class QueueModel
     {
         if (settlement.Outcome is Outcome.Completed or Outcome.Discarded || job.IsWithdrawn)
             End(job, settlement.Outcome == Outcome.Completed ? JobState.Completed : job.IsWithdrawn ? JobState.Canceled : JobState.Discarded);
-        (job.Attempt, job.DueAt, job.IsDead) = (null, _time + settlement.DelayMs, settlement.Outcome == Outcome.Dead);
+        (job.Attempt, job.DueAt, job.IsDead) = (null, _time + settlement.DelayMs, settlement.Outcome == Outcome.DeadLetter);
     }
 
     private void Withdraw(ModelJob job, bool cancels)
@@ -87,13 +87,13 @@ internal sealed class QueueModel
             End(job, job.IsDead ? JobState.Discarded : JobState.Canceled);
     }
 
-    private void Enqueue(NewJob added, JobDetails details, int result, JobTableCore table)
+    private void Enqueue(NewJob added, JobDetails details, int result, QueueReplicaCore table)
     {
         var body = new JobBody(added.Body);
-        var (id, key) = (JobBody.TextOf(body.Id), JobBody.TextOf(body.Key));
+        var (id, key) = (JobBody.DecodeHeader(body.Id), JobBody.DecodeHeader(body.Key));
         var isDuplicate = id is not null && _ids.ContainsKey(id) && !_canceledIds.Contains(id)
             && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && Jobs.Exists(job => job.Id == id && !job.IsDead)));
-        Check((result == JobReply.Ignored) == (isDuplicate || added.Occurrence is not null), "exactly the duplicates are ignored", details);
+        Check((result == JobReply.Ignored) == (isDuplicate || added.ScheduleOccurrence is not null), "exactly the duplicates are ignored", details);
         Check(result != JobReply.GroupFull || IsSubscribed("b"), "a quota blocks only subscribed types", details);
         if (result != JobReply.Accepted)
             return;
@@ -114,7 +114,7 @@ internal sealed class QueueModel
         bool IsSubscribed(string group) => group != "b" || details.Type != "other" || table.FindGroup(group)?.Policy.Subscription.Types is [];
     }
 
-    private int Operate(Operation operation)
+    private int Operate(QueueOperation operation)
     {
         if (operation.Verb == Verb.RemoveGroup)
         {
@@ -130,7 +130,7 @@ internal sealed class QueueModel
     private Predicate<ModelJob> Select(string? group, JobState state, long number) =>
         job => (group ?? job.Group) == job.Group && (number == 0 || number == job.Number) && job.GetState(_time) == state && !job.IsCanceled;
 
-    private int Control(JobControl control, Admission admission, JobTableCore table)
+    private int Control(JobControl control, AdmissionSettings admission, QueueReplicaCore table)
     {
         string[] groups = control.Group is { } name ? [name] : ["a", "b"];
         switch (control.Verb)
@@ -153,9 +153,9 @@ internal sealed class QueueModel
             case ControlVerb.LimitConcurrency:
                 _limit = control.Number;
                 break;
-            case ControlVerb.Forward when control.Batch is { } batch && batch.Expected == _outboxToken:
+            case ControlVerb.Forward when control.Batch is { } batch && batch.ExpectedToken == _outboxToken:
                 _groups.UnionWith(admission.Groups);
-                if (table.Receipts.Find(batch.Source) is not { } receipt || (receipt.Token ^ batch.Token) >> ControlWorld.BatchNumberShift != 0)
+                if (table.Receipts.Find(batch.OutboxId) is not { } receipt || (receipt.Token ^ batch.Token) >> ControlWorld.BatchNumberShift != 0)
                     break;
                 _outboxToken = receipt.Token;
                 foreach (var row in batch.Jobs.Take(receipt.Ids.Length))
@@ -170,7 +170,7 @@ internal sealed class QueueModel
     {
         var job = Jobs.Find(job => job.Number == attempt.Job.Number && job.Group == attempt.Group)
             ?? throw new InvariantViolationException("only queued jobs are assigned", $"{attempt}");
-        if (job.Attempt?.Token == attempt.Token)
+        if (job.Attempt?.FencingToken == attempt.FencingToken)
             return;
         Check(job.GetState(_time) == JobState.Waiting, "only due jobs are assigned", job);
         Check(HasPermit(job.Group), "pauses and limits hold", job);
@@ -180,14 +180,14 @@ internal sealed class QueueModel
         (job.Attempt, job.HasStarted) = (attempt, true);
     }
 
-    private void Compare(JobTableCore table)
+    private void Compare(QueueReplicaCore table)
     {
         foreach (var group in table.Groups)
         {
             var counts = new int[4];
             foreach (var job in Jobs)
                 counts[(int)job.GetState(_time)] += job.Group == group.Name ? 1 : 0;
-            int[] actual = [group.Delayed, group.Waiting, table.Running.Count(attempt => attempt.Group == group.Name), group.Dead.Count];
+            int[] actual = [group.Delayed, group.WaitingCount, table.RunningJobs.Count(attempt => attempt.Group == group.Name), group.DeadLetters.Count];
             Check(counts.SequenceEqual(actual), "the backlog matches the model", group.Name);
         }
 

@@ -14,12 +14,12 @@ internal abstract class SessionProcess
     private int _applied, _awaited = int.MaxValue;
     private bool _isFetching;
 
-    protected SessionProcess(LogWorld world, int index, Admission admission, TimeSpan lease)
+    protected SessionProcess(LogWorld world, int index, AdmissionSettings admission, TimeSpan lease)
     {
         var random = world.Random;
         (_world, Index, _startedAt, _clockRate, Concurrency) = (world, index, world.Loop.Now, random.Pick(0.95, 1, 1.05), random.Pick(1, 2, 8));
         Session = new JobSessionCore(random.NextUInt64(), new($"p{index}", lease, TimeSpan.FromSeconds(3), admission));
-        Session.Install(world.NewTable(), Now);
+        Session.InstallReplica(world.NewTable(), Now);
     }
 
     public JobSessionCore Session { get; }
@@ -100,7 +100,7 @@ internal abstract class SessionProcess
             _isFetching = true;
             WhenConnected(() =>
             {
-                Session.Install(_world.NewTable().Load(new(pieces)), Now);
+                Session.InstallReplica(_world.NewTable().Load(new(pieces)), Now);
                 (_applied, _isFetching) = (index, false);
                 OnApplied();
             });
@@ -115,7 +115,7 @@ internal abstract class SessionProcess
 
     private void OnApplied()
     {
-        LogWorld.Check(_applied == 0 || LogWorld.DigestOf(Session.Table) == _world.Log[_applied - 1].Digest, "replicas agree", this);
+        LogWorld.Check(_applied == 0 || LogWorld.DigestOf(Session.Replica) == _world.Log[_applied - 1].Digest, "replicas agree", this);
         if (_applied < _world.Log.Count)
             OnAppended();
         if (_applied < _awaited)
@@ -128,14 +128,14 @@ internal abstract class SessionProcess
     {
         var deadline = Session.Advance(Now, _world.Leader == this);
         var effects = Session.Effects;
-        LogWorld.Check(_world.HadFaults || !effects.Canceled.Exists(static attempt => attempt.IsLost), "a healthy process keeps its jobs", this);
+        LogWorld.Check(_world.HadFaults || !effects.AttemptsToCancel.Exists(static attempt => attempt.IsLeaseLost), "a healthy process keeps its jobs", this);
         RunEffects(effects);
-        OpenCalls -= effects.Answered.Count;
-        _answered.UnionWith(effects.Answered.Select(static request => (object?)request.Control ?? request.Job.Body));
+        OpenCalls -= effects.CompletedRequests.Count;
+        _answered.UnionWith(effects.CompletedRequests.Select(static request => (object?)request.Control ?? request.Job.Body));
         effects.Clear();
         if (Session.Workers.Count == 0)
         {
-            LogWorld.Check(_world.HadFaults || _world.Table.Holders.All(holder => holder.Presence.Node != ToString()), "a shutdown returns its jobs", this);
+            LogWorld.Check(_world.HadFaults || _world.Table.Processes.All(holder => holder.Heartbeat.Node != ToString()), "a shutdown returns its jobs", this);
             _world.Remove(this);
             return;
         }

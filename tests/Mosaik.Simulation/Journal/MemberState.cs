@@ -22,7 +22,7 @@ internal sealed record MemberState(ulong Term, GroupMember? Vote, IReadOnlyList<
 
         for (var index = log.Available.Start.Next; log.TryGet(index, out var entry); index = index.Next)
             entries.Add((entry.Term.Value, Number(entry.Bytes.Span)));
-        return new MemberState(restored.HardState.Term.Value, restored.HardState.Vote, entries, (int)restored.HardState.Committed.Value);
+        return new MemberState(restored.HardState.Term.Value, restored.HardState.Vote, entries, (int)restored.HardState.CommitIndex.Value);
     }
 
     public static byte[] BytesOf(ulong value)

@@ -110,7 +110,7 @@ internal sealed class MigrationsWorld(ulong seed, RunOptions options) : NodeWorl
         await CheckFencedAsync(client);
         await StopAsync(client, crashes: false);
 
-        static bool IsCopying(Pod pod) => pod.Target?.Shared is { Group.IsLeader: true, State.Items.Count: > 0 };
+        static bool IsCopying(Pod pod) => pod.Target?.SharedInstance is { Group.IsLeader: true, State.Items.Count: > 0 };
     }
 
     private async Task RollBackAsync()
@@ -123,7 +123,7 @@ internal sealed class MigrationsWorld(ulong seed, RunOptions options) : NodeWorl
         await CheckFencedAsync(_pods[0]);
         Transports.Links.Heal();
         await UpdateAsync(2, source: null);
-        await UntilAsync(() => _pods.TrueForAll(static pod => pod.Source?.Shared.Group.IsSealed == false), 30, "a rollback unseals the source", "no replica is sealed");
+        await UntilAsync(() => _pods.TrueForAll(static pod => pod.Source?.SharedInstance.Group.IsSealed == false), 30, "a rollback unseals the source", "no replica is sealed");
     }
 
     private async Task WriteAsync(Pod client)
@@ -132,10 +132,10 @@ internal sealed class MigrationsWorld(ulong seed, RunOptions options) : NodeWorl
         int? sealedCount = null;
         while (_isWriting)
         {
-            if (client.Source is { Shared.Group.IsSealed: true } source && (sealedCount ??= source.Count) != source.Count)
+            if (client.Source is { SharedInstance.Group.IsSealed: true } source && (sealedCount ??= source.Count) != source.Count)
                 Fail(Fenced, "an item was added after the seal");
             calls.Add(TryWriteAsync(client));
-            var isAboutToSeal = client.Source?.Shared.Group is { IsSealed: false, When.Status.Current.Core.ActiveLevel: > 1 };
+            var isAboutToSeal = client.Source?.SharedInstance.Group is { IsSealed: false, When.Status.Current.Core.ActiveLevel: > 1 };
             await DelayAsync(isAboutToSeal ? Script.Milliseconds(1, 10) : Script.Milliseconds(20, 200));
         }
 
@@ -214,8 +214,8 @@ internal sealed class MigrationsWorld(ulong seed, RunOptions options) : NodeWorl
             Replicas = Replicas,
             BindAddresses = [new IPEndPoint(address, Port)],
             Peers = [$"dns:service:{Port}"],
-            HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. _pods.Select(static pod => pod.Address).Where(at => Transports.Find(new IPEndPoint(at, Port)) is not null).Union([address])]),
-            PortProbe = (at, _) => Task.FromResult(Transports.Find(at) is null && !Transports.Links.IsBlocked(address, at.Address)),
+            HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. _pods.Select(static pod => pod.Address).Where(at => Transports.FindTransport(new IPEndPoint(at, Port)) is not null).Union([address])]),
+            PortProbe = (at, _) => Task.FromResult(Transports.FindTransport(at) is null && !Transports.Links.IsBlocked(address, at.Address)),
             Disk = disk.Mount(isEmpty: false, Time),
         }, []);
         var (collections, settings) = (network.Collections, new CollectionOptions { WriteTimeout = TimeSpan.FromSeconds(4), Preference = preference ?? LeadershipPreference.Normal });

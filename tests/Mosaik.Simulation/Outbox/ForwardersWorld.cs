@@ -88,7 +88,7 @@ internal sealed class ForwardersWorld
     private void Commit()
     {
         var (id, commits) = (++_lastId, !_random.OneIn(5));
-        var proposal = new Proposal([ReadCondition.OfKey([1], commits ? 0UL : 1)], [TableOutbox.CreateWrite(Queue, id, [1])]);
+        var proposal = new Proposal([ReadCondition.FromKey([1], commits ? 0UL : 1)], [TableOutbox.CreateWrite(Queue, id, [1])]);
         var command = new TableCommand.BatchWithJobs(_table.Sessions.CreateCommandNumber(1, id), [proposal]).Encode();
         for (var tries = _random.Pick(1, 1, 2); tries > 0; tries--)
             _table.Apply(command, term: 1, time: 0);
@@ -123,7 +123,7 @@ internal sealed class ForwardersWorld
         Step(() =>
         {
             _receipts.Accept(batch, TryEnqueue);
-            Step(() => Acknowledge(page.CreateAck(_receipts.Find(batch.Source))));
+            Step(() => Acknowledge(page.CreateAck(_receipts.Find(batch.OutboxId))));
         });
     }
 
@@ -144,7 +144,7 @@ internal sealed class ForwardersWorld
         if (ack is null)
             return;
         _table.Apply(new TableCommand.Acknowledge(ack).Encode(), term: 1, time: 0);
-        var showsRestore = _table.Outbox.HasShownRestore(ack);
+        var showsRestore = _table.Outbox.WasRestoreDetected(ack);
         _loop.Record(0, showsRestore ? "detects a restore at" : "acknowledges", (ulong)ack.Ids.FirstOrDefault());
         Require(_wasRestored || !showsRestore, "only a restore is reported as one", ack);
         Forward();

@@ -60,7 +60,7 @@ internal sealed class OutboxNodesWorld : NodeWorld
         (IsStopping, IsQuiet) = (true, true);
         await Task.WhenAll(_running.Select(static r => r.Orders.SetAsync(0, 0).AsTask())); // follows every transaction that has timed out
         await UntilAsync(
-            () => _running.TrueForAll(static r => r.Orders.Shared.Custom is { HasJobs: false } && r.Mails.GetStatistics().ConsumerGroups is [{ Waiting: 0, Delayed: 0, Running: 0 }])
+            () => _running.TrueForAll(static r => r.Orders.SharedInstance.CustomStateMachine is { HasOutboxJobs: false } && r.Mails.GetStatistics().ConsumerGroups is [{ Waiting: 0, Delayed: 0, Running: 0 }])
                 && _running.DistinctBy(static r => r.Mails.GetStatistics().ConsumerGroups[0].Completed).Count() == 1,
             90, "the outbox drains", "all jobs are completed", TimeSpan.FromSeconds(1));
         int[] committed = [.. _running[0].Orders.Select(static row => row.Key).Where(static id => id != 0)];
@@ -71,7 +71,7 @@ internal sealed class OutboxNodesWorld : NodeWorld
     }
 
     private Task SettleAsync() => UntilAsync(
-        () => _running.TrueForAll(static r => r.Network.CheckReadiness().IsReady && r.Orders.Shared.Group.When.RosterComplete().IsMet && r.Mails.When.RosterComplete().IsMet),
+        () => _running.TrueForAll(static r => r.Network.CheckReadiness().IsReady && r.Orders.SharedInstance.Group.When.RosterComplete().IsMet && r.Mails.When.RosterComplete().IsMet),
         90, "the nodes recover", "all replicas are ready", TimeSpan.FromMilliseconds(100));
 
     private async Task OrderAsync(Replica replica)
@@ -122,7 +122,7 @@ internal sealed class OutboxNodesWorld : NodeWorld
         }
 
         await ExpectAsync(Task.WhenAll(victims.Select(static r => r.Network.DisposeAsync().AsTask())), 60, "a shutdown completes", "the nodes stop");
-        await ExpectAsync(Task.WhenAll(victims.Select(static r => r.Orders.Shared.Custom!.Completion)), 1, "a shutdown completes", "the forwarders exit"); // they are tables
+        await ExpectAsync(Task.WhenAll(victims.Select(static r => r.Orders.SharedInstance.CustomStateMachine!.Completion)), 1, "a shutdown completes", "the forwarders exit"); // they are tables
         await DelayAsync(_script.Milliseconds(0, 2000));
         foreach (var victim in victims)
             await StartAsync(victim.Disk);
@@ -138,10 +138,10 @@ internal sealed class OutboxNodesWorld : NodeWorld
             BindAddresses = [new IPEndPoint(address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. _running.Select(static r => r.Address).Union([address])]),
-            PortProbe = (at, _) => Task.FromResult(Transports.Find(at) is null && !Transports.Links.IsBlocked(address, at.Address)),
+            PortProbe = (at, _) => Task.FromResult(Transports.FindTransport(at) is null && !Transports.Links.IsBlocked(address, at.Address)),
             Disk = disk.Mount(isEmpty: false, Time),
         }, []);
-        var orders = network.Collections.Table<int, int>("orders", new() { MachineSettings = new TableLimits(RetainedCommands: 2) });
+        var orders = network.Collections.Table<int, int>("orders", new() { StateMachineSettings = new TableLimits(MaxRetainedCommands: 2) });
         var mails = network.Jobs.WorkQueue<int>("mails", new() { MaxBytes = _queueBytes, Lease = TimeSpan.FromSeconds(2) });
         _running.Add(new Replica(address, disk, network, orders, mails));
         _ = mails.ProcessAsync((job, _) =>

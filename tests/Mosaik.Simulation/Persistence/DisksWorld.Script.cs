@@ -198,7 +198,7 @@ internal sealed partial class DisksWorld
         foreach (var other in _hosts)
         {
             Start(other);
-            Until(() => other.Process?.Core.Online == true, TimeoutSeconds);
+            Until(() => other.Process?.Core.IsOnline == true, TimeoutSeconds);
         }
 
         Settle("after a recovery");

@@ -86,7 +86,7 @@ internal sealed partial class DisksWorld
 
         if (_script.NextBelow(2) == 0)
             StopAmidFaults();
-        Require(() => Running.Any() && Running.All(p => !p.IsStopping && p.Core.Status.TargetVoters == _voters), "the voter count follows the settings");
+        Require(() => Running.Any() && Running.All(p => !p.IsStopping && p.Core.Status.TargetVoterCount == _voters), "the voter count follows the settings");
         SettleAndCheckVoters("after a change of the voter count");
         _isResizing = false;
     }
@@ -137,15 +137,15 @@ internal sealed partial class DisksWorld
 
     private void CheckHandovers(Process process)
     {
-        foreach (var done in process.Effects.Commands)
+        foreach (var done in process.Effects.CommandCompletions)
         {
             if (done.Failure == CommandFailure.Redirected)
                 _redirected.Add((string)done.Token);
-            else if (_mustNotFail && !done.IsDone)
+            else if (_mustNotFail && !done.IsSuccess)
                 throw new InvariantViolationException("graceful stops fail no call", $"{process}: {done}");
         }
 
-        if (_mustNotFail && process.Effects.Queries.Exists(static q => q.Outcome == QueryOutcome.Offline))
+        if (_mustNotFail && process.Effects.QueryCompletions.Exists(static q => q.Outcome == QueryOutcome.Offline))
             throw new InvariantViolationException("graceful stops fail no call", $"{process}: a query fails");
         if (!_isResizing && process.Core.Role == RaftRole.Leader
             && process.Effects.Events.Exists(e => e is RaftEvent.Resized { Voters: var n } && n != _voters))
@@ -178,7 +178,7 @@ internal sealed partial class DisksWorld
                 Loop.Schedule(wire.BusyUntil > Loop.Now ? wire.BusyUntil : Loop.Now, () => wire.To.Post(() =>
                 {
                     if (wire.To.Bonds.Remove(wire.Number))
-                        wire.To.Core.BondDown(host.Peer, departed: true, Loop.Now, wire.To.Effects);
+                        wire.To.Core.OnBondDown(host.Peer, hasDeparted: true, Loop.Now, wire.To.Effects);
                 }));
             }
 

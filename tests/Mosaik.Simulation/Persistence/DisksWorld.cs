@@ -60,7 +60,7 @@ internal sealed partial class DisksWorld
     public void ExecuteEffects(Process process)
     {
         var effects = process.Effects;
-        if (effects.Termination is { } reason)
+        if (effects.TerminationReason is { } reason)
         {
             if (!effects.IsStaleRestore || !process.Host.IsCopy)
                 throw new InvariantViolationException("nobody ends without a reason", $"{process}: {reason}");
@@ -69,26 +69,26 @@ internal sealed partial class DisksWorld
             return;
         }
 
-        if (effects.Closes.Count > 0)
+        if (effects.BondsToClose.Count > 0)
             throw new InvariantViolationException("nobody ends without a reason", $"{process} closes a bond");
         if (Plan.IsMajority && !process.Host.IsCopy)
             _oracle.CheckStep(process);
         foreach (var outgoing in effects.Frames)
         {
-            foreach (var wire in process.Bonds.Values.Where(w => outgoing.IsFor(w.Number)))
+            foreach (var wire in process.Bonds.Values.Where(w => outgoing.IsAddressedTo(w.Number)))
                 Send(process, wire, outgoing.Frame.Payload[1..].ToArray());
         }
 
-        foreach (var done in effects.Commands.Where(c => c.IsDone && Plan.IsMajority))
+        foreach (var done in effects.CommandCompletions.Where(c => c.IsSuccess && Plan.IsMajority))
         {
             _oracle.Acknowledged((string)done.Token);
             if (Array.Exists(_hosts, static host => !host.HasDisk))
-                CheckCopies(process, done.Assigned);
-            else if (_hosts.Count(host => host.OnDisk >= done.Assigned?.End) <= _fewestVoters / 2)
-                throw new InvariantViolationException("on a majority of disks", $"{process} acknowledges {done.Assigned}");
+                CheckCopies(process, done.AssignedRange);
+            else if (_hosts.Count(host => host.OnDisk >= done.AssignedRange?.End) <= _fewestVoters / 2)
+                throw new InvariantViolationException("on a majority of disks", $"{process} acknowledges {done.AssignedRange}");
         }
 
-        foreach (var done in effects.Queries.Where(q => q.Outcome == QueryOutcome.Answered && Plan.IsMajority))
+        foreach (var done in effects.QueryCompletions.Where(q => q.Outcome == QueryOutcome.Answered && Plan.IsMajority))
             _oracle.Read(process, (int)done.Token, done.Result.IsEmpty ? 0 : done.Result.Span.Count((byte)',') + 1);
         CheckHandovers(process);
         CheckDisksKeepVotes(process);
@@ -156,7 +156,7 @@ internal sealed partial class DisksWorld
     private void ReportBondLossLater(Process process, long number, int maxMilliseconds) => Later(maxMilliseconds, () => process.Post(() =>
     {
         if (process.Bonds.Remove(number, out var wire))
-            process.Core.BondDown(wire.To.Host.Peer, departed: false, Loop.Now, process.Effects);
+            process.Core.OnBondDown(wire.To.Host.Peer, hasDeparted: false, Loop.Now, process.Effects);
     }));
 
     private void Send(Process from, Wire wire, byte[] message)
@@ -202,7 +202,7 @@ internal sealed partial class DisksWorld
                     near.Bonds.Remove(old.Number);
                 near.Bonds.Add(number, new Wire(far, number));
                 var disk = far.Host.HasDisk ? BondTraits.Durable : BondTraits.None;
-                near.Core.BondUp(number, far.Member, isExtended: true, isVoter: true, Loop.Now, near.Effects, traits | disk, far.Core.Profile);
+                near.Core.OnBondUp(number, far.Member, supportsExtensions: true, isVoter: true, Loop.Now, near.Effects, traits | disk, far.Core.Profile);
             });
         }
     }
@@ -218,7 +218,7 @@ internal sealed partial class DisksWorld
                 foreach (var wire in near.Bonds.Values.Where(w => w.To == far && w.Number <= newest).ToArray())
                 {
                     near.Bonds.Remove(wire.Number);
-                    near.Core.BondDown(far.Host.Peer, departed: false, Loop.Now, near.Effects);
+                    near.Core.OnBondDown(far.Host.Peer, hasDeparted: false, Loop.Now, near.Effects);
                 }
             });
         }
@@ -232,6 +232,6 @@ internal sealed partial class DisksWorld
         if (_script.NextBelow(5) == 0)
             process.Post(() => process.Core.Query(floor, default, isStrong: true, Loop.Now, process.Effects));
         else
-            process.Post(() => process.Core.Submit(command, [JournalMachine.Encode(command)], SubmitMode.Execute, Loop.Now, process.Effects));
+            process.Post(() => process.Core.Submit(command, [JournalMachine.Encode(command)], SubmitMode.AppendedCall, Loop.Now, process.Effects));
     }
 }

@@ -29,10 +29,10 @@ internal sealed class Process : IStateStore
         var plan = world.Plan;
         Settings = new RaftSettings
         {
-            Self = host.Peer,
+            LocalId = host.Peer,
             Incarnation = plan.IsMajority ? opened.Files.Incarnation : Incarnation.Random(world.Random),
-            Voters = plan.Voters,
-            Members = plan.Members,
+            InitialVoterCount = plan.Voters,
+            MaxBootstrapMembers = plan.Members,
             IsDurable = plan.IsMajority && host.HasDisk,
             DesiredVoters = host.DesiredVoters,
             Zone = host.Zone,
@@ -44,11 +44,11 @@ internal sealed class Process : IStateStore
             ReplayBatchSize = 7,
             Heap = new() { IsTooFullForSnapshot = _ => host.Index % 2 == 0 },
         };
-        var sync = plan.Tail is { } tail ? new StateScheme(this) { TailEntries = tail } : null;
-        _journal = new JournalCore(opened, Log, sync?.State, plan.IsMajority, plan.Limits);
+        var sync = plan.Tail is { } tail ? new StateScheme(this) { MaxRetainedEntries = tail } : null;
+        _journal = new JournalCore(opened, Log, sync?.SnapshotStore, plan.IsMajority, plan.Limits);
         _writer = new JournalWriter(opened);
         Core = new RaftCore(Settings, Log, Machine, world.Random, sync);
-        opened.Load(sync?.State);
+        opened.Load(sync?.SnapshotStore);
         Core.Start(opened.HardState, opened.Log, opened.VoterSet, _loop.Now, Effects);
         host.OnDisk = Log.Last.Index;
     }
@@ -133,13 +133,13 @@ internal sealed class Process : IStateStore
         WakeLater();
     }
 
-    public override string ToString() => $"{Member} {Core.Role} t{Core.Term} {(Core.Online ? "online" : "offline")} last {Core.LogPosition} "
-        + $"stored {Core.Stored} committed {Core.Committed} roster {string.Join(' ', Core.CurrentVoters)}{(_isHeld ? " held" : "")}";
+    public override string ToString() => $"{Member} {Core.Role} t{Core.Term} {(Core.IsOnline ? "online" : "offline")} last {Core.LogPosition} "
+        + $"stored {Core.DurableIndex} committed {Core.Committed} roster {string.Join(' ', Core.CurrentVoters)}{(_isHeld ? " held" : "")}";
 
     ISnapshotReader ISnapshotStore.Save() => new Saved(new Queue<string[]>(Machine.Save().Chunk(10)));
 
-    void IStateStore.Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) =>
-        Machine.Load(pieces.SelectMany(static piece => Encoding.UTF8.GetString(piece.Span).Split('\n')));
+    void IStateStore.Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) =>
+        Machine.Load(chunks.SelectMany(static piece => Encoding.UTF8.GetString(piece.Span).Split('\n')));
 
     // The job executes after one random delay, and its completion is reported after another.
     private void Run(JournalJob job, LogIndex? last) => _loop.Schedule(_loop.Now + _world.DiskTime(), () =>
@@ -176,10 +176,10 @@ internal sealed class Process : IStateStore
 
     private sealed class Saved(Queue<string[]> pieces) : ISnapshotReader
     {
-        public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
+        public SnapshotReadResult ReadNext(out ReadOnlyMemory<byte> chunk)
         {
-            piece = pieces.TryDequeue(out var lines) ? Encoding.UTF8.GetBytes(string.Join('\n', lines)) : default;
-            return lines is null ? SnapshotPiece.End : SnapshotPiece.Piece;
+            chunk = pieces.TryDequeue(out var lines) ? Encoding.UTF8.GetBytes(string.Join('\n', lines)) : default;
+            return lines is null ? SnapshotReadResult.End : SnapshotReadResult.Chunk;
         }
 
         public void Dispose() => pieces.Clear();

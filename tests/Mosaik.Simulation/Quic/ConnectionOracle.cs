@@ -33,7 +33,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     /// <summary>The simulation time at which the peer last acknowledged an outstanding packet.</summary>
     public TimeSpan LastNewAckAt { get; private set; }
 
-    public override void PacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting)
+    public override void OnPacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting)
     {
         // Packet numbers keep increasing across key updates, so checking that they increase rules out nonce reuse.
         var numbers = Of(level, path);
@@ -43,10 +43,10 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
         numbers.Sent.Add(packetNumber, packetNumber + 1);
         if (world.Loop.IsLogging)
             world.Loop.Log($"n{node.Index} {Role} sealed {level} {packetNumber} ({size} B){(path == 0 ? "" : $" on path {path}")}");
-        NoteInFlight(numbers, path, packetNumber, ackEliciting && (world.Relay is null || size != PathSet.SmallestUsefulDatagram));
+        NoteInFlight(numbers, path, packetNumber, ackEliciting && (world.Relay is null || size != PathAddressManager.MinUsefulDatagramSize));
     }
 
-    public override void PacketReceived(
+    public override void OnPacketReceived(
         TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload)
     {
         world.PacketsOpened++;
@@ -71,7 +71,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
             if (frame.Type is FrameType.AddAddress or FrameType.ReachOut)
                 node.OnAdvertised(frame.Address);
             if (world.Loop.IsLogging && frame.Type is >= FrameType.PathAbandon or FrameType.PathChallenge or FrameType.PathResponse)
-                world.Loop.Log($"n{node.Index} {Role}   {frame.Type} {frame.Path}");
+                world.Loop.Log($"n{node.Index} {Role}   {frame.Type} {frame.PathId}");
             if (frame.Type == FrameType.NewConnectionId && !(frame.SequenceNumber < NewestId?.Sequence))
                 NewestId = (frame.SequenceNumber, frame.ConnectionId, frame.StatelessResetToken.ToArray());
             if (frame.Type is FrameType.Stream or FrameType.Crypto && End is not null)
@@ -83,7 +83,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
         }
     }
 
-    public override void PacketDropped(TimeSpan now, PacketDropReason reason, int size)
+    public override void OnPacketDropped(TimeSpan now, PacketDropReason reason, int size)
     {
         if (world.Loop.IsLogging)
             world.Loop.Log($"n{node.Index} {Role} dropped {size} B: {reason}");
@@ -96,7 +96,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
         }
     }
 
-    public override void PathChanged(TimeSpan now, in PathAddress path, bool validated) => AllowProbe();
+    public override void OnPathChanged(TimeSpan now, in PathAddress path, bool validated) => AllowProbe();
 
     /// <summary>Allows probe packets after a network change, as after a probe timeout.</summary>
     public void AllowProbe() => _probesAllowed = ProbesPerTimeout;
@@ -111,7 +111,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
         _hasNewAck = _hasNewAckOnActivePath = false;
     }
 
-    public override void KeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation)
+    public override void OnKeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation)
     {
         if (world.Loop.IsLogging)
             world.Loop.Log($"n{node.Index} {Role} {(write ? "write" : "read")} keys of {level}, generation {generation}");
@@ -140,14 +140,14 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
 
     private static bool Contains(RangeSet set, ulong number)
     {
-        var index = set.FirstEndingAtOrAfter(number + 1);
+        var index = set.FindFirstEndingAtOrAfter(number + 1);
         return index < set.Count && set[index].Start <= number;
     }
 
     /// <summary>Checks that the peer has really received every packet that it newly acknowledges.</summary>
     private void CheckAcknowledged(EncryptionLevel level, in Frame frame)
     {
-        var path = frame.Path;
+        var path = frame.PathId;
         var known = Of(level, path).Acknowledged;
         foreach (var range in frame.AckRanges)
         {
@@ -155,7 +155,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
             {
                 if (Contains(known, number))
                     break;   // ranges grow at their upper end
-                var isNewAck = End!.Core.PathOf(path)?.Loss[(PacketSpaceId)(int)level].Sent.IsOutstanding(number) == true;   // the caller checked End
+                var isNewAck = End!.Core.FindPathById(path)?.Loss[(PacketSpaceId)(int)level].Sent.IsOutstanding(number) == true;   // the caller checked End
                 _hasNewAck |= isNewAck;
                 _hasNewAckOnActivePath |= isNewAck && End.Core.ActivePath.Id == path;
                 if (!End!.PeerOracles.Any(peer => Contains(peer.Of(level, path).Received, number)))   // the caller checked End
@@ -173,7 +173,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     /// </summary>
     private void NoteInFlight(NumberSpace numbers, uint path, ulong packetNumber, bool ackEliciting)
     {
-        if (End?.Core.PathOf(path)?.Loss is not { } loss || !ackEliciting)
+        if (End?.Core.FindPathById(path)?.Loss is not { } loss || !ackEliciting)
             return;
         ref var timeouts = ref Of(EncryptionLevel.OneRtt, path).Timeouts;
         if (loss.ProbeTimeoutCount > timeouts)

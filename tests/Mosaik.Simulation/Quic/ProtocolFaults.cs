@@ -58,7 +58,7 @@ internal static class ProtocolFaults
                 receiver.Core.RemoteIds.CurrentSequence + 100, 0, receiver.Core.RemoteIds.Current, new byte[16], receiver.Core.ActivePath.Id)),
         new("more connection ids than allowed", QuicError.ConnectionIdLimitError, static (ref writer, _, receiver) =>
         {
-            for (var i = (ulong)receiver.Core.RemoteIds.Count; i <= RemoteConnectionIds.MaxActive; i++)
+            for (var i = (ulong)receiver.Core.RemoteIds.Count; i <= RemoteConnectionIds.MaxActiveIds; i++)
             {
                 writer.TryWriteNewConnectionId(
                     receiver.Core.RemoteIds.CurrentSequence + 95 + i, 0, ConnectionId.FromUInt64(0x0ffe4c9 + i), new byte[16], receiver.Core.ActivePath.Id);
@@ -102,14 +102,14 @@ internal static class ProtocolFaults
             packet[0] |= ReservedBits;
         var writer = new FrameWriter(packet.AsSpan(layout.HeaderLength..^PacketProtection.TagLength));
         frames(ref writer, sender, receiver);
-        var length = layout.HeaderLength + writer.Written + PacketProtection.TagLength;
+        var length = layout.HeaderLength + writer.BytesWritten + PacketProtection.TagLength;
         core.OneRttKeys.OnSealed();
         PacketProtection.Seal(
-            core.OneRttKeys.Write, packet.AsSpan(0, length), layout.PacketNumberOffset, layout.PacketNumberLength, number, core.ActivePath.Id);
+            core.OneRttKeys.WriteKeys, packet.AsSpan(0, length), layout.PacketNumberOffset, layout.PacketNumberLength, number, core.ActivePath.Id);
         var sent = default(SentFrameList);
         sent.Add(new SentFrame(SentFrameKind.Ping));
         core.Recovery.OnPacketSent(sender.Node.LocalNow, PacketSpaceId.Application, length, ackEliciting: true, inFlight: true, ref sent);
-        sender.Oracle.PacketSent(sender.Node.LocalNow, EncryptionLevel.OneRtt, core.ActivePath.Id, number, length, ackEliciting: true);
+        sender.Oracle.OnPacketSent(sender.Node.LocalNow, EncryptionLevel.OneRtt, core.ActivePath.Id, number, length, ackEliciting: true);
         receiver.Node.Receive(new Datagram(
             receiver.Core.Path.Remote, sender.Core.PathSlots.IsEmpty ? receiver.Node.Address : core.Path.Remote, packet[..length], Ecn.NotEct, IsFlipped: false));
     }
@@ -127,5 +127,5 @@ internal static class ProtocolFaults
     }
 
     private static void WriteAck(ref FrameWriter writer, uint path, ulong number) =>
-        writer.TryWriteAck([new PacketNumberRange(number, number)], ackDelay: 0, path: path);
+        writer.TryWriteAck([new PacketNumberRange(number, number)], ackDelay: 0, pathId: path);
 }

@@ -65,8 +65,8 @@ internal sealed partial class QuicEnd
         Require(server is not null, "losses are repaired", "the server's end is gone, and the client does not know it");
         foreach (var end in (ReadOnlySpan<QuicEnd>)[this, server!])   // required above
         {
-            end.Require(end.Core.RemoteIds.Count == RemoteConnectionIds.MaxActive || world.Relay is not null, "losses are repaired",
-                $"{end.Core.RemoteIds.Count} connection ids of the peer, not {RemoteConnectionIds.MaxActive}");
+            end.Require(end.Core.RemoteIds.Count == RemoteConnectionIds.MaxActiveIds || world.Relay is not null, "losses are repaired",
+                $"{end.Core.RemoteIds.Count} connection ids of the peer, not {RemoteConnectionIds.MaxActiveIds}");
             end.Require(end.Core.RemoteIds.CurrentSequence >= end._oldestId, "losses are repaired", $"connection ids before {end._oldestId} are still in use");
             end.Require(end.Core.RemoteIds.RetirementCount == 0, "losses are repaired", "the peer does not know which ids are retired");
             end.Require(end.Core.UnacknowledgedBytes == 0, "losses are repaired", $"{end.Core.UnacknowledgedBytes} bytes are not acknowledged");

@@ -19,7 +19,7 @@ internal sealed partial class QuicEnd
         world.Loop.Record(node.Index, "move", (ulong)_migrationTarget.Port);
         node.OnValidated(_migrationTarget);     // the amplification limit does not apply to an address that the client chose
         oracle.AllowProbe();
-        core.TryMigrate(node.LocalNow, new PathAddress(_migrationTarget));
+        core.BeginMigration(node.LocalNow, new PathAddress(_migrationTarget));
         node.ScheduleTurn();
     }
 

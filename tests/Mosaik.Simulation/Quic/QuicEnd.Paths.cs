@@ -10,7 +10,7 @@ internal sealed partial class QuicEnd
     /// <summary>Checks after every turn that data does not stay on an unresponsive path while another path is healthy.</summary>
     public void CheckActivePath()
     {
-        if (!core.IsOpen || !core.IsHandshakeConfirmed || core.UnansweredProbes <= PathManager.SuspectProbeTimeouts)
+        if (!core.IsOpen || !core.IsHandshakeConfirmed || core.ProbeTimeoutCount <= PathManager.SuspectProbeTimeouts)
             return;
         foreach (var slot in core.PathSlots)
         {

@@ -91,7 +91,7 @@ internal sealed partial class QuicEnd
         Require(stream.Receiving is { Ending: StreamEnding.Reset } && code == StreamScript.CodeOf(stream.Id), "streams arrive whole",
             $"{stream.Id} reset with {code} by a writer that never meant to");
         world.Loop.Faults.Count(FaultKind.StreamReset);
-        Require(core.Read(stream.Id, _buffer).Status is StreamStatus.Aborted or StreamStatus.Ended,
+        Require(core.Read(stream.Id, _buffer).Status is StreamStatus.Aborted or StreamStatus.AlreadyClosed,
             "streams arrive whole", $"{stream.Id} can be read after its reset");
         stream.IsReceiveDone = true;
     }
@@ -178,7 +178,7 @@ internal sealed partial class QuicEnd
         var buffer = _buffer.AsSpan(0, Math.Min(most, _buffer.Length));
         var (status, count, _) = core.Read(stream.Id, buffer);
         var fin = status == StreamStatus.Finished;
-        if (status is StreamStatus.Aborted or StreamStatus.Ended)
+        if (status is StreamStatus.Aborted or StreamStatus.AlreadyClosed)
             return false;   // reset; the event is on its way
         for (var i = 0; i < count; i++)
         {

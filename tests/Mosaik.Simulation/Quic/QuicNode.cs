@@ -86,7 +86,7 @@ internal sealed class QuicNode
             return;
         foreach (var connection in Core.Connections)
             (connection.Listener as QuicEnd)?.Oracle.AllowProbe();
-        Core.SetOwnAddresses(LocalNow, relay.AdvertisesExtraAddresses[Index] ? [UnreachableAddress, Address, SecondAddress] : [Address]);
+        Core.SetLocalAddresses(LocalNow, relay.AdvertisesExtraAddresses[Index] ? [UnreachableAddress, Address, SecondAddress] : [Address]);
         ScheduleTurn();
     }
 
@@ -191,17 +191,17 @@ internal sealed class QuicNode
                 MaxUnidirectionalStreams = _plan.MaxStreams,
                 MaxStreamReceiveWindow = _plan.StreamWindow * _plan.WindowGrowth,
                 MaxConnectionReceiveWindow = _plan.LargestConnectionWindow,
-                NewCongestionController = size => _plan.UseBbr ? new Bbr(size) : _plan.UseCubic ? new Cubic(size) : new NewReno(size),
+                CongestionControllerFactory = size => _plan.UseBbr ? new Bbr(size) : _plan.UseCubic ? new Cubic(size) : new NewReno(size),
                 SkipPacketNumbers = _plan.SkipPacketNumbers,
                 InitialVersion = _plan.SpeaksOtherVersion ? OtherVersion : PacketHeader.Version1,
-                Buffers = new BlockPool { Poison = true },
-                Trace = isClient => _newestOracle = new ConnectionOracle(_world, this, isClient),
-                Knobs = new ConnectionKnobs
+                Buffers = new BlockPool { PoisonOnReturn = true },
+                TraceFactory = isClient => _newestOracle = new ConnectionOracle(_world, this, isClient),
+                TestOptions = new ConnectionTestOptions
                 {
                     KeyUpdateAfterPackets = _plan.KeyUpdateAfterPackets,
                     MaxInitialFrameBytes = _plan.MaxInitialFrameBytes,
-                    MtuProbes = _plan.MtuProbes,
-                    TransportParameters = _plan.ShuffleTransportParameters
+                    MtuProbeSizes = _plan.MtuProbes,
+                    RewriteTransportParameters = _plan.ShuffleTransportParameters
                         ? parameters => ShuffleParameters(parameters, random) : null,
                 },
             },
@@ -300,7 +300,7 @@ internal sealed class QuicNode
         for (var at = 0; at < transmit.Length; at += transmit.SegmentSize)
         {
             var length = Math.Min(transmit.SegmentSize, transmit.Length - at);
-            account.Sent += account.IsAdvertised && length == PathSet.SmallestUsefulDatagram ? 0 : length;
+            account.Sent += account.IsAdvertised && length == PathAddressManager.MinUsefulDatagramSize ? 0 : length;
             if (!account.IsValidated && account.Sent > AmplificationFactor * account.Received)
             {
                 throw new InvariantViolationException("no amplification", $"n{Index} sent {account.Sent} bytes to {transmit.Path.Remote}, "

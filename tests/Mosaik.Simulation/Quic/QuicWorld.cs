@@ -110,8 +110,8 @@ internal sealed class QuicWorld
         _conversations.ForEach(CloseChecker.CheckCompleted);
         foreach (var node in Nodes)
         {
-            if (node.Buffers.Outstanding != 0)
-                throw new InvariantViolationException("buffers come back", $"n{node.Index} did not give back {node.Buffers.Outstanding} buffers");
+            if (node.Buffers.RentedCount != 0)
+                throw new InvariantViolationException("buffers come back", $"n{node.Index} did not give back {node.Buffers.RentedCount} buffers");
         }
     }
 

@@ -155,7 +155,7 @@ internal sealed record RaftLimits(
         ForwardTimeout = ForwardTimeout,
         QueryTimeout = QueryTimeout,
         MaxEntryBytes = MaxEntryBytes,
-        ReplayResponseBytes = ReplayAnswerBytes,
+        MaxReplayResponseBytes = ReplayAnswerBytes,
     };
 
     private static TimeSpan AnyDelay(SimulationRandom random)

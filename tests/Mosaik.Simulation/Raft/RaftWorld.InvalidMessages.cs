@@ -18,13 +18,13 @@ internal sealed partial class RaftWorld
     // commands.
     private void SendInvalidFromLeader()
     {
-        if (Any(_cluster.Leaders) is not { } leader || Any(_cluster.Nodes.Where(n => IsFollowing(n, leader) && n.Core.Online)) is not { } node)
+        if (Any(_cluster.Leaders) is not { } leader || Any(_cluster.Nodes.Where(n => IsFollowing(n, leader) && n.Core.IsOnline)) is not { } node)
             return;
         byte[]? message = null;
         if (Oracle.AnyRequest(node) is { } request)
         {
-            IgnoreAnswer(node, leader, Bytes(RaftFrames.ForwardCommandAck(request.Id, LogRange.Of(1, (ulong)request.Count))));
-            message = Bytes(RaftFrames.ForwardCommandAck(request.Id, LogRange.Of(1, (ulong)request.Count + 1)));
+            IgnoreAnswer(node, leader, Bytes(RaftFrames.EncodeForwardCommandAck(request.Id, LogRange.FromBounds(1, (ulong)request.Count))));
+            message = Bytes(RaftFrames.EncodeForwardCommandAck(request.Id, LogRange.FromBounds(1, (ulong)request.Count + 1)));
         }
         else if (_plan.IsMajority && !node.Core.LogPosition.Index.IsZero && node.Core.LogPosition.Index > node.Core.Committed.Index.Previous)
             message = Bytes(Entries(leader.Core.Term, leader.Peer, node.Core.LogPosition, UnrelatedConfigEntry(node)));
@@ -33,7 +33,7 @@ internal sealed partial class RaftWorld
         (var last, var pending) = (node.Core.LogPosition, node.Core.PendingCount);
         var effects = node.Effects;
         node.Core.Receive(leader.Peer, message, node.Now, effects);
-        var isClosed = effects.Closes.Count == 1 && effects.Frames.Count + effects.Commands.Count == 0;
+        var isClosed = effects.BondsToClose.Count == 1 && effects.Frames.Count + effects.CommandCompletions.Count == 0;
         effects.Clear();
         if (!isClosed || node.Core.LogPosition != last || node.Core.PendingCount != pending)
             throw new InvariantViolationException("REFUSE", $"{node.Name} takes what its leader may not say; {node}");
@@ -49,7 +49,7 @@ internal sealed partial class RaftWorld
         var before = StateOf(node);
         var effects = node.Effects;
         node.Core.Receive(other.Peer, answer, node.Now, effects);
-        if (StateOf(node) != before || effects.Frames.Count + effects.Commands.Count + effects.Closes.Count > 0)
+        if (StateOf(node) != before || effects.Frames.Count + effects.CommandCompletions.Count + effects.BondsToClose.Count > 0)
             throw new InvariantViolationException("REFUSE", $"{node.Name} believes {other.Name}, which is not its leader; {node}");
     }
 
@@ -93,8 +93,8 @@ internal sealed partial class RaftWorld
         var effects = node.Effects;
         node.Core.Receive(from.Peer, message, node.Now, effects);
         node.Core.Flush(node.Now, effects);
-        var isClosed = effects.Closes is [var closed] && node.Bonds[closed.Bond] == from.Peer && closed.Code == CloseCode.ProtocolViolation && effects.Termination is null;
-        var isSilent = effects.Frames.Count + effects.Commands.Count + effects.Queries.Count + effects.Divergences.Count == 0;
+        var isClosed = effects.BondsToClose is [var closed] && node.Bonds[closed.Bond] == from.Peer && closed.Code == CloseCode.ProtocolViolation && effects.TerminationReason is null;
+        var isSilent = effects.Frames.Count + effects.CommandCompletions.Count + effects.QueryCompletions.Count + effects.Divergences.Count == 0;
         if (!isClosed || !isSilent || StateOf(node) != before)
             throw new InvariantViolationException("REFUSE", $"{node.Name} takes {what} from {from.Name}; it was {before}, it is {StateOf(node)}");
 
@@ -105,7 +105,7 @@ internal sealed partial class RaftWorld
 
     private static string StateOf(ClusterNode node) =>
         $"{node} follows {node.Core.Leader}, voted for {node.Core.VotedFor}, roster of {node.Core.CurrentVoters.Count}, "
-        + $"committee of {node.Core.CommitteeSize}, {node.Core.PendingCount} calls, timer {node.Core.ElectionDeadline}";
+        + $"committee of {node.Core.VotingMemberCount}, {node.Core.PendingCount} calls, timer {node.Core.ElectionDeadline}";
 
     private (string What, byte[] Message) InvalidMessage(ClusterNode node, ClusterNode from)
     {
@@ -117,14 +117,14 @@ internal sealed partial class RaftWorld
         var kinds = _plan.IsMajority ? 12 : 8;
         return _random.NextBelow(kinds) switch
         {
-            0 => ("a candidacy in another's name", Bytes(RaftFrames.RequestVote(later, node.Peer, ahead))),
+            0 => ("a candidacy in another's name", Bytes(RaftFrames.EncodeRequestVote(later, node.Peer, ahead))),
             1 => ("entries in another's name", Bytes(Entries(node.Core.Term, node.Peer, last))),
             2 when later.Value % 2 == 0 => ("entries at no index", Bytes(Entries(later, from.Peer, new LogCursor(later, new LogIndex(TooLarge))))),
             2 => ("an entry at no index", Bytes(Entries(later, from.Peer, new LogCursor(later, new LogIndex(TooLarge - 1)), [(byte)EntryKind.NoOp]))),
             3 => ("entries of no term", Bytes(Entries(new Term(TooLarge), from.Peer, last))),
-            4 => ("a candidacy of no term", Bytes(RaftFrames.RequestVote(new Term(TooLarge), from.Peer, ahead))),
-            5 => ("an answer of no term", Bytes(RaftFrames.AppendEntriesResponse(new Term(TooLarge), last.Index, Vote.Granted, default))),
-            6 => ("half a candidacy", Bytes(RaftFrames.RequestVote(later, from.Peer, ahead))[..20]),
+            4 => ("a candidacy of no term", Bytes(RaftFrames.EncodeRequestVote(new Term(TooLarge), from.Peer, ahead))),
+            5 => ("an answer of no term", Bytes(RaftFrames.EncodeAppendEntriesResponse(new Term(TooLarge), last.Index, Vote.Granted, default))),
+            6 => ("half a candidacy", Bytes(RaftFrames.EncodeRequestVote(later, from.Peer, ahead))[..20]),
             7 => ("nothing known", [(byte)(9 + _random.NextBelow(100)), 1, 2, 3]),
             8 => ("an entry without a kind", Bytes(Entries(later, from.Peer, last, []))),
             9 => ("an entry of an unknown kind", Bytes(Entries(later, from.Peer, last, [9, 1]))),
@@ -142,21 +142,21 @@ internal sealed partial class RaftWorld
         var hasTail = !node.IsPlain && !from.IsPlain;
         return _random.NextBelow(node.IsLeader ? 8 : 7) switch
         {
-            0 => ("an entry later than its leader", Bytes(RaftFrames.AppendEntries(term, from.Peer, last, [entry], 1, LogIndex.Zero, default))),
-            1 => ("an entry of no term", Bytes(RaftFrames.AppendEntries(term, from.Peer, last, [none], 1, LogIndex.Zero, default))),
+            0 => ("an entry later than its leader", Bytes(RaftFrames.EncodeAppendEntries(term, from.Peer, last, [entry], 1, LogIndex.Zero, default))),
+            1 => ("an entry of no term", Bytes(RaftFrames.EncodeAppendEntries(term, from.Peer, last, [none], 1, LogIndex.Zero, default))),
             2 => ("entries behind what is later than they are", Bytes(Entries(term, from.Peer, new LogCursor(term.Next, last.Index.Next)))),
-            3 => ("a vote that is none", [.. Bytes(RaftFrames.RequestVoteResponse(term, Vote.Granted))[..^1], 3]),
-            4 when hasTail => ("a round twice", [.. Bytes(RaftFrames.RequestVoteResponse(term, Vote.Denied)), 0x11, 1, 1, 0x11, 1, 1]),
+            3 => ("a vote that is none", [.. Bytes(RaftFrames.EncodeRequestVoteResponse(term, Vote.Granted))[..^1], 3]),
+            4 when hasTail => ("a round twice", [.. Bytes(RaftFrames.EncodeRequestVoteResponse(term, Vote.Denied)), 0x11, 1, 1, 0x11, 1, 1]),
             4 or 5 when !node.Core.IsCatchingUp => ("half a request for entries", [(byte)RaftMessageKind.StateSync, 2, 1]),
             6 when !node.Core.IsCatchingUp => ("a request for no entries", [(byte)RaftMessageKind.StateSync, 2, 2, 1]),
             4 or 5 or 6 when _plan.IsMajority && from.Peer != node.Core.Leader => ("an entry of an unknown kind to catch up with", InvalidFetchResponse(term)),
             < 7 => ("an answer that says nothing", [(byte)RaftMessageKind.AppendEntriesResponse]),
-            _ => ("a malformed command", Bytes(RaftFrames.ForwardCommand([JournalMachine.Encode("malformed")], 1))),
+            _ => ("a malformed command", Bytes(RaftFrames.EncodeForwardCommand([JournalMachine.Encode("malformed")], 1))),
         };
     }
 
-    private static byte[] InvalidFetchResponse(Term term) => Bytes(ReplayMessage.FetchResponseFrame(
-        LogRange.Of(1, 1), [new LogEntry(term, new byte[] { 9, 1 })], lineage: null));
+    private static byte[] InvalidFetchResponse(Term term) => Bytes(ReplayMessage.EncodeFetchResponse(
+        LogRange.FromBounds(1, 1), [new LogEntry(term, new byte[] { 9, 1 })], lineage: null));
 
     // Each variant breaks one format rule: the member count, the order, or whether the set contains the entry's subject.
     private byte[] MalformedConfigEntry(ClusterNode node)
@@ -195,7 +195,7 @@ internal sealed partial class RaftWorld
     private static SharedFrame Entries(Term term, PeerId leader, LogCursor previous, byte[]? entry = null)
     {
         LogEntry[] entries = entry is null ? [] : [new LogEntry(term, entry)];
-        return RaftFrames.AppendEntries(term, leader, previous, entries, entry?.Length ?? 0, LogIndex.Zero, default);
+        return RaftFrames.EncodeAppendEntries(term, leader, previous, entries, entry?.Length ?? 0, LogIndex.Zero, default);
     }
 
     private static byte[] Bytes(SharedFrame frame)

@@ -57,7 +57,7 @@ internal sealed partial class RaftWorld
             });
         foreach (var old in gone)
         {
-            _cluster.Start(old.Name, s => old.Settings with { Self = s.Self, Incarnation = s.Incarnation }, identity: ++_identities);
+            _cluster.Start(old.Name, s => old.Settings with { LocalId = s.LocalId, Incarnation = s.Incarnation }, identity: ++_identities);
             foreach (var other in _cluster.Nodes.ToArray())
                 _cluster.Bond(old.Name, other.Name);
         }
@@ -180,7 +180,7 @@ internal sealed partial class RaftWorld
             _cluster.Crash(ended.Name);
         _cluster.Mesh();
         ClusterNode[] leaders = [.. _cluster.Leaders];
-        return (leaders.Length == 1 && _cluster.Nodes.All(n => n.Core.Online)) || !_cluster.Nodes.Any(CanBeElected);
+        return (leaders.Length == 1 && _cluster.Nodes.All(n => n.Core.IsOnline)) || !_cluster.Nodes.Any(CanBeElected);
     }
 
     // Whether a quorum of the node's voter set is still running.

@@ -22,7 +22,7 @@ internal sealed partial class RaftWorld
 
     private ClusterNode StartAlone(ClusterNode peer, int voters)
     {
-        var settings = peer.Settings with { Self = UnknownMembers(peer)[^1].PeerId, Voters = voters, IsVoter = true };
+        var settings = peer.Settings with { LocalId = UnknownMembers(peer)[^1].PeerId, InitialVoterCount = voters, IsVoter = true };
         var node = new ClusterNode("alone", settings, _extra.Stream("alone"));
         node.Core.Start(node.Now, node.Effects);
         node.BondUp(peer.Member, isExtended: true, isVoter: false);
@@ -37,9 +37,9 @@ internal sealed partial class RaftWorld
         var node = StartAlone(leader, _plan.Voters);
         var first = new LogEntry(Term.One, new byte[] { (byte)EntryKind.NoOp });
         LogEntry[] entries = [.. Enumerable.Repeat(first, 1 + _extra.NextBelow(3)), new LogEntry(Term.One, UnrelatedBootstrapEntry(leader))];
-        node.Core.Receive(leader.Peer, Bytes(RaftFrames.AppendEntries(Term.One, leader.Peer, LogCursor.Zero, entries,
+        node.Core.Receive(leader.Peer, Bytes(RaftFrames.EncodeAppendEntries(Term.One, leader.Peer, LogCursor.Zero, entries,
             entries.Sum(static e => (long)e.Bytes.Length), LogIndex.Zero, default)), node.Now, node.Effects);
-        if (node.Effects.Closes.Count != 1 || node.Core.CurrentVoters.Count > 0)
+        if (node.Effects.BondsToClose.Count != 1 || node.Core.CurrentVoters.Count > 0)
             throw new InvariantViolationException("REFUSE", $"a founding entry in the middle of a log is taken; {node}");
     }
 
@@ -51,7 +51,7 @@ internal sealed partial class RaftWorld
         node.Now = node.Core.ElectionDeadline;
         node.Core.Advance(node.Now, node.Effects);
         for (ulong i = 0; i < MaxReadsPerMember + 10; i++)
-            node.Core.Receive(asker.Peer, Bytes(RaftFrames.ForwardQuery(default, i)), node.Now, node.Effects);
+            node.Core.Receive(asker.Peer, Bytes(RaftFrames.EncodeForwardQuery(default, i)), node.Now, node.Effects);
         if (!node.IsLeader || node.Core.PendingCount != MaxReadsPerMember)
             throw new InvariantViolationException("limits", $"keeps {node.Core.PendingCount} reads of one member; {node}");
     }

@@ -51,7 +51,7 @@ internal sealed partial class RaftWorld
         var node = Any(_cluster.Nodes)!;
         if (Any(_cluster.Nodes.Where(n => _cluster.AreBonded(n, node))) is not { } other)
             return;
-        var frame = ReplayMessage.FetchRequestFrame(LogRange.Of(1, All));
+        var frame = ReplayMessage.EncodeFetchRequest(LogRange.FromBounds(1, All));
         _cluster.Inject(other.Name, node.Name, frame.Payload[1..].ToArray());
         Oracle[other].Fetches.Sent(node.Peer, other.Now);
         frame.Release();
@@ -63,9 +63,9 @@ internal sealed partial class RaftWorld
     {
         if (Any(_cluster.Leaders) is not { } leader)
             return;
-        ClusterNode[] followers = [.. _cluster.Nodes.Where(n => IsFollowing(n, leader) && n.Core.Online
+        ClusterNode[] followers = [.. _cluster.Nodes.Where(n => IsFollowing(n, leader) && n.Core.IsOnline
             && n.Core.LogPosition == leader.Core.LogPosition && _cluster.InFlight(leader.Name, n.Name) == 0)];
-        ClusterNode[] longer = [.. _cluster.Nodes.Where(n => IsFollowing(n, leader) && n.Core.Online
+        ClusterNode[] longer = [.. _cluster.Nodes.Where(n => IsFollowing(n, leader) && n.Core.IsOnline
             && n.Core.LogPosition.Index > leader.Core.LogPosition.Index && _cluster.InFlight(leader.Name, n.Name) == 0)];
         var before = leader.Core.LogPosition;
         var count = 2 + _random.NextBelow(3);
@@ -110,7 +110,7 @@ internal sealed partial class RaftWorld
     private void InjectAppendEntries(ClusterNode leader, ClusterNode follower, LogCursor previous, IReadOnlyList<LogEntry> entries)
     {
         var tail = new MessageTail(_plan.IsMajority ? null : leader.Core.BootstrapLineage, _plan.IsMajority ? 1 : null);
-        var frame = RaftFrames.AppendEntries(leader.Core.Term, leader.Peer, previous, [.. entries],
+        var frame = RaftFrames.EncodeAppendEntries(leader.Core.Term, leader.Peer, previous, [.. entries],
             entries.Sum(e => (long)e.Bytes.Length), leader.Core.Committed.Index, tail);
         _cluster.Inject(leader.Name, follower.Name, frame.Payload[1..].ToArray());
         frame.Release();

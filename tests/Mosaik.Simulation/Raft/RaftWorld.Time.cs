@@ -156,7 +156,7 @@ internal sealed partial class RaftWorld
             var departs = _random.NextBelow(2) == 0 || (identity is not null && !_plan.Limits.ReplacesAbsentVoters);
             var settings = old.Settings;
             _cluster.Crash(name, departs);
-            _cluster.Start(name, s => settings with { Self = identity is null ? old.Peer : s.Self, Incarnation = s.Incarnation },
+            _cluster.Start(name, s => settings with { LocalId = identity is null ? old.Peer : s.LocalId, Incarnation = s.Incarnation },
                 identity: identity);
             _cluster.Mesh();
             var successor = _cluster[name];
@@ -282,7 +282,7 @@ internal sealed partial class RaftWorld
         var isComplete = !_plan.IsMajority || IsConfigCommitted(leader);
 
         // In Available, a follower's entries beyond the leader's log remain until the next command overwrites them.
-        return isComplete && _cluster.Nodes.All(n => n.Core.Online && n.Core.Leader == leader.Peer
+        return isComplete && _cluster.Nodes.All(n => n.Core.IsOnline && n.Core.Leader == leader.Peer
             && (!_plan.IsMajority || (n.Core.LogPosition == leader.Core.LogPosition && n.Core.Committed == leader.Core.Committed)));
     }
 

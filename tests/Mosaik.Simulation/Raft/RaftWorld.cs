@@ -161,7 +161,7 @@ internal sealed partial class RaftWorld
     // Timing that is not part of the group's id may differ from node to node.
     private RaftSettings Configure(RaftSettings settings) => _plan.Limits.Apply(settings) with
     {
-        Voters = _plan.Voters,
+        InitialVoterCount = _plan.Voters,
         ElectionTimeout = TimeSpan.FromSeconds(2) + TimeSpan.FromMilliseconds(_random.NextBelow(2) * 400),
     };
 
@@ -191,7 +191,7 @@ internal sealed partial class RaftWorld
         }
 
         var count = kind == 3 ? 2 + _random.NextBelow(3) : 1;
-        _cluster.Submit(node.Name, kind < 8 ? SubmitMode.Execute : SubmitMode.Feed, NextCommands(count));
+        _cluster.Submit(node.Name, kind < 8 ? SubmitMode.AppendedCall : SubmitMode.Feed, NextCommands(count));
     }
 
     private string[] NextCommands(int count) => [.. Enumerable.Range(0, count).Select(_ => $"c{++_commands}")];
@@ -232,7 +232,7 @@ internal sealed partial class RaftWorld
     {
         if (_cluster.Leaders.FirstOrDefault(l => l.Peer == node.Core.Leader && l != node && _cluster.AreBonded(l, node)) is not { } leader)
             return;
-        _cluster.Submit(node.Name, _extra.NextBelow(2) == 0 ? SubmitMode.Execute : SubmitMode.Feed, NextCommands(1));
+        _cluster.Submit(node.Name, _extra.NextBelow(2) == 0 ? SubmitMode.AppendedCall : SubmitMode.Feed, NextCommands(1));
         while (_cluster.InFlight(node.Name, leader.Name) > 1)
             _cluster.Deliver(node.Name, leader.Name, 1);
     }

@@ -26,7 +26,7 @@ internal sealed class TableWorld : NodeWorld
         (_script, _history) = (RandomOf("script"), new TableHistory(Fail));
         _options = new CollectionOptions
         {
-            MachineSettings = new TableLimits(Tombstones: _script.Pick(1, 3, 1000), SweepRows: _script.Pick(1, 1024), RetainedCommands: _script.Pick(2, 1000)),
+            StateMachineSettings = new TableLimits(MaxTombstones: _script.Pick(1, 3, 1000), MaxSweepRows: _script.Pick(1, 1024), MaxRetainedCommands: _script.Pick(2, 1000)),
             WriteTimeout = TimeSpan.FromSeconds(_script.Pick(2, 15, 15)),
         };
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(_script.Pick(2, 10, 25)), 0);
@@ -66,7 +66,7 @@ internal sealed class TableWorld : NodeWorld
     }
 
     private Task SettleAsync() => UntilAsync(
-        () => _running.TrueForAll(r => _history.Registered.Contains(r.Name) && r.Network.CheckReadiness().IsReady && r.Table.Shared.Group.When.RosterComplete().IsMet),
+        () => _running.TrueForAll(r => _history.Registered.Contains(r.Name) && r.Network.CheckReadiness().IsReady && r.Table.SharedInstance.Group.When.RosterComplete().IsMet),
         90, "the table recovers", "all replicas are ready", TimeSpan.FromMilliseconds(100));
 
     /// <summary>Replaces replicas one by one: on their own disks, or with a surge replica on a new disk.</summary>
@@ -106,12 +106,12 @@ internal sealed class TableWorld : NodeWorld
         Transports.Links.Partition([victim.Address], _running.Where(r => r != victim).Select(static r => r.Address));
 
         // A lease may expire only if the table has room to remember the suspended row.
-        await DelayAsync(_options.MachineSettings is TableLimits { Tombstones: > 100 } && _script.OneIn(2) ? TimeSpan.FromSeconds(14) : _script.Milliseconds(300, 3500));
+        await DelayAsync(_options.StateMachineSettings is TableLimits { MaxTombstones: > 100 } && _script.OneIn(2) ? TimeSpan.FromSeconds(14) : _script.Milliseconds(300, 3500));
         Transports.Links.Heal();
         await UntilAsync(() => victim.Table.Revision == _running.Max(static r => r.Table.Revision), 60, "the table recovers", "the isolated replica catches up");
     }
 
-    private Replica Victim() => (_script.OneIn(2) ? _running.Find(static r => r.Table.Shared.Group.IsLeader) : null) ?? _script.Pick(_running);
+    private Replica Victim() => (_script.OneIn(2) ? _running.Find(static r => r.Table.SharedInstance.Group.IsLeader) : null) ?? _script.Pick(_running);
 
     private async Task<Replica> StartAsync(int slot, NodeDisk? disk)
     {
@@ -124,7 +124,7 @@ internal sealed class TableWorld : NodeWorld
             BindAddresses = [new IPEndPoint(address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. _running.Select(static r => r.Address).Union([address])]),
-            PortProbe = (at, _) => Task.FromResult(Transports.Find(at) is null && !Transports.Links.IsBlocked(address, at.Address)),
+            PortProbe = (at, _) => Task.FromResult(Transports.FindTransport(at) is null && !Transports.Links.IsBlocked(address, at.Address)),
             Disk = disk.Mount(isEmpty: false, Time),
         }, []);
         var table = network.Collections.Table<string, string>("bank", _options);
@@ -151,7 +151,7 @@ internal sealed class TableWorld : NodeWorld
         }
 
         await ExpectAsync(replica.Network.DisposeAsync().AsTask(), 30, "a shutdown completes", $"{replica.Name} stops");
-        await ExpectAsync(replica.Table.Shared.Custom!.Completion, 1, "a shutdown completes", $"the loops of {replica.Name} exit"); // it is a table
+        await ExpectAsync(replica.Table.SharedInstance.CustomStateMachine!.Completion, 1, "a shutdown completes", $"the loops of {replica.Name} exit"); // it is a table
     }
 
     private void Watch(Replica replica) =>

@@ -8,7 +8,7 @@ namespace Mosaik.Tests.Caching;
 /// <summary>Unit tests of the cache protocol's core.</summary>
 public sealed class CacheCoreTests
 {
-    private static readonly CacheSettings Tiny = CoreNet.Defaults with { MaxBytes = 4 * (CacheEntry.Overhead + 8) };
+    private static readonly CacheSettings Tiny = CoreNet.Defaults with { MaxBytes = 4 * (CacheEntry.OverheadBytes + 8) };
 
     [Fact]
     public void The_least_read_entries_are_evicted()
@@ -22,7 +22,7 @@ public sealed class CacheCoreTests
         }
 
         Assert.Equal([0, 17, 18, 19], Enumerable.Range(0, 20).Where(key => net.Peek(0, key) is not null));
-        Assert.Equal(16, net[0].Table.Evictions);
+        Assert.Equal(16, net[0].Table.EvictionCount);
     }
 
     [Fact]
@@ -180,7 +180,7 @@ public sealed class CacheCoreTests
     [Fact]
     public void A_missed_removal_is_not_undone_by_a_lookup_response_or_a_value_factory()
     {
-        var net = new CoreNet(CoreNet.Defaults with { LoggedWrites = 1, InvalidationSpread = TimeSpan.Zero }).With(3);
+        var net = new CoreNet(CoreNet.Defaults with { MaxLoggedWrites = 1, InvalidationSpread = TimeSpan.Zero }).With(3);
         net.Write(0, 1, 1);
         var making = net.LookUp(1, 2, hasFactory: true);
         net.Run(0.1);
@@ -200,7 +200,7 @@ public sealed class CacheCoreTests
     [Fact]
     public void A_node_that_must_invalidate_its_entries_copies_them_from_another_node()
     {
-        var net = new CoreNet(CoreNet.Defaults with { MessageBytes = 256 }).With(3);
+        var net = new CoreNet(CoreNet.Defaults with { TargetMessageBytes = 256 }).With(3);
         for (var key = 0; key < 100; key++)
             net.Write(0, key, key);
         net.Run(0.1);
@@ -216,7 +216,7 @@ public sealed class CacheCoreTests
     public void A_read_elsewhere_does_not_bring_back_what_was_removed()
     {
         var net = new CoreNet(CoreNet.Defaults).With(2);
-        net.Write(0, 1, 1, CoreNet.Forever with { Sliding = TimeSpan.FromSeconds(4) });
+        net.Write(0, 1, 1, CoreNet.Forever with { SlidingExpiration = TimeSpan.FromSeconds(4) });
         net.Run(2);
         net.Write(0, 1, null);
         net.Run(0.0005);
@@ -237,7 +237,7 @@ public sealed class CacheCoreTests
         net.Cores.Remove(1);
         net.Run(2.1 * 3600);
         var told = 0;
-        net.Received = (_, message) => told = Math.Max(told, message.Writers.Count);
+        net.Received = (_, message) => told = Math.Max(told, message.WriterStatuses.Count);
         net.Start(2);
         net.Run(10);
         Assert.Equal((1, 1, 0), (told, net.Peek(2, 1), net.Invalidated));
@@ -252,9 +252,9 @@ public sealed class CacheCoreTests
         net.Delays = static (_, _) => [];
         var second = net[0].Write(CoreNet.Key(1), null, default, net.Now, isAwaited: true);
         net.Run(2);
-        Assert.Equal((second, false, true), (net[0].Delivered, net[0].FindUnconfirmed(first) is not null, net[0].FindUnconfirmed(second) is not null));
+        Assert.Equal((second, false, true), (net[0].AckedWriteCount, net[0].FindPeerWithoutAck(first) is not null, net[0].FindPeerWithoutAck(second) is not null));
         net[0].Disconnect(static _ => true, hasLeft: true, net.Now);
-        Assert.Null(net[0].FindUnconfirmed(second));
+        Assert.Null(net[0].FindPeerWithoutAck(second));
     }
 
     [Fact]
@@ -308,11 +308,11 @@ public sealed class CacheCoreTests
             var now = net.Now + TimeSpan.FromMilliseconds(i);
             if (++taken % 50 == 0)
                 core = new CacheCore(1, CoreNet.Defaults, 0);
-            message.Assembled = chunks.Add(node, message);
+            message.AssembledRecord = chunks.Add(node, message);
             core.Receive(node, message, now);
             core.OnTick(now);
             core.Write(CoreNet.Key(1), CoreNet.Value(1), CoreNet.Forever, now);
-            while (core.TakeMessage(now) is not null)
+            while (core.BuildNextMessage(now) is not null)
                 Assert.True(core.Table.Bytes > 0);
         }
 

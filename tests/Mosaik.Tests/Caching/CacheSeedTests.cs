@@ -62,9 +62,9 @@ public sealed class CacheSeedTests
             (_slots, _hasAmpleCapacity) = (2 + Below(3), Below(3) == 0);
             _settings = CoreNet.Defaults with
             {
-                MaxBytes = _hasAmpleCapacity ? 1 << 20 : (2 + Below(5)) * (CacheEntry.Overhead + 8),
-                LoggedWrites = _hasAmpleCapacity ? 65_536 : 1 << Below(6),
-                MessageBytes = 1 << (5 + Below(5)),
+                MaxBytes = _hasAmpleCapacity ? 1 << 20 : (2 + Below(5)) * (CacheEntry.OverheadBytes + 8),
+                MaxLoggedWrites = _hasAmpleCapacity ? 65_536 : 1 << Below(6),
+                TargetMessageBytes = 1 << (5 + Below(5)),
                 ChunkBytes = _hasAmpleCapacity || Below(2) == 0 ? 1024 : 1,
                 InvalidationSpread = TimeSpan.FromSeconds(Below(6)),
             };
@@ -200,13 +200,13 @@ public sealed class CacheSeedTests
                 See(core, key, version);
             }
 
-            while (core.Completed.TryDequeue(out var lookup))
+            while (core.CompletedLookups.TryDequeue(out var lookup))
             {
                 if (lookup.State == LookupState.Computing)
                     RunFactory(core, lookup);
             }
 
-            _awaited.RemoveAll(write => write.Core == core && write.Version.Number <= core.Delivered && CheckDelivered(write.Key, write.Version));
+            _awaited.RemoveAll(write => write.Core == core && write.Version.Sequence <= core.AckedWriteCount && CheckDelivered(write.Key, write.Version));
         }
 
         /// <summary>
@@ -232,7 +232,7 @@ public sealed class CacheSeedTests
                     return;
                 if (Below(5) == 0)
                 {
-                    core.Abandon(lookup);
+                    core.AbandonLookup(lookup);
                     return;
                 }
 

@@ -8,7 +8,7 @@ namespace Mosaik.Tests.Caching;
 /// <summary>A simulated network of cache cores. Messages are serialized, and tests control their loss, delay and duplication.</summary>
 internal sealed class CoreNet(CacheSettings settings)
 {
-    public static readonly Expiry Forever = new(CacheSettings.Forever);
+    public static readonly Expiry Forever = new(CacheSettings.InfiniteLifetime);
 
     private static readonly PeerId[] Ids = [.. Enumerable.Range(0, 8).Select(static i => SecretKey.FromText($"cache {i}").PeerId)];
     private static readonly long Epoch = new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.Zero).UtcTicks;
@@ -18,7 +18,7 @@ internal sealed class CoreNet(CacheSettings settings)
     private long _order;
     private ulong _writers;
 
-    public static CacheSettings Defaults { get; } = new() { MaxBytes = 1 << 20, ResponseTicks = 4, FactoryTicks = 120, InvalidationSpread = TimeSpan.FromSeconds(5) };
+    public static CacheSettings Defaults { get; } = new() { MaxBytes = 1 << 20, ResponseTimeoutTicks = 4, FactoryTimeoutTicks = 120, InvalidationSpread = TimeSpan.FromSeconds(5) };
 
     public TimeSpan Now { get; private set; }
 
@@ -49,17 +49,17 @@ internal sealed class CoreNet(CacheSettings settings)
 
     public static ValueCodec Values { get; } = ValueCodec.Create<long>(DatumFormat.Postcard, "test");
 
-    public static byte[] Key(int key) => ValueForm<int>.Instance.Encode(key);
+    public static byte[] Key(int key) => CanonicalCodec<int>.Instance.Encode(key);
 
-    public static byte[] Value(long value) => ValueForm<long>.Instance.Encode(value);
+    public static byte[] Value(long value) => CanonicalCodec<long>.Instance.Encode(value);
 
-    public static long? ValueOf(CacheEntry? entry) => entry?.Value is { } bytes ? ValueForm<long>.Instance.Decode(bytes) : null;
+    public static long? ValueOf(CacheEntry? entry) => entry?.Value is { } bytes ? CanonicalCodec<long>.Instance.Decode(bytes) : null;
 
     /// <summary>Starts a core in a slot, replacing any previous one.</summary>
     public CacheCore Start(int slot, TimeSpan skew = default)
     {
         var core = Cores[slot] = new CacheCore(++_writers * 0x9E3779B97F4A7C15, settings, Epoch + skew.Ticks);
-        _chunks[core] = new ChunkAssembler(core.Id, settings.MaxEntryBytes);
+        _chunks[core] = new ChunkAssembler(core.WriterId, settings.MaxEntryBytes);
         ScheduleTick();
         return core;
 
@@ -117,12 +117,12 @@ internal sealed class CoreNet(CacheSettings settings)
     public void Flush(int from)
     {
         Stepped?.Invoke(this[from]);
-        while (this[from].TakeMessage(Now) is { } message)
+        while (this[from].BuildNextMessage(Now) is { } message)
         {
-            foreach (var to in Cores.Keys.Where(to => to != from && (message.Recipient is null || message.Recipient == Ids[to] || Legacy.Contains(to))))
+            foreach (var to in Cores.Keys.Where(to => to != from && (message.RecipientPeer is null || message.RecipientPeer == Ids[to] || Legacy.Contains(to))))
             {
                 var bytes = new ArrayBufferWriter<byte>();
-                message.IsExtended = !Legacy.Contains(from) && !Legacy.Contains(to);
+                message.SupportsExtensions = !Legacy.Contains(from) && !Legacy.Contains(to);
                 CacheWire.Encode(message, bytes);
                 foreach (var delay in Delays(from, to))
                     Later(TimeSpan.FromMilliseconds(delay), () => Deliver(from, to, bytes));
@@ -135,7 +135,7 @@ internal sealed class CoreNet(CacheSettings settings)
         if (!Cores.TryGetValue(to, out var core))
             return;
         Assert.True(CacheWire.TryDecode(bytes.WrittenSpan, Values, out var message, out _));
-        message.Assembled = _chunks[core].Add(Ids[from], message);
+        message.AssembledRecord = _chunks[core].Add(Ids[from], message);
         core.Receive(Ids[from], message, Now);
         Received?.Invoke(core, message);
         Flush(to);

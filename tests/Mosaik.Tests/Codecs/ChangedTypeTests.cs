@@ -166,7 +166,7 @@ public sealed class ChangedTypeTests : IDisposable
         await _stored.StopAsync(hosts[0]);
         var (original, about) = (hosts[0].Disk!, GroupFile.Read(hosts[0].FolderOf(map.GroupId))!);
         var longer = new LayoutRecord(LayoutRecord.Parse(about.Layout!)!)
-            .With(Layout.Of(("value", LayoutUse.Value, ValueForm<NullableAppended>.Instance.Converter)));
+            .Merge(Layout.Create(("value", LayoutUse.Value, CanonicalCodec<NullableAppended>.Instance.Converter)));
         HashSet<string?> found = [];
         for (var steps = 0; steps < 8; steps++)
         {

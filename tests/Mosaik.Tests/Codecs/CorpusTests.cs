@@ -116,7 +116,7 @@ public sealed partial class CorpusTests(ITestOutputHelper output)
         Assert.Equal(5, Copy(new Holder<Money>().With(new(5, "EUR")), generated).Value.Amount);
         Assert.Contains("IncludeFields", Assert.Throws<InvalidDataException>(() => Copy((7, "x"), generated)).Message, StringComparison.Ordinal);
         Assert.Throws<InvalidDataException>(() => DatumFormat.Json().GetCodec<Notice>().Encode(new Canceled(1), buffer));
-        Assert.Throws<InvalidDataException>(() => MachineFormat.CommandCodecOf<Account>(DatumFormat.Json()).Encode(Account.With(1), buffer));
+        Assert.Throws<InvalidDataException>(() => MachineFormat.CreateCommandCodec<Account>(DatumFormat.Json()).Encode(Account.With(1), buffer));
 
         // A producer need not be able to read its messages.
         DatumFormat.Json().GetCodec<Ticket>().Encode(Ticket.For(1), buffer);
@@ -156,7 +156,7 @@ public sealed partial class CorpusTests(ITestOutputHelper output)
     private static T Copy<T>(T value, DatumFormat format)
     {
         var codec = ValueCodec.Create<T>(format, "corpus");
-        _ = codec.LayoutWith([]);
+        _ = codec.CreateLayout([]);
         var bytes = codec.Encode(value);
         if (format == DatumFormat.Json())
             _ = JsonSerializer.Deserialize<T>(bytes, Plain); // as earlier versions of the library read it

@@ -48,7 +48,7 @@ public sealed partial class FormatTests : IDisposable
         ];
         Assert.All(read, value => Assert.Equal(seen, value));
         Assert.True(await setView.ContainsAsync(1));
-        Assert.Equal("""{"Text":"hi","Mark":"x"}""", Encoding.UTF8.GetString(map.State.Items[0].Part(1)));
+        Assert.Equal("""{"Text":"hi","Mark":"x"}""", Encoding.UTF8.GetString(map.State.Items[0].GetPart(1)));
 
         var (cache, cacheView) = (a.Collections.Cache<int, Note>("c"), b.Collections.Cache<int, Renamed>("c"));
         await _world.Nodes.UntilAsync(() => cache.Members.Count + cacheView.Members.Count == 2, 60, "the caches have met");
@@ -133,7 +133,7 @@ public sealed partial class FormatTests : IDisposable
         var options = new CollectionOptions { Format = DatumFormat.Json(NoteContext.Default) };
         await using var notes = node.Collections.Register<Note>("notes", options);
         await notes.WriteAsync(new("hi", 'x'));
-        Assert.Equal("""{"text":"hi","mark":"x"}""", Encoding.UTF8.GetString(notes.State.Items[0].Part(0)));
+        Assert.Equal("""{"text":"hi","mark":"x"}""", Encoding.UTF8.GetString(notes.State.Items[0].GetPart(0)));
         var error = Assert.Throws<NotSupportedException>(() => node.Collections.Register<Renamed>("other", options));
         Assert.Contains("[JsonSerializable(typeof(Renamed))]", error.Message, StringComparison.Ordinal);
     });

@@ -27,7 +27,7 @@ public sealed class JsonReleaseTests
                 try
                 {
                     stored = !isOld ? next.Encode(model)
-                        : old.KeepUnknownMembers(stored, old.Encode(Edit(old.Decode(stored), script, edits, i => new Item($"s{first + i}", 1, DayOfWeek.Monday))));
+                        : old.PreserveUnknownMembers(stored, old.Encode(Edit(old.Decode(stored), script, edits, i => new Item($"s{first + i}", 1, DayOfWeek.Monday))));
                     Assert.True(Show(model) == Show(next.Decode(stored)), $"seed {seed}, step {step}:\n{Show(model)}\n{Show(next.Decode(stored))}");
                 }
                 catch (InvalidDataException) when (edits > 1)
@@ -59,7 +59,7 @@ public sealed class JsonReleaseTests
         else
             Assert.Equal(result, Update());
 
-        string Update() => Encoding.UTF8.GetString(codec.KeepUnknownMembers(Encoding.UTF8.GetBytes(stored), Encoding.UTF8.GetBytes(replacement)));
+        string Update() => Encoding.UTF8.GetString(codec.PreserveUnknownMembers(Encoding.UTF8.GetBytes(stored), Encoding.UTF8.GetBytes(replacement)));
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class JsonReleaseTests
     private static ValueCodec<Cart<T>> Release<T>(bool isWeb, bool writesNames) => Codec<Cart<T>>(DatumFormat.Json(
         new JsonSerializerOptions(isWeb ? JsonSerializerDefaults.Web : JsonSerializerDefaults.General)
         {
-            Converters = { writesNames ? new JsonStringEnumConverter() : new EnumNameReading() },
+            Converters = { writesNames ? new JsonStringEnumConverter() : new LenientEnumConverterFactory() },
             TypeInfoResolver = new DefaultJsonTypeInfoResolver().WithAddedModifier(static type =>
             {
                 if (type.Type == typeof(Gift))

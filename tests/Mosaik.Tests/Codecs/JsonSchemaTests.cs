@@ -74,7 +74,7 @@ public sealed class JsonSchemaTests
     public void No_postcard_value_is_accepted_and_then_unreadable()
     {
         var codec = ValueCodec.Create<Packed>(DatumFormat.Postcard, "test");
-        var form = JsonForm.Of("", "value", Layout.Decode(codec.LayoutWith([])!.Encoded.Span));
+        var form = JsonTranscoder.Create("", "value", Layout.Decode(codec.CreateLayout([])!.Encoded.Span));
         var deep = string.Concat(Enumerable.Repeat("""{"Next":""", 64)) + "null" + new string('}', 64);
         foreach (var property in typeof(Packed).GetProperties())
         {
@@ -101,15 +101,15 @@ public sealed class JsonSchemaTests
     [InlineData("""{"Notes":[null]}""", "\"Notes\":[null]")]
     public void A_postcard_value_keeps_its_meaning_or_is_refused(string json, string expected)
     {
-        var (form, result) = (JsonForm.Of("", "value", LayoutOf<Packed>()), (string?)null);
+        var (form, result) = (JsonTranscoder.Create("", "value", LayoutOf<Packed>()), (string?)null);
         Assert.Contains(expected, Record.Exception(() => result = form.ToJson(form.FromJson(JsonElement.Parse(json))))?.Message ?? result, StringComparison.Ordinal);
     }
 
     [Fact]
     public void A_list_outside_a_record_accepts_null_strings_but_a_set_does_not()
     {
-        Assert.Equal([1, 1, 0xff], JsonForm.Of(WireNames.Of<List<string>>(), "value", null).FromJson(JsonElement.Parse("[null]")));
-        Assert.Throws<FormatException>(static () => JsonForm.Of(WireNames.Of<HashSet<string>>(), "value", null).FromJson(JsonElement.Parse("[null]")));
+        Assert.Equal([1, 1, 0xff], JsonTranscoder.Create(WireNames.Of<List<string>>(), "value", null).FromJson(JsonElement.Parse("[null]")));
+        Assert.Throws<FormatException>(static () => JsonTranscoder.Create(WireNames.Of<HashSet<string>>(), "value", null).FromJson(JsonElement.Parse("[null]")));
     }
 
     [Fact]
@@ -117,7 +117,7 @@ public sealed class JsonSchemaTests
     {
         var days = LayoutOf<DayOfWeek>();
         var fewer = new Layout([days.Nodes[0], days.Nodes[1] with { Members = days.Nodes[1].Members[..5] }]);
-        var form = JsonForm.Of("", "value", fewer.Merge(days));
+        var form = JsonTranscoder.Create("", "value", fewer.Merge(days));
         Assert.Equal("\"Friday\"", form.ToJson(new byte[] { 5 }));
         Assert.Throws<FormatException>(() => form.FromJson(JsonElement.Parse("\"Friday\"")));
     }
@@ -131,9 +131,9 @@ public sealed class JsonSchemaTests
         Assert.Null(earlier.FindConflict(current) ?? current.FindConflict(earlier));
     }
 
-    private static Layout LayoutOf<T>() => ValueCodec.Create<T>(DatumFormat.Postcard, "test").LayoutWith([])!;
+    private static Layout LayoutOf<T>() => ValueCodec.Create<T>(DatumFormat.Postcard, "test").CreateLayout([])!;
 
-    private static JsonForm FormOf(ValueCodec codec) => JsonForm.Of("format::json", "value", Layout.Decode(codec.LayoutWith([])!.Encoded.Span));
+    private static JsonTranscoder FormOf(ValueCodec codec) => JsonTranscoder.Create("format::json", "value", Layout.Decode(codec.CreateLayout([])!.Encoded.Span));
 
     private sealed record Everything(
         int Count, byte? Small, decimal Price, double Ratio, float Share, bool IsOn, char Mark, string? Text, Guid Id, DateTime At, DateTimeOffset Zoned, DateOnly Date,

@@ -39,9 +39,9 @@ public sealed partial class MigrationTests
             await HasAsync(await DeployAsync(hosts, Declared with { IgnoreLateWrites = true }), 10);
             var source = hosts[0].Node.Collections.Map<string, int>("old", Quorum);
             await source.SetAsync("late", start);
-            var position = source.Shared.Group.LogPosition;
+            var position = source.SharedInstance.Group.LogPosition;
             await World.DelayAsync(10);
-            Assert.Equal(position, source.Shared.Group.LogPosition);
+            Assert.Equal(position, source.SharedInstance.Group.LogPosition);
         }
     });
 
@@ -51,14 +51,14 @@ public sealed partial class MigrationTests
         var collections = (await _stored.StartAsync(1))[0].Node.Collections;
         var old = collections.Table<int, int>("old", Alone);
         await old.SetAsync(1, 1, RowLifetime.ThisProcess);
-        var revision = old.Shared.State.Revision;
+        var revision = old.SharedInstance.State.Revision;
         await using (collections.Table<int, int>("new", FromTable))
             await World.DelayAsync(30);
-        Assert.True(old.Shared.Group.IsSealed);
+        Assert.True(old.SharedInstance.Group.IsSealed);
 
         await World.DelayAsync(15);
 
-        Assert.Equal((false, revision), (old.Shared.Group.IsSealed, old.Shared.State.Revision));
+        Assert.Equal((false, revision), (old.SharedInstance.Group.IsSealed, old.SharedInstance.State.Revision));
     });
 
     [Fact]
@@ -73,8 +73,8 @@ public sealed partial class MigrationTests
 
         table = hosts[0].Node.Collections.Table<int, int>("new", FromTable);
 
-        await World.UntilAsync(() => Mentions(hosts[0], "was written after") && table.Shared.State.Items.Count == 1, 30, "the migration stops");
-        await World.UntilAsync(() => table.Shared.State.Items.Count == 0, 70, "the row expires");
+        await World.UntilAsync(() => Mentions(hosts[0], "was written after") && table.SharedInstance.State.Items.Count == 1, 30, "the migration stops");
+        await World.UntilAsync(() => table.SharedInstance.State.Items.Count == 0, 70, "the row expires");
     });
 
     [Fact]

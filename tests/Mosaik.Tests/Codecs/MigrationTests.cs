@@ -162,9 +162,9 @@ public sealed partial class MigrationTests : IDisposable
         const int Items = 13_000;
         var (hosts, _) = await FirstReleaseAsync(items: Items);
         var maps = await DeployAsync(hosts, Declared);
-        await GroupCondition.On(maps[0].Shared.Group.When.Status, _ => maps[0].Shared.State.Items.Count > 0).WaitAsync(TimeSpan.FromMinutes(1));
-        var leader = Array.FindIndex(maps, static map => map.Shared.Group.IsLeader);
-        Assert.InRange(maps[leader].Shared.State.Items.Count, 1, Items - 1);
+        await GroupCondition.Create(maps[0].SharedInstance.Group.When.Status, _ => maps[0].SharedInstance.State.Items.Count > 0).WaitAsync(TimeSpan.FromMinutes(1));
+        var leader = Array.FindIndex(maps, static map => map.SharedInstance.Group.IsLeader);
+        Assert.InRange(maps[leader].SharedInstance.State.Items.Count, 1, Items - 1);
         var others = maps.Where((_, i) => i != leader).ToArray();
         if (fault == "partition of the leader")
         {
@@ -319,14 +319,14 @@ public sealed partial class MigrationTests : IDisposable
     public void Only_the_leader_of_the_term_can_copy() => _stored.Run(async () =>
     {
         var (_, maps) = await FirstReleaseAsync();
-        var leader = maps.Single(static map => map.Shared.Group.IsLeader).Shared.Group;
+        var leader = maps.Single(static map => map.SharedInstance.Group.IsLeader).SharedInstance.Group;
         var term = leader.When.Status.Current.Core.Term;
-        var clear = Mosaik.Collections.Protocol.MapCommands<string, int>.ClearAll(default);
+        var clear = Mosaik.Collections.Protocol.MapCommands<string, int>.EncodeClear(default);
 
         Assert.True(await leader.StepDownAsync());
 
         foreach (var map in maps)
-            await Assert.ThrowsAnyAsync<GroupOfflineException>(async () => await map.Shared.Group.ExecuteAsLeaderAsync([clear], term, default));
+            await Assert.ThrowsAnyAsync<GroupOfflineException>(async () => await map.SharedInstance.Group.ExecuteAsLeaderAsync([clear], term, default));
         Assert.Equal(7, (await maps[0].GetAsync("k7")).Value);
     });
 
@@ -387,7 +387,7 @@ public sealed partial class MigrationTests : IDisposable
         var options = one with { Migration = TableMigration.From<int, int, KeyValuePair<string, string>>("old", static row => [new($"{row.Key}", "v")], _ => one) };
 
         await RefusedAsync(host, host.Node.Collections.Map<string, string>("map", options), "the conversion has failed");
-        Assert.Equal(1, old.Shared.Group.When.Status.Current.Core.ActiveLevel);
+        Assert.Equal(1, old.SharedInstance.Group.When.Status.Current.Core.ActiveLevel);
         var table = host.Node.Collections.Table<string, string>("table", options);
         await World.WithinAsync(table.When.Online().WaitAsync(), 30);
 

@@ -23,7 +23,7 @@ public sealed class ValueComparisonTests
         ];
         foreach (var (stored, expected) in values.SelectMany(_ => values, static (stored, expected) => (stored, expected)))
         {
-            var command = RegisterCommands<CustomerV2>.Exchange(expected, null, isFromOlderLibrary ? null : Next);
+            var command = RegisterCommands<CustomerV2>.EncodeCompareExchange(expected, null, isFromOlderLibrary ? null : Next);
             Assert.Equal(Succeeds(Old, stored, command), Succeeds(Next, stored, command));
             if (!isFromOlderLibrary)
                 Assert.Equal(stored == expected, Succeeds(Next, stored, command));
@@ -34,8 +34,8 @@ public sealed class ValueComparisonTests
     public void A_comparison_from_a_node_that_cuts_values_succeeds_as_it_does_on_that_node()
     {
         var stored = Next.Encode(new("Ann", 7, Email: "a"));
-        Assert.True(Succeeds(Next, stored, RegisterCommands<CustomerV1>.Exchange(Old.Encode(new("Ann", 7)), null)));
-        Assert.False(Succeeds(Next, stored, RegisterCommands<CustomerV1>.Exchange(Old.Encode(new("Ann", 8)), null)));
+        Assert.True(Succeeds(Next, stored, RegisterCommands<CustomerV1>.EncodeCompareExchange(Old.Encode(new("Ann", 7)), null)));
+        Assert.False(Succeeds(Next, stored, RegisterCommands<CustomerV1>.EncodeCompareExchange(Old.Encode(new("Ann", 8)), null)));
     }
 
     [Theory, InlineData(false), InlineData(true)]
@@ -47,14 +47,14 @@ public sealed class ValueComparisonTests
         Assert.True(Succeeds(codec, sorted, Exchange(unsorted)));
         Assert.False(Succeeds(codec, other, Exchange(sorted)));
 
-        byte[] Exchange(byte[] expected) => RegisterCommands<Dictionary<byte, byte>>.Exchange(expected, null, isFromOlderLibrary ? null : codec);
+        byte[] Exchange(byte[] expected) => RegisterCommands<Dictionary<byte, byte>>.EncodeCompareExchange(expected, null, isFromOlderLibrary ? null : codec);
     }
 
     [Fact]
     public void Json_is_compared_as_whole_bytes_on_replicas()
     {
         var codec = ValueCodec.Create<int>(DatumFormat.Json(), "test");
-        Assert.False(Succeeds(codec, codec.Encode(12), RegisterCommands<int>.Exchange(codec.Encode(1), null, codec)));
+        Assert.False(Succeeds(codec, codec.Encode(12), RegisterCommands<int>.EncodeCompareExchange(codec.Encode(1), null, codec)));
     }
 
     [Fact]
@@ -81,14 +81,14 @@ public sealed class ValueComparisonTests
     public void An_update_keeps_unknown_json_properties(string stored, string replacement, string result)
     {
         var codec = ValueCodec.Create<Order>(DatumFormat.Json(Lenient), "test");
-        Assert.Equal(result, Encoding.UTF8.GetString(codec.KeepUnknownMembers(Encoding.UTF8.GetBytes(stored), Encoding.UTF8.GetBytes(replacement))));
+        Assert.Equal(result, Encoding.UTF8.GetString(codec.PreserveUnknownMembers(Encoding.UTF8.GetBytes(stored), Encoding.UTF8.GetBytes(replacement))));
     }
 
     [Fact]
     public void A_former_property_name_does_not_override_an_update()
     {
         var codec = ValueCodec.Create<Renamed>(DatumFormat.Json(), "test");
-        Assert.Equal(2, codec.Decode(codec.KeepUnknownMembers("""{"Former":1}"""u8, codec.Encode(new Renamed { Current = 2 }))).Current);
+        Assert.Equal(2, codec.Decode(codec.PreserveUnknownMembers("""{"Former":1}"""u8, codec.Encode(new Renamed { Current = 2 }))).Current);
     }
 
     private static JsonSerializerOptions Lenient { get; } =
@@ -96,9 +96,9 @@ public sealed class ValueComparisonTests
 
     private static bool Succeeds(ValueCodec replica, byte[] stored, byte[] exchange)
     {
-        var core = new RegisterCore(replica.ComparedForm);
-        core.Apply(RegisterCommands<int>.Exchange(null, stored));
-        Assert.Equal(stored, core.FreezeItems()[0].Part(0));
+        var core = new RegisterCore(replica.ComparisonNormalizer);
+        core.Apply(RegisterCommands<int>.EncodeCompareExchange(null, stored));
+        Assert.Equal(stored, core.FreezeItems()[0].GetPart(0));
         core.Apply(exchange);
         return core.LastCommandSucceeded;
     }

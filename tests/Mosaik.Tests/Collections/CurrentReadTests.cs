@@ -54,12 +54,12 @@ public sealed class CurrentReadTests : IDisposable
     {
         var maps = await OpenAsync();
         var follower = maps[(LeaderOf(maps) + 1) % 3];
-        var before = follower.CurrentReadRounds;
+        var before = follower.ReadBarrierRoundCount;
         var first = Enumerable.Range(0, 128).Select(_ => follower.GetAsync("k").AsTask()).ToArray();
         await _world.DelayAsync(0.001);
         Assert.DoesNotContain(first, static read => read.IsCompleted);
         await Task.WhenAll([.. first, .. Enumerable.Range(0, 128).Select(_ => follower.GetAsync("k").AsTask())]);
-        Assert.Equal(before + 2, follower.CurrentReadRounds);
+        Assert.Equal(before + 2, follower.ReadBarrierRoundCount);
     });
 
     [Fact]
@@ -101,7 +101,7 @@ public sealed class CurrentReadTests : IDisposable
     });
 
     private int LeaderOf(Map<string, List<int>>[] maps) =>
-        Enumerable.Range(0, maps.Length).Single(i => maps[i].Shared.Group.When.Status.Current.IsLeader);
+        Enumerable.Range(0, maps.Length).Single(i => maps[i].SharedInstance.Group.When.Status.Current.IsLeader);
 
     private async Task<Map<string, List<int>>[]> OpenAsync()
     {

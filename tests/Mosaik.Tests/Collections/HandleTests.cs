@@ -129,7 +129,7 @@ public sealed class HandleTests : IDisposable
         Assert.Empty(none);
         Assert.Equal(default, map.Revision);
         await using var blobs = nodes[0].Collections.Set<byte[]>("s", new() { MaxCommandBytes = int.MaxValue });
-        Assert.Throws<CollectionEncodingException<byte[]>>(() => { _ = blobs.AddAsync(new byte[RaftWire.MaxCommand]); });
+        Assert.Throws<CollectionEncodingException<byte[]>>(() => { _ = blobs.AddAsync(new byte[RaftWire.MaxCommandBytes]); });
         await map.DisposeAsync();
         var closed = Assert.Throws<ObjectDisposedException>(() => { _ = map.RemoveAsync("a"); });
         Assert.Equal($"Map {map.StoreId:S}", closed.ObjectName);

@@ -172,7 +172,7 @@ public sealed class LostLeaderTests : IDisposable
     [Fact]
     public void With_Rust_members_only_the_new_leader_retries_its_write() => _world.Run(async () =>
     {
-        var sets = await OpenAsync(static (node, options) => node.Collections.Set<int>("set", options with { IsPlain = true }), isMajority: false);
+        var sets = await OpenAsync(static (node, options) => node.Collections.Set<int>("set", options with { DisablesExtensions = true }), isMajority: false);
         await _world.ReachAsync(await sets[0].AddAsync(0), sets);
         _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
         Task[] writes = [sets[1].AddAsync(1).AsTask(), sets[2].AddAsync(2).AsTask()];

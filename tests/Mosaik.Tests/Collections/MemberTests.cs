@@ -214,10 +214,10 @@ public sealed class MemberTests : IDisposable
     {
         const int Entries = 5000;
         var nodes = await _world.StartAsync(hasAnother ? 3 : 2);
-        CollectionOptions ours = new() { IsPlain = !isPlain }, theirs = new() { IsPlain = isPlain };
+        CollectionOptions ours = new() { DisablesExtensions = !isPlain }, theirs = new() { DisablesExtensions = isPlain };
         await using var writer = nodes[0].Collections.Map<string, int>("m", ours);
         await _world.OnlineAsync(writer);
-        await using var other = hasAnother ? nodes[1].Collections.MapReader<string, int>("m", new() { IsPlain = !isPlain }) : null;
+        await using var other = hasAnother ? nodes[1].Collections.MapReader<string, int>("m", new() { DisablesExtensions = !isPlain }) : null;
         await writer.SetManyAsync(Enumerable.Range(0, Entries).Select(i => KeyValuePair.Create($"k{i}", i)));
         await writer.SetAsync("last", 1);
         await using var late = nodes[^1].Collections.MapReader<string, int>("m", theirs);

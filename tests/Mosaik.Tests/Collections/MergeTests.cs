@@ -221,7 +221,7 @@ public sealed class MergeTests
         world.Run(async () =>
         {
             Network[] nodes = [await world.JoinAsync(), await world.JoinAsync()];
-            await using var plain = nodes[0].Collections.Set<int>("s", new CollectionOptions { IsPlain = true });
+            await using var plain = nodes[0].Collections.Set<int>("s", new CollectionOptions { DisablesExtensions = true });
             await using var newcomer = nodes[1].Collections.Set<int>("s");
             await world.OnlineAsync(plain, newcomer);
             await newcomer.AddAsync(-1);
@@ -302,7 +302,7 @@ public sealed class MergeTests
             await using var leader = nodes[0].Collections.Set<int>("s");
             await leader.AddManyAsync([1, 2]);
             await using var follower = nodes[1].Collections.Set<int>("s");
-            await using var plain = nodes[2].Collections.Set<int>("s", new CollectionOptions { IsPlain = true });
+            await using var plain = nodes[2].Collections.Set<int>("s", new CollectionOptions { DisablesExtensions = true });
             await world.OnlineAsync(follower, plain);
             await world.ReachAsync(await leader.AddAsync(3), plain);
             await world.DelayAsync(1);

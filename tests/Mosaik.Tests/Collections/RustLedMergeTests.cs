@@ -73,7 +73,7 @@ public sealed class RustLedMergeTests
         Assert.All([maps[0], maps[Early], maps[Other]], map => Assert.Equal("job=1 other=1", Text(map)));
     });
 
-    private static Map<string, int> Open(Network node, bool isPlain) => node.Collections.Map<string, int>("m", new() { IsPlain = isPlain });
+    private static Map<string, int> Open(Network node, bool isPlain) => node.Collections.Map<string, int>("m", new() { DisablesExtensions = isPlain });
 
     private static string Text(Map<string, int> map) => string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order());
 

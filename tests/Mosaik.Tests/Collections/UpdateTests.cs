@@ -105,7 +105,7 @@ public sealed class UpdateTests : IDisposable
     private async Task<Map<string, T>[]> OpenAsync<T>(int count, bool hasRustMembers = false)
     {
         var nodes = await _world.StartAsync(count);
-        var maps = nodes.Select((node, i) => node.Collections.Map<string, T>("m", new() { IsPlain = hasRustMembers && i > 0 })).ToArray();
+        var maps = nodes.Select((node, i) => node.Collections.Map<string, T>("m", new() { DisablesExtensions = hasRustMembers && i > 0 })).ToArray();
         await _world.OnlineAsync(maps);
         await _world.DelayAsync(2); // until all follow one leader
         return maps;

@@ -43,7 +43,7 @@ public sealed partial class PrometheusTests
         Assert.Equal("text/plain; version=0.0.4; charset=utf-8", answer.Content.Headers.ContentType!.ToString());
         var text = await answer.Content.ReadAsStringAsync(Cancel);
 
-        var known = MetricTable.Read().Keys.SelectMany(static name => new[] { name, FormerNames.Of(name) ?? name })
+        var known = MetricTable.Read().Keys.SelectMany(static name => new[] { name, FormerNames.Find(name) ?? name })
             .Select(static name => name.Replace('.', '_')).ToHashSet();
         var lines = text.TrimEnd('\n').Split('\n');
         Assert.All(lines, line => Assert.Matches(Line(), line));
@@ -71,7 +71,7 @@ public sealed partial class PrometheusTests
         {
             InstrumentPublished = (instrument, _) =>
             {
-                if (instrument is Counter<long> && instrument.Meter == MosaikDiagnostics.MeterOf(meters))
+                if (instrument is Counter<long> && instrument.Meter == MosaikDiagnostics.GetMeter(meters))
                     counters.Add(instrument.Name.Replace('.', '_'));
             },
         };

@@ -88,11 +88,11 @@ public sealed class TracingTests : IDisposable
             loop,
             _ =>
             {
-                var span = Tracing.Begin("publish", ActivityKind.Producer)!;
+                var span = Tracing.StartSpan("publish", ActivityKind.Producer)!;
                 Assert.Same(request, Activity.Current);
-                Tracing.End(span);
+                Tracing.StopSpan(span);
                 Assert.Same(request, Activity.Current);
-                Tracing.Add("commit", default, Tracing.Now, Tracing.Now);
+                Tracing.RecordSpan("commit", default, Tracing.Now, Tracing.Now);
                 Assert.Same(request, Activity.Current);
             },
             null);

@@ -38,7 +38,7 @@ public sealed class AnnounceCoreTests
             .. effects.UnknownNeighbors.Count > 0 ? [$"observe {effects.UnknownNeighbors.Count}"] : Array.Empty<string>(),
             .. effects.PeersToResync.Count > 0 ? [$"refresh {effects.PeersToResync.Count}"] : Array.Empty<string>(),
         ];
-        _withdrawn.AddRange(effects.WithdrawnJoins);
+        _withdrawn.AddRange(effects.CanceledJoins);
         effects.Clear();
         return string.Join(", ", all);
     }
@@ -63,7 +63,7 @@ public sealed class AnnounceCoreTests
         Assert.Equal("announce", Take());
         _core.OnPublished(Version(1000), false, Now);
         Assert.Equal("", Take());
-        Assert.Null(_core.NextDue);
+        Assert.Null(_core.NextDueAt);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class AnnounceCoreTests
             _core.OnNeighborUp(Id(i), true, Now);
             Assert.Equal("", Take());
         }
-        Assert.Equal(100, _core.NextDue!.Value.TotalMilliseconds);
+        Assert.Equal(100, _core.NextDueAt!.Value.TotalMilliseconds);
         At(99);
         Assert.Equal("", Take());
         At(100);
@@ -166,7 +166,7 @@ public sealed class AnnounceCoreTests
         Assert.Equal("join 18", Take()); // two bootstrap peers and 16 others
         foreach (var mean in new double[] { 2, 4, 8, 16, 32, 60, 60 })
         {
-            var due = (long)Math.Ceiling(_core.NextDue!.Value.TotalMilliseconds);
+            var due = (long)Math.Ceiling(_core.NextDueAt!.Value.TotalMilliseconds);
             Assert.InRange((due - _nowMs) / 1000.0, mean * 0.8, (mean * 1.2) + 0.001);
             At(due - 1);
             Assert.Equal("", Take());
@@ -177,14 +177,14 @@ public sealed class AnnounceCoreTests
         Assert.DoesNotContain("join", Take());
         At(_nowMs + 500);
         Assert.Equal("", Take());
-        Assert.Null(_core.NextDue);
+        Assert.Null(_core.NextDueAt);
         At(_nowMs + 500);
         _core.OnNeighborDown(Id(1), Now);
         At(_nowMs + 499);
         Assert.Equal("", Take()); // gossip first tries its passive view
         At(_nowMs + 1);
         Assert.Equal("join 18", Take());
-        Assert.InRange(_core.NextDue!.Value.TotalMilliseconds - _nowMs, 1600, 2400);
+        Assert.InRange(_core.NextDueAt!.Value.TotalMilliseconds - _nowMs, 1600, 2400);
     }
 
     [Fact]
@@ -193,13 +193,13 @@ public sealed class AnnounceCoreTests
         Online(withNeighbor: false);
         for (var i = 0; i < 5; i++)
         {
-            At((long)Math.Ceiling(_core.NextDue!.Value.TotalMilliseconds));
+            At((long)Math.Ceiling(_core.NextDueAt!.Value.TotalMilliseconds));
             Assert.Equal("join 2", Take());
         }
         At(_nowMs + 100);
         _core.RetryIfIsolated(Now);
         Assert.Equal("join 2", Take());
-        Assert.InRange(_core.NextDue!.Value.TotalMilliseconds - _nowMs, 1600, 2400);
+        Assert.InRange(_core.NextDueAt!.Value.TotalMilliseconds - _nowMs, 1600, 2400);
     }
 
     [Fact]
@@ -208,26 +208,26 @@ public sealed class AnnounceCoreTests
         Online(withNeighbor: false);
         for (var i = 0; i < 6; i++)
         {
-            At((long)Math.Ceiling(_core.NextDue!.Value.TotalMilliseconds));
+            At((long)Math.Ceiling(_core.NextDueAt!.Value.TotalMilliseconds));
             Take();
         }
         At(_nowMs + 500);
-        _core.OnObserved(Id(5), Now);
-        _core.OnObserved(Id(5), Now);
+        _core.OnPeerObserved(Id(5), Now);
+        _core.OnPeerObserved(Id(5), Now);
         Assert.Equal("join 1", Take());
-        Assert.InRange(_core.NextDue!.Value.TotalMilliseconds - _nowMs, 1600, 2400);
+        Assert.InRange(_core.NextDueAt!.Value.TotalMilliseconds - _nowMs, 1600, 2400);
         for (var i = 10; i < 1000; i++)
-            _core.OnObserved(Id(i), Now);
+            _core.OnPeerObserved(Id(i), Now);
         At(_nowMs + 500);
         Assert.Equal("join 2", Take()); // the rest wait for the next round
-        At((long)Math.Ceiling(_core.NextDue!.Value.TotalMilliseconds));
+        At((long)Math.Ceiling(_core.NextDueAt!.Value.TotalMilliseconds));
         Take();
-        Assert.InRange(_core.NextDue!.Value.TotalMilliseconds - _nowMs, 3200, 4800);
+        Assert.InRange(_core.NextDueAt!.Value.TotalMilliseconds - _nowMs, 3200, 4800);
         _core.OnNeighborUp(Id(5), true, Now);
         Take();
-        _core.OnObserved(Id(6), Now);
+        _core.OnPeerObserved(Id(6), Now);
         Assert.Equal("", Take());
-        _core.OnDialled([Id(7), Id(8)]);
+        _core.OnDialRequested([Id(7), Id(8)]);
         Assert.Equal("join 2", Take());
     }
 
@@ -236,14 +236,14 @@ public sealed class AnnounceCoreTests
     {
         Online(withNeighbor: false); // the bootstrap peers are joined
         At(100);
-        _core.OnObserved(Id(5), Now);
+        _core.OnPeerObserved(Id(5), Now);
         Assert.Equal("", Take());
-        Assert.Equal(500, _core.NextDue!.Value.TotalMilliseconds);
+        Assert.Equal(500, _core.NextDueAt!.Value.TotalMilliseconds);
         At(499);
         Assert.Equal("", Take());
         At(500);
         Assert.Equal("join 1", Take());
-        _core.OnObserved(Id(6), Now);
+        _core.OnPeerObserved(Id(6), Now);
         Assert.Equal("", Take());
         At(600);
         _core.OnNeighborUp(Id(5), true, Now);
@@ -252,7 +252,7 @@ public sealed class AnnounceCoreTests
         Assert.Equal("", Take());
         _core.OnNeighborDown(Id(5), Now);
         At(1499);
-        _core.OnObserved(Id(7), Now);
+        _core.OnPeerObserved(Id(7), Now);
         Assert.Equal("", Take()); // gossip first tries its passive view
         At(1500);
         Assert.Equal("join 2", Take());
@@ -262,14 +262,14 @@ public sealed class AnnounceCoreTests
     public void An_unreachable_bootstrap_peer_is_joined_when_it_is_reached_again()
     {
         Online();
-        _core.OnReached(Id(1001), Now);
+        _core.OnPeerSynced(Id(1001), Now);
         Assert.Equal("", Take()); // the peer was never unreachable
         _core.OnUnreachable(Id(1001));
         _core.OnUnreachable(Id(5)); // not a bootstrap peer
-        _core.OnReached(Id(1001), Now);
-        _core.OnReached(Id(5), Now);
+        _core.OnPeerSynced(Id(1001), Now);
+        _core.OnPeerSynced(Id(5), Now);
         Assert.Equal("join 1", Take());
-        _core.OnReached(Id(1001), Now);
+        _core.OnPeerSynced(Id(1001), Now);
         Assert.Equal("", Take());
     }
 
@@ -280,15 +280,15 @@ public sealed class AnnounceCoreTests
         At(100);
         _core.OnNeighborUp(Id(1001), true, Now);
         Assert.Equal("announce", Take());
-        Assert.Equal(500, _core.NextDue!.Value.TotalMilliseconds);
+        Assert.Equal(500, _core.NextDueAt!.Value.TotalMilliseconds);
         At(499);
         Take();
         Assert.Empty(_withdrawn);
         At(500);
         Take();
         Assert.Equal([Id(1002)], _withdrawn);
-        Assert.Null(_core.NextDue);
-        _core.OnReached(Id(1002), Now);
+        Assert.Null(_core.NextDueAt);
+        _core.OnPeerSynced(Id(1002), Now);
         Assert.Equal("join 1", Take()); // it may be on the other side of a partition
     }
 
@@ -309,13 +309,13 @@ public sealed class AnnounceCoreTests
     public void Joins_of_announced_or_explicitly_dialed_peers_are_not_withdrawn()
     {
         Online();
-        _core.OnAnnounced(Id(1001));
-        _core.OnDialled([Id(1002)]);
+        _core.OnAnnouncementReceived(Id(1001));
+        _core.OnDialRequested([Id(1002)]);
         Assert.Equal("join 1", Take());
         At(500);
         Take();
         Assert.Empty(_withdrawn);
-        _core.OnReached(Id(1001), Now);
+        _core.OnPeerSynced(Id(1001), Now);
         Assert.Equal("", Take());
     }
 
@@ -341,10 +341,10 @@ public sealed class AnnounceCoreTests
     {
         Online();
         At(1000);
-        _core.OnLagged([Id(1), Id(2)], _ => true, Now);
+        _core.OnGossipLagged([Id(1), Id(2)], _ => true, Now);
         Assert.Equal("announce, refresh 1", Take());
         Assert.Equal(2, _core.NeighborCount);
-        _core.OnLagged([], _ => true, Now);
+        _core.OnGossipLagged([], _ => true, Now);
         Assert.Equal("join 2", Take());
         Assert.True(_core.IsIsolated);
     }
@@ -394,13 +394,13 @@ public sealed class AnnounceCoreTests
         _core.Leave();
         _core.OnPublished(Version(1000), false, Now);
         _core.OnNeighborUp(Id(2), true, Now);
-        _core.OnDialled([Id(3)]);
+        _core.OnDialRequested([Id(3)]);
         Assert.Equal("", Take());
         _core.OnNeighborDown(Id(2), Now);
         _core.OnNeighborDown(Id(1), Now);
         At(100_000);
         Assert.Equal("", Take());
-        Assert.Null(_core.NextDue);
+        Assert.Null(_core.NextDueAt);
     }
 
     [Fact]

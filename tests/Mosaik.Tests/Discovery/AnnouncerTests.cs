@@ -150,20 +150,20 @@ public sealed partial class AnnouncerTests
     {
         (var node, var gossip) = await StartAsync(world);
         var verifier = node.Discovery.Driver.Verification.Verifier;
-        long start = world.NowMs, before = verifier.Requested;
+        long start = world.NowMs, before = verifier.RequestCount;
         for (var i = 0; i < 100; i++)
             gossip.Receive(Announce(TestEntries.Make(1, start, start + i, world.Id)), Hop);
         await world.DelayAsync(TimeSpan.FromMilliseconds(1));
         Assert.Equal(start + 99, node.Discovery.Catalog.GetSigned(TestEntries.Key(1).PeerId)!.Version.Update);
-        Assert.InRange(verifier.Requested - before, 1, 3);
-        before = verifier.Requested;
+        Assert.InRange(verifier.RequestCount - before, 1, 3);
+        before = verifier.RequestCount;
         for (var i = 0; i < 100; i++)
         {
             gossip.Receive(Announce(TestEntries.Make(1, start, start + i, world.Id)), Hop);
             gossip.Receive(Announce(TestEntries.Make(2, start, start + 60_000, world.Id)), Hop);
         }
         await world.DelayAsync(TimeSpan.FromMilliseconds(1));
-        Assert.Equal(before, verifier.Requested);
+        Assert.Equal(before, verifier.RequestCount);
     });
 
     [Fact]
@@ -201,7 +201,7 @@ public sealed partial class AnnouncerTests
     {
         (var node, var gossip) = await StartAsync(world);
         var verifier = node.Discovery.Driver.Verification.Verifier;
-        long now = world.NowMs, before = verifier.Requested;
+        long now = world.NowMs, before = verifier.RequestCount;
         var content = Announce(TestEntries.Make(1, now, now, world.Id));
         // Invalid signatures are cheap to produce but expensive to verify.
         for (var i = 0; i < 25_000; i++)
@@ -214,7 +214,7 @@ public sealed partial class AnnouncerTests
         }
         gossip.Receive(Announce(TestEntries.Make(2, now, now, world.Id)), TestEntries.Key(98).PeerId);
         await world.DelayAsync(TimeSpan.FromMilliseconds(10));
-        Assert.InRange(verifier.Requested - before, 1, 15_000);
+        Assert.InRange(verifier.RequestCount - before, 1, 15_000);
         Assert.Equal(1, node.Discovery.Catalog.PeersCount);
     });
 

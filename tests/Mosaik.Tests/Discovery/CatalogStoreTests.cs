@@ -24,23 +24,23 @@ public sealed class CatalogStoreTests
     public void An_unsigned_entry_becomes_signed_as_an_update()
     {
         var store = Store();
-        Assert.True(store.Insert(TestEntries.MakeUnsigned(1, 1, 1), Now)); // its own version does not matter
+        Assert.True(store.InsertUnsigned(TestEntries.MakeUnsigned(1, 1, 1), Now)); // its own version does not matter
         Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(1, Now, Now), Now));
         store.Publish();
         Assert.Equal([PeerChangeKind.Added, PeerChangeKind.Updated], store.Changes.Select(c => c.Kind));
-        Assert.Null(store.Changes[0].Signed);
-        Assert.NotNull(store.Changes[1].Signed);
-        Assert.Empty(store.State.Unsigned);
-        Assert.Single(store.State.Signed);
-        Assert.False(store.Insert(TestEntries.MakeUnsigned(1, Now, Now + 5), Now)); // a fresh signed entry is there
+        Assert.Null(store.Changes[0].SignedEntry);
+        Assert.NotNull(store.Changes[1].SignedEntry);
+        Assert.Empty(store.State.UnsignedEntries);
+        Assert.Single(store.State.SignedEntries);
+        Assert.False(store.InsertUnsigned(TestEntries.MakeUnsigned(1, Now, Now + 5), Now)); // a fresh signed entry is there
     }
 
     [Fact]
     public void Unsigned_entries_of_ourselves_and_of_other_networks_are_refused()
     {
         var store = Store();
-        Assert.False(store.Insert(TestEntries.MakeUnsigned(0, Now, Now), Now));
-        Assert.False(store.Insert(TestEntries.MakeUnsigned(1, Now, Now, "other"), Now));
+        Assert.False(store.InsertUnsigned(TestEntries.MakeUnsigned(0, Now, Now), Now));
+        Assert.False(store.InsertUnsigned(TestEntries.MakeUnsigned(1, Now, Now, "other"), Now));
         Assert.False(store.RemoveUnsigned(Id(1)));
         Assert.False(store.ClearUnsigned());
         Assert.Empty(store.Changes);
@@ -52,12 +52,12 @@ public sealed class CatalogStoreTests
     {
         var store = Store();
         var entry = TestEntries.MakeUnsigned(1, 1, 1);
-        Assert.True(store.Insert(entry, Now));
-        Assert.True(store.Insert(entry, Now + 200_000));
+        Assert.True(store.InsertUnsigned(entry, Now));
+        Assert.True(store.InsertUnsigned(entry, Now + 200_000));
         Assert.Single(store.Changes);
         store.Purge(Now + 300_001);
         Assert.True(store.IsFresh(Id(1), Now + 300_001));
-        Assert.True(store.Insert(entry.AddTags(default, "x"), Now + 200_000));
+        Assert.True(store.InsertUnsigned(entry.AddTags(default, "x"), Now + 200_000));
         Assert.Equal(PeerChangeKind.Updated, store.Changes[^1].Kind);
         Assert.True(store.RemoveUnsigned(Id(1)));
         Assert.Equal(PeerChangeKind.Removed, store.Changes[^1].Kind);
@@ -68,13 +68,13 @@ public sealed class CatalogStoreTests
     {
         var store = Store();
         store.Upsert(TestEntries.Make(1, Now, Now), Now);
-        store.Insert(TestEntries.MakeUnsigned(2, 1, 1), Now);
-        store.Insert(TestEntries.MakeUnsigned(3, 1, 1), Now);
+        store.InsertUnsigned(TestEntries.MakeUnsigned(2, 1, 1), Now);
+        store.InsertUnsigned(TestEntries.MakeUnsigned(3, 1, 1), Now);
         Assert.False(store.RemoveUnsigned(Id(1)));
         Assert.True(store.ClearUnsigned());
         Assert.True(store.IsFreshSigned(Id(1), Now));
         Assert.Equal(2, store.Changes.Count(c => c.Kind == PeerChangeKind.Removed));
-        Assert.Equal(0, store.SignedDepartures);
+        Assert.Equal(0, store.RemovedSignedCount);
     }
 
     [Fact]
@@ -82,21 +82,21 @@ public sealed class CatalogStoreTests
     {
         var store = Store();
         store.Upsert(TestEntries.Make(1, Now, Now), Now);
-        store.Insert(TestEntries.MakeUnsigned(2, 1, 1), Now + 10);
+        store.InsertUnsigned(TestEntries.MakeUnsigned(2, 1, 1), Now + 10);
         store.Publish();
         Assert.Equal(Now + 300_000, store.EarliestExpiryMs);
-        Assert.Equal(2, store.State.PeersCountAt(Now + 300_000));
-        Assert.NotNull(store.State.GetKnown(Id(1), Now + 300_000));
+        Assert.Equal(2, store.State.CountPeers(Now + 300_000));
+        Assert.NotNull(store.State.GetEntry(Id(1), Now + 300_000));
         // Not purged yet, but already invisible.
-        Assert.Equal(1, store.State.PeersCountAt(Now + 300_001));
-        Assert.Null(store.State.GetKnown(Id(1), Now + 300_001));
-        Assert.Equal(0, store.State.PeersCountAt(Now + 300_011));
+        Assert.Equal(1, store.State.CountPeers(Now + 300_001));
+        Assert.Null(store.State.GetEntry(Id(1), Now + 300_001));
+        Assert.Equal(0, store.State.CountPeers(Now + 300_011));
         store.Changes.Clear();
         store.Purge(Now + 300_000);
         Assert.Empty(store.Changes);
         store.Purge(Now + 300_001);
         Assert.Equal(Id(1), Assert.Single(store.Changes).Id);
-        Assert.Equal(1, store.SignedDepartures);
+        Assert.Equal(1, store.RemovedSignedCount);
         Assert.Equal(Now + 300_010, store.EarliestExpiryMs);
     }
 
@@ -149,7 +149,7 @@ public sealed class CatalogStoreTests
     {
         var store = new CatalogStore(TestEntries.Network, Self, new DiscoveryOptions { PurgeAfter = TimeSpan.FromSeconds(30) });
         store.Upsert(TestEntries.Make(1, Now, Now), Now);
-        store.Upsert(PeerEntry.CreateOwn(TestEntries.Network, Id(2), new PeerVersion(Now, Now)).Sign(TestEntries.Key(2)), Now);
+        store.Upsert(PeerEntry.CreateLocal(TestEntries.Network, Id(2), new PeerVersion(Now, Now)).Sign(TestEntries.Key(2)), Now);
         Assert.Equal([Id(2)], store.TakeOverdue(Now + 60_000).Select(static e => e.Id));
         store.Purge(Now + 60_000);
         Assert.True(store.Contains(Id(1)));
@@ -166,12 +166,12 @@ public sealed class CatalogStoreTests
         const long ahead = Now + 7_200_000;
         var store = Store();
         store.Upsert(TestEntries.Make(1, ahead + 1, Now), Now); // its clock was corrected
-        Assert.Equal(DepartureDecision.Removed, store.Depart(Id(1), new PeerVersion(ahead + 1, Now + 10), Now + 10, Now + 20));
+        Assert.Equal(DepartureDecision.Removed, store.ApplyDeparture(Id(1), new PeerVersion(ahead + 1, Now + 10), Now + 10, Now + 20));
         Assert.Equal(UpsertResult.Departed, store.Upsert(TestEntries.Make(1, ahead + 1, Now + 30), Now + 30));
         Assert.Equal(UpsertResult.Departed, store.Upsert(TestEntries.Make(1, Now - 5, Now + 9), Now + 30));
         Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(1, Now + 25, Now + 25), Now + 30));
         // The old departure arrives once more.
-        Assert.Equal(DepartureDecision.Ignored, store.Depart(Id(1), new PeerVersion(ahead + 1, Now + 10), Now + 10, Now + 40));
+        Assert.Equal(DepartureDecision.Ignored, store.ApplyDeparture(Id(1), new PeerVersion(ahead + 1, Now + 10), Now + 10, Now + 40));
     }
 
     [Theory]
@@ -181,14 +181,14 @@ public sealed class CatalogStoreTests
     {
         var store = Store();
         store.Upsert(TestEntries.Make(1, Now + by, Now + by), Now); // the peer's clock is correct and the local clock is wrong
-        store.Insert(TestEntries.MakeUnsigned(2, Now, Now), Now);
-        store.Depart(Id(3), new PeerVersion(Now, Now), Now, Now);
+        store.InsertUnsigned(TestEntries.MakeUnsigned(2, Now, Now), Now);
+        store.ApplyDeparture(Id(3), new PeerVersion(Now, Now), Now, Now);
         store.OnClockJump(by, Now + by);
         store.Publish();
         Assert.Equal(by > 0, store.State.GetSigned(Id(1), Now + by + 290_000) is not null); // otherwise it was stale on arrival
         Assert.NotNull(store.State.GetUnsigned(Id(2), Now + by + 290_000));
         Assert.Null(store.State.GetUnsigned(Id(2), Now + by + 300_001));
-        Assert.True(store.State.Tombstones[Id(3)].IsAlive(Now + by + 290_000));
+        Assert.True(store.State.Tombstones[Id(3)].IsUnexpired(Now + by + 290_000));
         Assert.Empty(store.TakeOverdue(Now + by + 10_000));
     }
 
@@ -200,7 +200,7 @@ public sealed class CatalogStoreTests
         store.Upsert(first, Now);
         Assert.Equal(UpsertResult.Rejected, store.Upsert(TestEntries.Make(1, Now, Now, tags: ["x"]), Now));
         store.Publish();
-        Assert.Equal(first, store.State.Signed[Id(1)]);
+        Assert.Equal(first, store.State.SignedEntries[Id(1)]);
     }
 
     [Fact]
@@ -209,26 +209,26 @@ public sealed class CatalogStoreTests
         var store = Store();
         var old = TestEntries.Make(1, Now, Now);
         store.Upsert(old, Now);
-        Assert.Equal(DepartureDecision.Removed, store.Depart(Id(1), new PeerVersion(Now, Now + 5), Now + 5, Now + 5));
+        Assert.Equal(DepartureDecision.Removed, store.ApplyDeparture(Id(1), new PeerVersion(Now, Now + 5), Now + 5, Now + 5));
         Assert.Equal(UpsertResult.Departed, store.Upsert(old, Now + 6));
         Assert.Equal(UpsertResult.Departed, store.Upsert(TestEntries.Make(1, Now, Now + 7), Now + 7));
-        Assert.Equal(1, store.SignedDepartures);
+        Assert.Equal(1, store.RemovedSignedCount);
         // A newer run is accepted and clears the tombstone.
         Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(1, Now + 8, Now + 8), Now + 8));
         store.Publish();
         Assert.Empty(store.State.Tombstones);
-        Assert.Equal(DepartureDecision.Ignored, store.Depart(Id(1), new PeerVersion(Now, Now + 5), Now + 9, Now + 9));
+        Assert.Equal(DepartureDecision.Ignored, store.ApplyDeparture(Id(1), new PeerVersion(Now, Now + 5), Now + 9, Now + 9));
     }
 
     [Fact]
     public void A_tombstone_expires_after_the_purge_interval()
     {
         var store = Store();
-        Assert.Equal(DepartureDecision.TombstoneOnly, store.Depart(Id(1), new PeerVersion(Now, Now), Now, Now));
+        Assert.Equal(DepartureDecision.TombstoneOnly, store.ApplyDeparture(Id(1), new PeerVersion(Now, Now), Now, Now));
         store.Publish();
         Assert.Equal(UpsertResult.Departed, store.Upsert(TestEntries.Make(1, Now, Now + 300_000), Now + 300_000));
         Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(1, Now, Now + 300_001), Now + 300_001));
-        store.Depart(Id(2), new PeerVersion(Now, Now + 300_001), Now + 300_001, Now + 300_001);
+        store.ApplyDeparture(Id(2), new PeerVersion(Now, Now + 300_001), Now + 300_001, Now + 300_001);
         store.Purge(Now + 700_000);
         store.Publish();
         Assert.Empty(store.State.Tombstones);
@@ -238,23 +238,23 @@ public sealed class CatalogStoreTests
     public void A_later_tombstone_is_not_replaced_by_an_earlier_one()
     {
         var store = Store();
-        store.Depart(Id(1), new PeerVersion(Now + 50, Now + 50), Now, Now);
-        store.Depart(Id(1), new PeerVersion(Now, Now + 50), Now, Now);
+        store.ApplyDeparture(Id(1), new PeerVersion(Now + 50, Now + 50), Now, Now);
+        store.ApplyDeparture(Id(1), new PeerVersion(Now, Now + 50), Now, Now);
         Assert.Equal(UpsertResult.Departed, store.Upsert(TestEntries.Make(1, Now + 50, Now + 60), Now + 60));
     }
 
     [Fact]
     public void Our_own_departure_is_dropped() =>
-        Assert.Equal(DepartureDecision.Dropped, Store().Depart(Self, new PeerVersion(Now, Now), Now, Now));
+        Assert.Equal(DepartureDecision.Dropped, Store().ApplyDeparture(Self, new PeerVersion(Now, Now), Now, Now));
 
     [Fact]
     public void The_oldest_tombstone_is_evicted_above_10000()
     {
         var store = Store();
-        for (var i = 0; i <= Tombstones.MaxCount; i++)
-            store.Depart(PeerId.FromRawUnchecked(UniqueId.FromInt32(i + 1).AsSpan()), new PeerVersion(Now, Now), Now + i, Now + i);
+        for (var i = 0; i <= TombstoneTable.MaxCount; i++)
+            store.ApplyDeparture(PeerId.FromRawUnchecked(UniqueId.FromInt32(i + 1).AsSpan()), new PeerVersion(Now, Now), Now + i, Now + i);
         store.Publish();
-        Assert.Equal(Tombstones.MaxCount, store.State.Tombstones.Count);
+        Assert.Equal(TombstoneTable.MaxCount, store.State.Tombstones.Count);
         Assert.False(store.State.Tombstones.ContainsKey(PeerId.FromRawUnchecked(UniqueId.FromInt32(1).AsSpan())));
     }
 
@@ -280,9 +280,9 @@ public sealed class CatalogStoreTests
     public void A_full_catalog_of_unsigned_entries_refuses_as_well()
     {
         var store = Store(maxEntries: 1);
-        Assert.True(store.Insert(TestEntries.MakeUnsigned(1, 1, 1), Now));
-        Assert.False(store.Insert(TestEntries.MakeUnsigned(2, 1, 1), Now + 60_000));
-        Assert.True(store.Insert(TestEntries.MakeUnsigned(2, 1, 1), Now + 60_001));
+        Assert.True(store.InsertUnsigned(TestEntries.MakeUnsigned(1, 1, 1), Now));
+        Assert.False(store.InsertUnsigned(TestEntries.MakeUnsigned(2, 1, 1), Now + 60_000));
+        Assert.True(store.InsertUnsigned(TestEntries.MakeUnsigned(2, 1, 1), Now + 60_001));
         Assert.False(store.Contains(Id(1)));
     }
 
@@ -292,19 +292,19 @@ public sealed class CatalogStoreTests
         var store = Store();
         store.Upsert(TestEntries.Make(1, Now, Now, streams: ["a", "b"]), Now);
         store.Upsert(TestEntries.Make(2, Now, Now, streams: ["b"]), Now);
-        store.Insert(TestEntries.MakeUnsigned(3, Now, Now, streams: ["c"]), Now);
+        store.InsertUnsigned(TestEntries.MakeUnsigned(3, Now, Now, streams: ["c"]), Now);
         store.Publish();
-        Assert.Equal([Id(1)], store.State.ByStream["a"]);
-        Assert.Equal([.. new[] { Id(1), Id(2) }.Order()], store.State.ByStream["b"]);
-        Assert.Equal([Id(3)], store.State.ByStream["c"]);
+        Assert.Equal([Id(1)], store.State.ProducersByStream["a"]);
+        Assert.Equal([.. new[] { Id(1), Id(2) }.Order()], store.State.ProducersByStream["b"]);
+        Assert.Equal([Id(3)], store.State.ProducersByStream["c"]);
         store.Upsert(TestEntries.Make(1, Now, Now + 1, streams: ["b", "c"]), Now + 1);
         store.RemoveUnsigned(Id(3));
         store.Publish();
-        Assert.False(store.State.ByStream.ContainsKey("a"));
-        Assert.Equal([Id(1)], store.State.ByStream["c"]);
+        Assert.False(store.State.ProducersByStream.ContainsKey("a"));
+        Assert.Equal([Id(1)], store.State.ProducersByStream["c"]);
         store.Purge(Now + 1_000_000);
         store.Publish();
-        Assert.Empty(store.State.ByStream);
+        Assert.Empty(store.State.ProducersByStream);
     }
 
     [Fact]
@@ -313,21 +313,21 @@ public sealed class CatalogStoreTests
         var store = Store(Options with { MaxRtt = TimeSpan.FromMilliseconds(100) });
         for (var i = 1; i <= 3; i++)
             store.Upsert(TestEntries.Make(i, Now, Now), Now);
-        store.SampleRtt(Id(1), TimeSpan.FromMilliseconds(100)); // the limit itself passes
-        store.SampleRtt(Id(2), TimeSpan.FromMilliseconds(101));
-        store.SampleRtt(Id(9), TimeSpan.FromMilliseconds(1)); // an unknown peer
+        store.RecordRttSample(Id(1), TimeSpan.FromMilliseconds(100)); // the limit itself passes
+        store.RecordRttSample(Id(2), TimeSpan.FromMilliseconds(101));
+        store.RecordRttSample(Id(9), TimeSpan.FromMilliseconds(1)); // an unknown peer
         store.Publish();
         var state = store.State;
-        Assert.Equal(2, state.PeersCountAt(Now));
-        Assert.True(state.PassesMaxRtt(Id(1)));
-        Assert.False(state.PassesMaxRtt(Id(2)));
-        Assert.True(state.PassesMaxRtt(Id(3)));
-        Assert.NotNull(state.GetKnown(Id(2), Now)); // known, but too slow
+        Assert.Equal(2, state.CountPeers(Now));
+        Assert.True(state.IsWithinMaxRtt(Id(1)));
+        Assert.False(state.IsWithinMaxRtt(Id(2)));
+        Assert.True(state.IsWithinMaxRtt(Id(3)));
+        Assert.NotNull(state.GetEntry(Id(2), Now)); // known, but too slow
         Assert.Equal(2, state.Rtts.Count);
-        Assert.Equal(1, state.PeersCountAt(Now + 300_000) - 1);
-        store.Depart(Id(2), new PeerVersion(Now, Now), Now, Now);
+        Assert.Equal(1, state.CountPeers(Now + 300_000) - 1);
+        store.ApplyDeparture(Id(2), new PeerVersion(Now, Now), Now, Now);
         store.Publish();
-        Assert.Equal(2, store.State.PeersCountAt(Now));
+        Assert.Equal(2, store.State.CountPeers(Now));
         Assert.Single(store.State.Rtts);
     }
 

@@ -143,13 +143,13 @@ public sealed class CatalogSyncTests
                 await a.Discovery.FeedAsync(TestEntries.Make(i, world.NowMs, world.NowMs, world.Id));
             await a.SyncWithAsync(b.Local.Address);
             Assert.Equal(201, b.Discovery.Catalog.SignedPeersCount);
-            var verified = b.Discovery.Driver.Verification.Verifier.Requested;
+            var verified = b.Discovery.Driver.Verification.Verifier.RequestCount;
             Assert.Equal(201, verified);
-            var verifiedByA = a.Discovery.Driver.Verification.Verifier.Requested;
+            var verifiedByA = a.Discovery.Driver.Verification.Verifier.RequestCount;
             await a.SyncWithAsync(b.Local.Address);
             await b.SyncWithAsync(a.Local.Address);
-            Assert.Equal(verified, b.Discovery.Driver.Verification.Verifier.Requested);
-            Assert.Equal(verifiedByA, a.Discovery.Driver.Verification.Verifier.Requested);
+            Assert.Equal(verified, b.Discovery.Driver.Verification.Verifier.RequestCount);
+            Assert.Equal(verifiedByA, a.Discovery.Driver.Verification.Verifier.RequestCount);
         });
     }
 
@@ -226,7 +226,7 @@ public sealed class CatalogSyncTests
             var node = await world.StartAsync();
             var peer = new RawPeer(world, SecretKey.FromText("stranger"));
             var entry =
-                PeerEntry.Create(world.Id, peer.Address, PeerVersion.First(world.NowMs)).Sign(peer.Key);
+                PeerEntry.Create(world.Id, peer.Address, PeerVersion.CreateInitial(world.NowMs)).Sign(peer.Key);
             peer.Transport.SetAcceptedAlpn([WireProtocol.Sync.Alpn]);
             var connection = await peer.ConnectAsync(node, WireProtocol.Sync.Alpn);
             var stream = await connection.OpenStreamAsync(Mosaik.Networking.Transport.TransportStreamDirection.Bidirectional);

@@ -53,7 +53,7 @@ public sealed class ContactFaultTests : IDisposable
         var node = await StartAsync(2, null, "dns:shop:7001");
         await SecondsAsync(200);
         Assert.Equal("NameNotResolved dns:shop:7001", FaultsOf(node));
-        Assert.InRange(node.Local.Faults.Current[0].FirstAt.TotalSeconds, 0, 1);
+        Assert.InRange(node.Local.Faults.Current[0].FirstSeenAt.TotalSeconds, 0, 1);
         _names["shop"] = [IPAddress.Parse("10.1.0.1"), IPAddress.Parse("10.1.0.2")];
         await SecondsAsync(15);
         Assert.Equal("NoAnswer dns:shop:7001", FaultsOf(node));
@@ -104,7 +104,7 @@ public sealed class ContactFaultTests : IDisposable
         faults.Report(new ContactFault(ContactFaultKind.NameNotResolved, "dns:shop:7001"));
         for (var port = 0; port < 1000; port++)
             faults.Report(new ContactFault(ContactFaultKind.CallerRefused, $"10.9.9.9:{port}"));
-        Assert.Equal(ContactFaults.MaxPerKind + 1, faults.Current.Count);
+        Assert.Equal(ContactFaults.MaxFaultsPerKind + 1, faults.Current.Count);
         Assert.Equal("dns:shop:7001", faults.Current[^1].Target);
     }
 

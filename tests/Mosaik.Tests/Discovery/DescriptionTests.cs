@@ -37,7 +37,7 @@ public sealed class DescriptionTests : IDisposable
         Assert.Throws<ArgumentException>(() => discovery.Describe("longest", new string('é', Descriptions.MaxBytes)));
         Assert.ThrowsAny<ArgumentException>(() => discovery.Describe("half", "\ud800"));
         Assert.Throws<ArgumentException>(() => discovery.Describe("", "nameless"));
-        discovery.AddTicket(new Ticket(Descriptions.ClassOf("bytes"), [0xff]));
+        discovery.AddTicket(new Ticket(Descriptions.GetTicketClass("bytes"), [0xff]));
 
         Assert.Null(discovery.Me.Entry.Description("bytes"));
         Assert.Equal(Descriptions.MaxBytes, discovery.Me.Entry.Description("longest")?.Length);

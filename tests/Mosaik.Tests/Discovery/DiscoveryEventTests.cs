@@ -242,7 +242,7 @@ public sealed class DiscoveryEventTests
             var now = world.NowMs;
             Task<bool> Feed(int peer, long plus, params StreamId[] streams) =>
                 node.Discovery.FeedAsync(TestEntries.Make(peer, now, now + plus, world.Id, streams: streams)).AsTask();
-            StreamPeerDelta Take(StreamPeers peers)
+            StreamPeerDelta Take(StreamPeerSubscription peers)
             {
                 Assert.True(peers.TryTake(out var delta));
                 return delta!;
@@ -250,15 +250,15 @@ public sealed class DiscoveryEventTests
 
             await Feed(1, 0, "a", "b");
             var signal = new Signal();
-            using var a = node.Discovery.FollowStream("a", signal);
-            using var c = node.Discovery.FollowStream("c");
+            using var a = node.Discovery.SubscribeToProducers("a", signal);
+            using var c = node.Discovery.SubscribeToProducers("c");
             Assert.True(await signal.WaitAsync(TimeSpan.Zero));
             Assert.Equal(TestEntries.Key(1).PeerId, Take(a).PeerId);
             Assert.False(c.TryTake(out _));
 
             await Feed(1, 1, "a", "b"); // a keep-alive
             var delta = Take(a);
-            Assert.Equal((StreamPeerDeltaKind.Current, false, false), (delta.Kind, delta.ContentChanged, delta.Restarted));
+            Assert.Equal((StreamPeerDeltaKind.AddedOrUpdated, false, false), (delta.Kind, delta.ContentChanged, delta.Restarted));
             await Feed(1, 2, "b");
             Assert.Equal(StreamPeerDeltaKind.Removed, Take(a).Kind);
             await Feed(2, 0, "c");
@@ -276,7 +276,7 @@ public sealed class DiscoveryEventTests
             Assert.Equal(StreamPeerDeltaKind.OwnEntryChanged, Take(a).Kind);
             Assert.Equal(StreamPeerDeltaKind.OwnEntryChanged, Take(c).Kind);
             await node.DisposeAsync();
-            Assert.True(a.IsEnded);
+            Assert.True(a.IsCompleted);
             Assert.False(a.TryTake(out _));
         });
     }

@@ -18,8 +18,8 @@ public sealed class DiscoveryPartsTests
     public void DHT_polling_slows_twelvefold_with_neighbors_or_without_results()
     {
         var backoff = new DhtPollBackoff(TimeSpan.FromSeconds(2), static () => 0);
-        Assert.Equal(TimeSpan.FromSeconds(24), backoff.Next(isIsolated: false, hasFound: false));
-        var pauses = Enumerable.Range(0, 30).Select(_ => backoff.Next(isIsolated: true, hasFound: false).TotalSeconds).ToArray();
+        Assert.Equal(TimeSpan.FromSeconds(24), backoff.GetNextDelay(isIsolated: false, hasFoundPeer: false));
+        var pauses = Enumerable.Range(0, 30).Select(_ => backoff.GetNextDelay(isIsolated: true, hasFoundPeer: false).TotalSeconds).ToArray();
         Assert.Equal([2, 4, 8, 16, 24], pauses.Distinct());
     }
 
@@ -39,12 +39,12 @@ public sealed class DiscoveryPartsTests
         Assert.Equal(new IdentityDecision(found, false, false), Probe(0));
         Assert.False(guard.TryBeginProbe(found, Second(4)));
         Assert.Equal(default, Probe(14)); // once per interval
-        Assert.Equal(found, Probe(29).Supersede);
-        Assert.Equal(found, Probe(44).Supersede);
+        Assert.Equal(found, Probe(29).VersionToSupersede);
+        Assert.Equal(found, Probe(44).VersionToSupersede);
         Assert.Equal(new IdentityDecision(null, true, false), Probe(59));
         Assert.Equal(default, Probe(118));
-        Assert.True(Probe(123).Report);
-        Assert.Null(guard.NextProbe);
+        Assert.True(Probe(123).ShouldReport);
+        Assert.Null(guard.NextProbeAt);
     }
 
     [Fact]
@@ -61,16 +61,16 @@ public sealed class DiscoveryPartsTests
         var found = new PeerVersion(Now + 100, Now + 100);
         var first = new IdentityGuard(new DiscoveryOptions());
         Assert.True(first.TryBeginProbe(found, Second(0)));
-        Assert.Equal(new IdentityDecision(found, true, false), first.OnProbeFinished(new DuplicateNode("b", WasFirst: false), new(Now, Now + 5), Second(0)));
+        Assert.Equal(new IdentityDecision(found, true, false), first.OnProbeFinished(new DuplicateNode("b", StartedFirst: false), new(Now, Now + 5), Second(0)));
 
         var second = new IdentityGuard(new DiscoveryOptions());
         Assert.True(second.TryBeginProbe(new PeerVersion(Now + 101, Now + 102), Second(0)));
-        Assert.Equal(new IdentityDecision(null, true, false), second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(0)));
-        Assert.Equal(Second(5), second.NextProbe);
+        Assert.Equal(new IdentityDecision(null, true, false), second.OnProbeFinished(new DuplicateNode("a", StartedFirst: true), found, Second(0)));
+        Assert.Equal(Second(5), second.NextProbeAt);
         Assert.True(second.TryBeginProbe(null, Second(5)));
-        Assert.Equal(default, second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(5))); // already reported
+        Assert.Equal(default, second.OnProbeFinished(new DuplicateNode("a", StartedFirst: true), found, Second(5))); // already reported
         Assert.True(second.TryBeginProbe(null, Second(60)));
-        Assert.True(second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(60)).Report);
+        Assert.True(second.OnProbeFinished(new DuplicateNode("a", StartedFirst: true), found, Second(60)).ShouldReport);
 
         // The first process has stopped. The second must now supersede its entry.
         Assert.True(second.TryBeginProbe(null, Second(65)));
@@ -146,7 +146,7 @@ public sealed class DiscoveryPartsTests
         Assert.True(Known(0) && Known(2) && !Known(1));
         Assert.False(verifier.Verify(entries[0].Id, entries[1].Digest, entries[1].Signature));
         Assert.False(cache.Contains(entries[0].Id, entries[1].Digest, entries[1].Signature));
-        Assert.Equal(4, verifier.Requested);
+        Assert.Equal(4, verifier.RequestCount);
     }
 
     [Fact]
@@ -177,7 +177,7 @@ public sealed class DiscoveryPartsTests
         prober.Start(TimeSpan.Zero);
         PeerId[] peers = [.. Enumerable.Range(1, 40).Select(i => TestEntries.Key(i).PeerId)];
         var probed = new Dictionary<PeerId, TimeSpan>();
-        var firstRound = prober.NextDue!.Value;
+        var firstRound = prober.NextDueAt!.Value;
         Assert.InRange(firstRound.TotalSeconds, 15, 45);
         foreach (var sampled in peers.Take(10))
             prober.OnSample(sampled, firstRound);
@@ -187,12 +187,12 @@ public sealed class DiscoveryPartsTests
         while (now < firstRound + TimeSpan.FromSeconds(14))
         {
             var due = new List<PeerId>();
-            prober.TakeDue(now, () => peers, _ => true, due);
+            prober.CollectDue(now, () => peers, _ => true, due);
             foreach (var id in due)
                 Assert.True(probed.TryAdd(id, now));
             running.AddRange(due);
             most = Math.Max(most, running.Count);
-            if (running.Count == RttProber.MaxRunning)
+            if (running.Count == RttProber.MaxConcurrentProbes)
             {
                 foreach (var id in running)
                     prober.OnProbeFinished(id);
@@ -200,7 +200,7 @@ public sealed class DiscoveryPartsTests
             }
             now += TimeSpan.FromMilliseconds(50);
         }
-        Assert.InRange(most, 1, RttProber.MaxRunning);
+        Assert.InRange(most, 1, RttProber.MaxConcurrentProbes);
         Assert.InRange(probed.Count, 5, 30);
         Assert.DoesNotContain(probed.Keys, id => peers.Take(10).Contains(id));
         Assert.True(probed.Values.Distinct().Count() > 4, "spread over the interval");
@@ -216,7 +216,7 @@ public sealed class DiscoveryPartsTests
         void RunTo(int seconds)
         {
             for (var s = 0; s < seconds; s++)
-                prober.TakeDue(TimeSpan.FromSeconds(s), () => [peer], _ => true, due);
+                prober.CollectDue(TimeSpan.FromSeconds(s), () => [peer], _ => true, due);
         }
         RunTo(300);
         Assert.Empty(due);
@@ -224,7 +224,7 @@ public sealed class DiscoveryPartsTests
         RunTo(600);
         Assert.Equal([peer], due);
         var never = new RttProber(new DiscoveryOptions { RttProbe = RttProbe.Never, MaxRtt = TimeSpan.FromSeconds(1) }, new SeededRandom(1));
-        Assert.Null(never.NextDue);
+        Assert.Null(never.NextDueAt);
     }
 
     public static TheoryData<string, DiscoveryOptions> InvalidOptions => new()

@@ -95,7 +95,7 @@ public sealed class DiscoveryVectorTests
         foreach (var v in File.Of("departure-hash"))
         {
             var id = SecretKey.FromSeed(v.Bytes("seed")).PeerId;
-            AssertBytes(v, v.Expected, Departure.Hash(id, Version(v), v.Int64("timestampMs")).AsSpan());
+            AssertBytes(v, v.Expected, Departure.ComputeDigest(id, Version(v), v.Int64("timestampMs")).AsSpan());
         }
     }
 
@@ -116,7 +116,7 @@ public sealed class DiscoveryVectorTests
         foreach (var v in File.Of("version-next"))
         {
             var highWater = new PeerVersion(v.Int64("start"), v.Int64("highWaterUpdate"));
-            Assert.Equal(v.ExpectedText, highWater.Next(v.Int64("nowMs")).ToString());
+            Assert.Equal(v.ExpectedText, highWater.GetNext(v.Int64("nowMs")).ToString());
         }
         foreach (var v in File.Of("version-compare"))
         {
@@ -155,10 +155,10 @@ public sealed class DiscoveryVectorTests
         {
             SignedPeerEntry[] entries = [.. v.Inputs.GetProperty("entries").EnumerateArray().Select(EntryOf)];
             var payload = new ArrayBufferWriter<byte>();
-            CatalogSnapshot.Codec.Instance.Encode(CatalogSnapshot.Of(entries), payload);
+            CatalogSnapshot.Codec.Instance.Encode(CatalogSnapshot.FromSorted(entries), payload);
             AssertBytes(v, v.Expected, Frame(payload.WrittenSpan));
             Assert.True(Scan(v.Expected, out var scan), v.Name);
-            Assert.Equal(entries.Length, scan.Candidates.Count + scan.Refused.Count);
+            Assert.Equal(entries.Length, scan.Candidates.Count + scan.Rejections.Count);
             SignedPeerEntry[] verified = [.. scan.Candidates.Select(Verify).OfType<SignedPeerEntry>()];
             Assert.Equal(entries.Where(e => e.NetworkId == TestEntries.Network), verified);
         }
@@ -238,7 +238,7 @@ public sealed class DiscoveryVectorTests
                 Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(1, k2.Start, k2.Update), k2.Update));
             if (v.Inputs.GetProperty("tombstoneStart") is { ValueKind: JsonValueKind.String } tombstone)
             {
-                store.Depart(TestEntries.Key(1).PeerId, new PeerVersion(Vector.Int64(tombstone), now), now, now);
+                store.ApplyDeparture(TestEntries.Key(1).PeerId, new PeerVersion(Vector.Int64(tombstone), now), now, now);
                 Assert.True(store.Publish());
             }
             var result = store.Upsert(TestEntries.Make(1, incoming.Start, incoming.Update, network), now);
@@ -250,7 +250,7 @@ public sealed class DiscoveryVectorTests
                 incoming,
                 known,
                 v.Inputs.GetProperty("tombstoneStart") is { ValueKind: JsonValueKind.String } start
-                    ? Tombstone.OfDeparture(new PeerVersion(Vector.Int64(start), now), now, now)
+                    ? Tombstone.FromDeparture(new PeerVersion(Vector.Int64(start), now), now, now)
                     : null,
                 new CatalogTimes(now, options.PurgeAfterMs, options.MaxTimeDriftMs));
             Assert.Equal(result is UpsertResult.New or UpsertResult.Updated ? null : result, precheck);
@@ -275,7 +275,7 @@ public sealed class DiscoveryVectorTests
         {
             var now = v.Int64("nowMs");
             PeerVersion? known = v.Inputs.GetProperty("known") is { ValueKind: JsonValueKind.Array } k ? Version(k) : null;
-            var decision = UpsertRules.Depart(
+            var decision = UpsertRules.EvaluateDeparture(
                 Version(v.Inputs.GetProperty("lastVersion")),
                 v.Int64("timestampMs"),
                 known,
@@ -304,7 +304,7 @@ public sealed class DiscoveryVectorTests
                     Vector.Int64(samples.GetProperty("first")),
                     .. Enumerable.Repeat(Vector.Int64(samples.GetProperty("then")), samples.GetProperty("count").GetInt32()),
                 ];
-            var estimate = all.Skip(1).Aggregate(RttEstimate.First(all[0]), (e, sample) => e.Next(sample));
+            var estimate = all.Skip(1).Aggregate(RttEstimate.FromFirstSample(all[0]), (e, sample) => e.WithSample(sample));
             Assert.Equal(Vector.Int64(v.ExpectedResult.GetProperty("srttNs")), estimate.SmoothedNs);
             Assert.Equal(Vector.Int64(v.ExpectedResult.GetProperty("rttvarNs")), estimate.VarianceNs);
         }
@@ -315,7 +315,7 @@ public sealed class DiscoveryVectorTests
     {
         foreach (var v in File.Of("announce-delay"))
         {
-            var delay = AnnounceClock.Delay(
+            var delay = KeepAliveSchedule.ComputeDelay(
                 TimeSpan.FromMilliseconds(v.Int64("intervalMs")),
                 v.Inputs.GetProperty("jitter").GetDouble(),
                 v.Inputs.GetProperty("uniform01").GetDouble());
@@ -356,7 +356,7 @@ public sealed class DiscoveryVectorTests
         var state = new CatalogState
         {
             Network = TestEntries.Network,
-            Self = TestEntries.Key(0).PeerId,
+            LocalId = TestEntries.Key(0).PeerId,
             Options = new DiscoveryOptions(),
         };
         return SnapshotScan.TryScan(

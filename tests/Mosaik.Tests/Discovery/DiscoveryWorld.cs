@@ -60,7 +60,7 @@ internal sealed class DiscoveryWorld : IDisposable
             options = options with { SecretKey = SecretKey.Random(_random.Stream($"keys/{n}/{name}")) };
         gossip ??= static n => n.CreateGossip();
         var node = await Network.StartAsync(
-            network ?? Id, options, n => [.. Network.Compose(n, gossip), .. more is null ? [] : (ISubsystem[])[more(n)]], default);
+            network ?? Id, options, n => [.. Network.CreateSubsystems(n, gossip), .. more is null ? [] : (ISubsystem[])[more(n)]], default);
         _nodes.Add(node);
         return node;
     }

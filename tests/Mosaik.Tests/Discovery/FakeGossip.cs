@@ -82,7 +82,7 @@ internal sealed class FakeGossip(DiscoveryWorld world) : IGossip
         Post(new GossipEvent.Lagged(3000));
     }
 
-    public void Receive(byte[] content, PeerId hop) => Post(new GossipEvent.Received(content, GossipScope.SwarmAt(1), hop));
+    public void Receive(byte[] content, PeerId hop) => Post(new GossipEvent.Received(content, GossipScope.FromSwarmRound(1), hop));
 
     public void EndTopic()
     {
@@ -119,7 +119,7 @@ internal sealed class FakeGossip(DiscoveryWorld world) : IGossip
             return ValueTask.CompletedTask;
         }
 
-        public ValueTask WithdrawJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default) =>
+        public ValueTask CancelJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default) =>
             ValueTask.CompletedTask;
 
         public bool TryRead([System.Diagnostics.CodeAnalysis.MaybeNullWhen(false)] out GossipEvent item) => Queue.TryRead(out item);

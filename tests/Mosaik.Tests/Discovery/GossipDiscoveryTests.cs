@@ -169,7 +169,7 @@ public sealed class GossipDiscoveryTests
         var large = await world.StartAsync(BootstrapTo(first, options));
         var others = await Task.WhenAll(Enumerable.Range(0, 8)
             .Select(_ => world.StartAsync(BootstrapTo(first, Defaults with { PurgeAfter = 60 * Second }))));
-        Assert.Equal(oversized == 1, Announcement.LengthOf(large.Discovery.Me) > Announcement.DefaultMaxLength);
+        Assert.Equal(oversized == 1, Announcement.GetEncodedLength(large.Discovery.Me) > Announcement.DefaultMaxLength);
         Network[] all = [first, .. others];
         await world.UntilAsync(
             () => all.All(n => n.Discovery.Catalog.Get(large.Local.Id)?.Tags.Count == tags), 15 * Second, "the entry at all of them");

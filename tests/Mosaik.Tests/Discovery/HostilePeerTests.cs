@@ -22,7 +22,7 @@ public sealed class HostilePeerTests
 
     /// <summary>Creates a signed entry dated at the current virtual time.</summary>
     private static SignedPeerEntry Fresh(DiscoveryWorld world, SecretKey key, NetworkId? network = null) =>
-        PeerEntry.Create(network ?? world.Id, key.PeerId, PeerVersion.First(world.NowMs)).Sign(key);
+        PeerEntry.Create(network ?? world.Id, key.PeerId, PeerVersion.CreateInitial(world.NowMs)).Sign(key);
 
     private static byte[] Snapshot(params byte[][] entries)
     {
@@ -269,11 +269,11 @@ public sealed class HostilePeerTests
         var state = new CatalogState
         {
             Network = TestEntries.Network,
-            Self = TestEntries.Key(0).PeerId,
+            LocalId = TestEntries.Key(0).PeerId,
             Options = new DiscoveryOptions(),
         };
         Assert.True(SnapshotScan.TryScan(snapshot, state, static _ => true, UnknownPeerKey.PeerId, 5, out var scan, out _));
-        Assert.Equal(SnapshotScan.MaxEntries, scan.Candidates.Count + scan.Refused.Count);
+        Assert.Equal(SnapshotScan.MaxEntries, scan.Candidates.Count + scan.Rejections.Count);
     }
 
     [Fact]
@@ -285,12 +285,12 @@ public sealed class HostilePeerTests
         var state = new CatalogState
         {
             Network = TestEntries.Network,
-            Self = TestEntries.Key(0).PeerId,
+            LocalId = TestEntries.Key(0).PeerId,
             Options = new DiscoveryOptions(),
         };
         Assert.True(SnapshotScan.TryScan(snapshot, state, static _ => true, UnknownPeerKey.PeerId, 5, out var scan, out _));
         Assert.Equal(TestEntries.Key(2).PeerId, Assert.Single(scan.Candidates).Id);
-        Assert.Equal([(TestEntries.Key(1).PeerId, UpsertResult.Invalid)], scan.Refused);
+        Assert.Equal([(TestEntries.Key(1).PeerId, UpsertResult.Invalid)], scan.Rejections);
     }
 
     [Fact]
@@ -312,7 +312,7 @@ public sealed class HostilePeerTests
                 continue;
             }
             walked++;
-            known += scan.Known;
+            known += scan.UnchangedCount;
             Assert.All(scan.Candidates, c => Assert.True(c.Layout.Length + Signature.Length == c.Bytes.Length));
         }
         Assert.InRange(walked, 5000, 119_999);

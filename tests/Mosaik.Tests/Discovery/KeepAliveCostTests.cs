@@ -21,15 +21,15 @@ public sealed class KeepAliveCostTests
     [Fact]
     public void A_keep_alive_touches_no_index_and_starts_no_sync()
     {
-        var core = new DiscoveryCore("my-app", TestEntries.Key(0).PeerId, new DiscoveryOptions(), new SeededRandom(1), announces: true);
+        var core = new DiscoveryCore("my-app", TestEntries.Key(0).PeerId, new DiscoveryOptions(), new SeededRandom(1), usesGossip: true);
         var at = new DiscoveryTime(Now, TimeSpan.Zero);
         core.GoOnline(at);
         core.Offer([TestEntries.Make(1, Now, Now, streams: ["s"])], EntrySource.Gossip, at);
         var before = core.State;
         core.Effects.Clear();
         core.Offer([TestEntries.Make(1, Now, Now + 1, streams: ["s"])], EntrySource.Gossip, at);
-        Assert.Same(before.ByStream, core.State.ByStream);
-        Assert.Same(before.ByGroup, core.State.ByGroup);
+        Assert.Same(before.ProducersByStream, core.State.ProducersByStream);
+        Assert.Same(before.MembersByGroup, core.State.MembersByGroup);
         Assert.False(Assert.Single(core.Effects.Changes).ContentChanged);
         Assert.Empty(core.Effects.Syncs);
         Assert.Empty(core.Effects.Joins);
@@ -39,11 +39,11 @@ public sealed class KeepAliveCostTests
     private static long AllocatedPerKeepAlive(int peers)
     {
         const int rounds = 64;
-        var core = new DiscoveryCore("my-app", TestEntries.Key(0).PeerId, new DiscoveryOptions(), new SeededRandom(1), announces: true);
+        var core = new DiscoveryCore("my-app", TestEntries.Key(0).PeerId, new DiscoveryOptions(), new SeededRandom(1), usesGossip: true);
         var template = TestEntries.Make(1, Now, Now);
         var at = new DiscoveryTime(Now, TimeSpan.Zero);
         for (var i = 0; i < peers; i++)
-            core.Offer([Unverified(i, Now, template)], EntrySource.Feed, at);
+            core.Offer([Unverified(i, Now, template)], EntrySource.Application, at);
         core.Effects.Clear();
         SignedPeerEntry[][] keepAlives = [.. Enumerable.Range(1, rounds).Select(r => new[] { Unverified(7, Now + r, template) })];
         var before = GC.GetAllocatedBytesForCurrentThread();

@@ -23,7 +23,7 @@ public sealed class LateBootstrapTests
     private static (DiscoveryCore Core, SyncStart Sync) Begin(ulong seed)
     {
         var options = new DiscoveryOptions { BootstrapPeers = [new EndpointAddress(Late)] };
-        var core = new DiscoveryCore(Network, TestEntries.Key(901).PeerId, options, new SeededRandom(seed), announces: true);
+        var core = new DiscoveryCore(Network, TestEntries.Key(901).PeerId, options, new SeededRandom(seed), usesGossip: true);
         core.GoOnline(Start);
         core.OnSubscribed(Start);
         var sync = Assert.Single(core.Effects.Syncs);
@@ -39,7 +39,7 @@ public sealed class LateBootstrapTests
         {
             (var core, var sync) = Begin(seed);
             core.OnNeighborUp(Entries[0].Id, Later);
-            synced += core.IsDeferred(sync.SyncId) ? 0 : 1;
+            synced += core.ShouldDeferSync(sync.SyncId) ? 0 : 1;
         }
         Assert.InRange(synced, 3, 20); // each with a chance of 32 in 320
     }
@@ -62,7 +62,7 @@ public sealed class LateBootstrapTests
             core.HandleTimeout(new DiscoveryTime(Epoch + 5_500, TimeSpan.FromMilliseconds(5_500)));
             SyncStart[] again = [.. core.Effects.Syncs.Where(start => start.Peer == Late)];
             Assert.Equal(isAnnounced ? 0 : 1, again.Length);
-            Assert.All(again, start => Assert.False(core.IsDeferred(start.SyncId)));
+            Assert.All(again, start => Assert.False(core.ShouldDeferSync(start.SyncId)));
         }
     }
 
@@ -72,12 +72,12 @@ public sealed class LateBootstrapTests
         for (ulong seed = 0; seed < 20; seed++)
         {
             (var core, var sync) = Begin(seed);
-            Assert.False(core.IsDeferred(sync.SyncId));
+            Assert.False(core.ShouldDeferSync(sync.SyncId));
             core.OnNeighborUp(Entries[0].Id, Later);
             var asked = core.RequestSync(Entries[1].Id)!.Value; // a sync slot is free
-            Assert.False(core.IsDeferred(asked.SyncId));
+            Assert.False(core.ShouldDeferSync(asked.SyncId));
             core.OnLocalEntryPublished(new PeerVersion(Epoch, Epoch + 1), isOversized: true, Later);
-            Assert.False(core.IsDeferred(sync.SyncId)); // an oversized entry is not gossiped
+            Assert.False(core.ShouldDeferSync(sync.SyncId)); // an oversized entry is not gossiped
         }
     }
 
@@ -93,7 +93,7 @@ public sealed class LateBootstrapTests
             core.OnConnectionLost(Late, Later);
             core.HandleTimeout(new DiscoveryTime(Epoch + 11_000, TimeSpan.FromSeconds(11)));
             var again = Assert.Single(core.Effects.Syncs, start => start.Peer == Late);
-            Assert.False(core.IsDeferred(again.SyncId));
+            Assert.False(core.ShouldDeferSync(again.SyncId));
         }
     }
 }

@@ -19,7 +19,7 @@ public sealed class LocalEntryTests
     {
         var local = Make("a", "b");
         Assert.Equal(new PeerVersion(Now, Now), local.LastSigned.Version);
-        Assert.Equal(local.LastSigned.Version, local.HighWater);
+        Assert.Equal(local.LastSigned.Version, local.HighWaterMark);
         Assert.Equal(2, local.Entry.Tags.Count);
     }
 
@@ -83,7 +83,7 @@ public sealed class LocalEntryTests
         var local = Make();
         var answer = local.SignForPingResponse(Now);
         Assert.True(answer.Version.IsNewerThan(local.LastSigned.Version));
-        Assert.Equal(answer.Version, local.HighWater);
+        Assert.Equal(answer.Version, local.HighWaterMark);
         local.Change(e => e.AddTags(default, "a"));
         var published = local.Sign(Now);
         Assert.True(published.Version.IsNewerThan(answer.Version));
@@ -98,7 +98,7 @@ public sealed class LocalEntryTests
         var local = Make();
         local.Change(e => e.AddTags(default, "a"));
         Assert.Single(local.SignForPingResponse(Now).Entry.Tags);
-        Assert.True(local.Sign(Now).Version == local.HighWater);
+        Assert.True(local.Sign(Now).Version == local.HighWaterMark);
     }
 
     [Fact]
@@ -108,7 +108,7 @@ public sealed class LocalEntryTests
         var foreign = new PeerVersion(Now + 5000, Now + 90_000);
         var signed = local.Supersede(foreign, Now + 10);
         Assert.Equal(new PeerVersion(Now + 5001, Now + 10), signed.Version); // the update time is current, so peers accept it
-        Assert.Equal(signed.Version, local.HighWater);
+        Assert.Equal(signed.Version, local.HighWaterMark);
         Assert.Single(signed.Entry.Tags);
         Assert.Same(signed, local.Supersede(foreign, Now + 10)); // already superseded
         Assert.Equal(new PeerVersion(Now + 5001, Now + 12), local.RenewVersion(Now + 11).Version);
@@ -130,7 +130,7 @@ public sealed class LocalEntryTests
     public void Its_own_versions_are_known_and_others_are_not()
     {
         var local = Make();
-        var first = local.HighWater;
+        var first = local.HighWaterMark;
         var second = local.RestartVersion(Now + 60_000).Version;
         Assert.True(local.IsOwnVersion(first));
         Assert.True(local.IsOwnVersion(second));
@@ -169,7 +169,7 @@ public sealed class LocalEntryTests
         })));
         var signed = local.Sign(Now);
         Assert.Equal(200, signed.Entry.Tags.Count);
-        Assert.Equal(signed.Version, local.HighWater);
+        Assert.Equal(signed.Version, local.HighWaterMark);
         Assert.True(SignedPeerEntry.TryDecode(signed.Bytes.Span, out _));
     }
 }

@@ -92,29 +92,29 @@ public sealed class LocalNetworkSearchTests
             _ports.ForEach(static p => p.Change());
         }
 
-        public IMulticast Connect()
+        public IMulticastTransport Connect()
         {
             var port = new Port(this);
             _ports.Add(port);
             return port;
         }
 
-        private sealed class Port(MemoryLan lan) : IMulticast
+        private sealed class Port(MemoryLan lan) : IMulticastTransport
         {
             private Action<MulticastDatagram> _received = static _ => { };
             private Action _changed = static () => { };
 
-            public void Start(Action<MulticastDatagram> received, Action changed) => (_received, _changed) = (received, changed);
+            public void Start(Action<MulticastDatagram> onReceived, Action onInterfacesChanged) => (_received, _changed) = (onReceived, onInterfacesChanged);
 
             public void Change() => _changed();
 
-            public IReadOnlyList<MulticastNetwork> Join() =>
+            public IReadOnlyList<MulticastInterface> JoinGroups() =>
                 lan.IsDown ? throw new NetworkInformationException() : [new(1, HasIpv4: true)];
 
-            public void Send(int network, bool overIpv6, ReadOnlySpan<byte> message)
+            public void Send(int networkInterface, bool overIpv6, ReadOnlySpan<byte> message)
             {
                 foreach (var port in lan._ports)
-                    port._received(new MulticastDatagram(network, overIpv6, message.ToArray()));
+                    port._received(new MulticastDatagram(networkInterface, overIpv6, message.ToArray()));
             }
 
             public ValueTask DisposeAsync() => default;

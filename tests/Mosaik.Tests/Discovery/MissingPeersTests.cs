@@ -50,7 +50,7 @@ public sealed class MissingPeersTests
         Assert.True(TryAdd(missing, 100, 1000, out var first));
         Assert.Equal(TestEntries.Key(0).PeerId, first);
         Assert.Equal(MissingPeers.MaxPeers, missing.Ids.Count);
-        Assert.Equal([TestEntries.Key(1).PeerId], missing.TakeExpired(MissingPeers.Lifetime + At(1)));
+        Assert.Equal([TestEntries.Key(1).PeerId], missing.TakeExpired(MissingPeers.ReconnectPeriod + At(1)));
         Assert.Equal(MissingPeers.MaxPeers - 1, missing.Ids.Count);
     }
 
@@ -131,7 +131,7 @@ public sealed class MissingPeersTests
     [InlineData(true)]
     public void A_departed_peer_is_not_retried(bool departs)
     {
-        var core = new DiscoveryCore("my-app", TestEntries.Key(0).PeerId, Defaults, new SeededRandom(1), announces: true);
+        var core = new DiscoveryCore("my-app", TestEntries.Key(0).PeerId, Defaults, new SeededRandom(1), usesGossip: true);
         var key = TestEntries.Key(1);
         var at = Time(0);
         core.GoOnline(at);
@@ -143,7 +143,7 @@ public sealed class MissingPeersTests
         core.OnSyncFinished(Assert.Single(core.Effects.Syncs), SyncOutcome.Failed, Time(10));
         core.Effects.Clear();
         if (departs)
-            core.Depart(Departure.Sign(key, new PeerVersion(Now, Now + 11), DateTimeOffset.FromUnixTimeMilliseconds(Now + 11_000)), Time(11));
+            core.ApplyDeparture(Departure.Sign(key, new PeerVersion(Now, Now + 11), DateTimeOffset.FromUnixTimeMilliseconds(Now + 11_000)), Time(11));
         var attempts = 0;
         for (double t = 11; t < 1000; t++)
         {

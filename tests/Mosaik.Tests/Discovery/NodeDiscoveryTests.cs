@@ -146,7 +146,7 @@ public sealed class NodeDiscoveryTests
             var node = await world.StartAsync();
             var key = SecretKey.FromText("stranger");
             SignedPeerEntry Entry(SecretKey k, NetworkId network) =>
-                PeerEntry.Create(network, k.PeerId, PeerVersion.First(world.NowMs)).Sign(k);
+                PeerEntry.Create(network, k.PeerId, PeerVersion.CreateInitial(world.NowMs)).Sign(k);
             async Task<DiscoveryException> PingAsync(byte[] answer)
             {
                 var peer = new RawPeer(world, key);
@@ -323,7 +323,7 @@ public sealed class NodeDiscoveryTests
             await world.DiscoverAllAsync(a, b, c);
             var events = new EventReader(world, a);
             var departure = b.Discovery.Driver.Local.SignDeparture(world.Scheduler.TimeProvider.GetUtcNow());
-            Assert.Equal(DepartureDecision.Removed, await a.Discovery.Driver.DepartAsync(departure));
+            Assert.Equal(DepartureDecision.Removed, await a.Discovery.Driver.ApplyDepartureAsync(departure));
             Assert.Equal(b.Local.Id, (await events.NextAsync<DiscoveryEvent.PeerDeparted>(Second)).PeerId);
             // C missed it and still has the entry: it does not come back through C.
             await a.SyncWithAsync(c.Local.Address);
@@ -365,16 +365,16 @@ public sealed class NodeDiscoveryTests
         {
             var node = await world.StartAsync();
             var address = new EndpointAddress(TestEntries.Key(1).PeerId, TransportAddress.Parse("9.9.9.9:9"));
-            await node.Discovery.InsertAsync(PeerEntry.Create(world.Id, address, PeerVersion.First(1)));
-            Assert.Equal(address.Addresses, node.Local.ResolveKnown(address.Id));
+            await node.Discovery.InsertAsync(PeerEntry.Create(world.Id, address, PeerVersion.CreateInitial(1)));
+            Assert.Equal(address.Addresses, node.Local.GetKnownAddresses(address.Id));
             var moved = new EndpointAddress(address.Id, TransportAddress.Parse("8.8.8.8:8"));
             await node.Discovery.FeedAsync(
-                PeerEntry.Create(world.Id, moved, PeerVersion.First(world.NowMs)).Sign(TestEntries.Key(1)));
-            Assert.Contains(moved.Addresses[0], node.Local.ResolveKnown(address.Id));
+                PeerEntry.Create(world.Id, moved, PeerVersion.CreateInitial(world.NowMs)).Sign(TestEntries.Key(1)));
+            Assert.Contains(moved.Addresses[0], node.Local.GetKnownAddresses(address.Id));
             await world.DelayAsync(301 * Second);
-            Assert.NotEmpty(node.Local.ResolveKnown(address.Id)); // grace after the purge
+            Assert.NotEmpty(node.Local.GetKnownAddresses(address.Id)); // grace after the purge
             await world.DelayAsync(301 * Second);
-            Assert.Empty(node.Local.ResolveKnown(address.Id));
+            Assert.Empty(node.Local.GetKnownAddresses(address.Id));
         });
     }
 

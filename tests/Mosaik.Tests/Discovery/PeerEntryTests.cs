@@ -131,7 +131,7 @@ public sealed class PeerEntryTests
             new TransportAddress.Ip(new System.Net.IPAddress(octets, 1), 5),
             new TransportAddress.Ip(new System.Net.IPAddress(octets, 2), 5));
         var signed =
-            PeerEntry.Create(TestEntries.Network, address, PeerVersion.First(Start)).Sign(TestEntries.Key(1));
+            PeerEntry.Create(TestEntries.Network, address, PeerVersion.CreateInitial(Start)).Sign(TestEntries.Key(1));
         Assert.True(SignedPeerEntry.TryDecode(signed.Bytes.Span, out var decoded));
         Assert.Single(decoded.Entry.Address.Addresses);
     }
@@ -245,7 +245,7 @@ public sealed class PeerEntryTests
             var again = PeerEntry.Create(entry.NetworkId, entry.Address, entry.Version)
                 .AddTags(default, [.. entry.Tags]).AddStreams(default, [.. entry.Streams]).AddGroups(default, [.. entry.Groups]);
             Assert.Equal(entry.Tickets.Count, entry.Layout.TicketCount);
-            if (entry.ProtocolVersion == PeerEntry.OwnProtocolVersion && entry.Tickets.IsEmpty)
+            if (entry.ProtocolVersion == PeerEntry.LocalProtocolVersion && entry.Tickets.IsEmpty)
                 Assert.Equal(entry, again.WithVersion(entry.Version));
             return EntryFault.None;
         }

@@ -57,7 +57,7 @@ public sealed class RecordedDiscoveryTests
             Assert.Equal(message[0], entries.Count);
             Assert.Contains(Nodes[from], entries.Select(static e => e.Id));
             var written = new ArrayBufferWriter<byte>();
-            CatalogSnapshot.Codec.Instance.Encode(CatalogSnapshot.Of(entries), written);
+            CatalogSnapshot.Codec.Instance.Encode(CatalogSnapshot.FromSorted(entries), written);
             Assert.Equal(message, written.WrittenSpan.ToArray());
         }
 

@@ -39,10 +39,10 @@ public sealed class RequiredFixesTests
         var other = new EndpointAddress(TestEntries.Key(1).PeerId, TransportAddress.Parse("9.9.9.9:9"));
         await node.Discovery.DialAsync([other]);
         await node.Discovery.FeedAsync(
-            PeerEntry.Create(world.Id, other, PeerVersion.First(world.NowMs)).Sign(TestEntries.Key(1)));
+            PeerEntry.Create(world.Id, other, PeerVersion.CreateInitial(world.NowMs)).Sign(TestEntries.Key(1)));
         await world.DelayAsync(30 * Second);
         Assert.Equal(own, node.Discovery.Me.Entry.Address);
-        Assert.Equal(other.Addresses, node.Local.ResolveKnown(other.Id));
+        Assert.Equal(other.Addresses, node.Local.GetKnownAddresses(other.Id));
     });
 
     [Theory]
@@ -72,7 +72,7 @@ public sealed class RequiredFixesTests
         var peer = new RawPeer(world, TestEntries.Key(1));
         peer.Transport.SetAcceptedAlpn([WireProtocol.Streams.Alpn]);
         await node.Discovery.FeedAsync(
-            PeerEntry.Create(world.Id, peer.Address, PeerVersion.First(world.NowMs)).Sign(TestEntries.Key(1)));
+            PeerEntry.Create(world.Id, peer.Address, PeerVersion.CreateInitial(world.NowMs)).Sign(TestEntries.Key(1)));
         await world.DelayAsync(60 * Second);
         Assert.Null(node.Discovery.Catalog.Get(peer.Key.PeerId)!.Rtt);
 

@@ -12,16 +12,16 @@ public sealed class RustPeerPingsTests
     public void A_Rust_peer_is_pinged_for_a_minute_after_each_address_change()
     {
         Assert.Empty(Run(0, 100, peers: 1));
-        _pings.Begin(TimeSpan.FromSeconds(100));
+        _pings.Start(TimeSpan.FromSeconds(100));
         Assert.Equal(11, Run(100, 300, peers: 1).Count);
-        _pings.Begin(TimeSpan.FromSeconds(300));
+        _pings.Start(TimeSpan.FromSeconds(300));
         Assert.Equal(11, Run(300, 1000, peers: 1).Count);
     }
 
     [Fact]
     public void Many_peers_are_pinged_round_robin()
     {
-        _pings.Begin(TimeSpan.Zero);
+        _pings.Start(TimeSpan.Zero);
         var pinged = Run(0, 16, peers: 3 * RustPeerPings.MaxPerRound);
         Assert.Equal((3 * RustPeerPings.MaxPerRound, pinged.Count), (pinged.Count, pinged.Distinct().Count()));
     }
@@ -31,7 +31,7 @@ public sealed class RustPeerPingsTests
         var pinged = new List<PeerId>();
         var ids = Enumerable.Range(1, peers).Select(static peer => PeerId.FromRawUnchecked(UniqueId.FromInt32(peer).AsSpan()));
         for (var second = fromSecond; second < toSecond; second++)
-            _pings.TakeDue(TimeSpan.FromSeconds(second), ids, pinged);
+            _pings.CollectDue(TimeSpan.FromSeconds(second), ids, pinged);
         return pinged;
     }
 }

@@ -8,13 +8,13 @@ public sealed class SyncTableTests
 {
     private static readonly TimeSpan Persist = TimeSpan.FromSeconds(300);
 
-    private readonly SyncTable _table = new(new SeededRandom(1), refreshAfter: null);
+    private readonly SyncTable _table = new(new SeededRandom(1), refreshInterval: null);
 
     public SyncTableTests()
     {
         // Observe a peer far in the past, so that the initial delay for learned peers does not affect the tests.
         Observe(-1, SyncReason.Learned, -100);
-        _table.Forget(Id(-1));
+        _table.RemovePeer(Id(-1));
         Assert.Empty(Due(-100));
     }
 
@@ -23,19 +23,19 @@ public sealed class SyncTableTests
     private List<SyncStart> Due(double seconds, bool fresh = true)
     {
         var starts = new List<SyncStart>();
-        _table.TakeDue(TimeSpan.FromSeconds(seconds), _ => fresh, starts);
+        _table.CollectDue(TimeSpan.FromSeconds(seconds), _ => fresh, starts);
         return starts;
     }
 
     private static List<SyncStart> Take(SyncTable table, double seconds)
     {
         var starts = new List<SyncStart>();
-        table.TakeDue(TimeSpan.FromSeconds(seconds), static _ => true, starts);
+        table.CollectDue(TimeSpan.FromSeconds(seconds), static _ => true, starts);
         return starts;
     }
 
     private void Observe(int peer, SyncReason reason, double seconds = 0) =>
-        _table.Observe(Id(peer), reason, TimeSpan.FromSeconds(seconds), Persist);
+        _table.AddCandidate(Id(peer), reason, TimeSpan.FromSeconds(seconds), Persist);
 
     private void Lose(int peer, double seconds) => _table.OnConnectionLost(Id(peer), TimeSpan.FromSeconds(seconds));
 
@@ -53,8 +53,8 @@ public sealed class SyncTableTests
         Finish(start, SyncOutcome.Succeeded, 1);
         Observe(1, SyncReason.Learned, 2);
         Assert.Empty(Due(100));
-        Assert.Null(_table.NextDue(TimeSpan.FromSeconds(100)));
-        _table.Forget(Id(1));
+        Assert.Null(_table.GetNextDueTime(TimeSpan.FromSeconds(100)));
+        _table.RemovePeer(Id(1));
         Observe(1, SyncReason.Learned, 101);
         Assert.Single(Due(101));
     }
@@ -63,7 +63,7 @@ public sealed class SyncTableTests
     public void A_bootstrap_peer_missing_from_the_catalog_is_retried()
     {
         Observe(1, SyncReason.Bootstrap);
-        Observe(2, SyncReason.Dialled);
+        Observe(2, SyncReason.ExplicitDial);
         foreach (var start in Due(0))
             Finish(start, SyncOutcome.Succeeded, 1);
         Assert.Empty(Due(30.9));
@@ -85,7 +85,7 @@ public sealed class SyncTableTests
         {
             while (Due(seconds) is { Count: > 0 } starts)
             {
-                Assert.InRange(_table.RunningBackground, 1, SyncTable.MaxBackground);
+                Assert.InRange(_table.BackgroundSyncCount, 1, SyncTable.MaxBackgroundSyncs);
                 foreach (var start in starts)
                 {
                     named += start.Peer >= Id(100) && start.Peer < Id(130) ? 1 : 0;
@@ -100,7 +100,7 @@ public sealed class SyncTableTests
         Assert.Equal(30, named);
         Assert.Equal(46, started); // and a burst of 16
         Assert.All(order.Take(30), id => Assert.True(id >= Id(100)));
-        Assert.Equal(0.5, _table.NextDue(TimeSpan.Zero)!.Value.TotalSeconds, 6);
+        Assert.Equal(0.5, _table.GetNextDueTime(TimeSpan.Zero)!.Value.TotalSeconds, 6);
         Drain(5);
         Assert.Equal(56, started); // 2 per second
         Drain(100);
@@ -115,7 +115,7 @@ public sealed class SyncTableTests
     public void An_inbound_sync_takes_the_peer_out_of_the_queue()
     {
         Observe(1, SyncReason.Learned);
-        _table.OnInbound(Id(1), TimeSpan.Zero);
+        _table.OnInboundSync(Id(1), TimeSpan.Zero);
         Assert.Empty(Due(0));
     }
 
@@ -128,7 +128,7 @@ public sealed class SyncTableTests
         {
             var start = Assert.Single(Due(now));
             Finish(start, SyncOutcome.Failed, now);
-            var due = _table.NextDue(TimeSpan.FromSeconds(now))!.Value.TotalSeconds - now;
+            var due = _table.GetNextDueTime(TimeSpan.FromSeconds(now))!.Value.TotalSeconds - now;
             Assert.InRange(due, mean * 0.8, mean * 1.2);
             Assert.Empty(Due(now + due - 0.001));
             now += due + 0.000001; // guards against rounding down
@@ -156,23 +156,23 @@ public sealed class SyncTableTests
     {
         Observe(1, SyncReason.Bootstrap);
         Finish(Assert.Single(Due(0)), SyncOutcome.DifferentNetwork, 0);
-        Assert.Null(_table.NextDue(TimeSpan.FromSeconds(1)));
+        Assert.Null(_table.GetNextDueTime(TimeSpan.FromSeconds(1)));
         Assert.Empty(Due(10_000));
-        Observe(1, SyncReason.Dialled, 10_000);
+        Observe(1, SyncReason.ExplicitDial, 10_000);
         Assert.Single(Due(10_000));
     }
 
     [Fact]
     public void A_dialled_peer_is_tried_for_a_while_although_nothing_is_known_of_it()
     {
-        Observe(1, SyncReason.Dialled);
+        Observe(1, SyncReason.ExplicitDial);
         double now = 0;
         var attempts = 0;
         while (Due(now, fresh: false) is [var start])
         {
             attempts++;
             Finish(start, SyncOutcome.Failed, now);
-            now = _table.NextDue(TimeSpan.FromSeconds(now))!.Value.TotalSeconds;
+            now = _table.GetNextDueTime(TimeSpan.FromSeconds(now))!.Value.TotalSeconds;
         }
         Assert.InRange(now, 300, 380);
         Assert.InRange(attempts, 7, 12);
@@ -183,7 +183,7 @@ public sealed class SyncTableTests
     {
         Observe(1, SyncReason.Bootstrap);
         Finish(Assert.Single(Due(0)), SyncOutcome.Succeeded, 0);
-        _table.Forget(Id(1));
+        _table.RemovePeer(Id(1));
         Assert.Single(Due(1, fresh: false));
     }
 
@@ -206,7 +206,7 @@ public sealed class SyncTableTests
         Finish(again, SyncOutcome.Succeeded, 10);
 
         Lose(1, 11);
-        Assert.Equal(15, _table.NextDue(TimeSpan.FromSeconds(11))!.Value.TotalSeconds);
+        Assert.Equal(15, _table.GetNextDueTime(TimeSpan.FromSeconds(11))!.Value.TotalSeconds);
         Assert.Empty(Due(14.9)); // not more often than every 5 s
         again = Assert.Single(Due(15));
         Finish(again, SyncOutcome.Failed, 15);
@@ -227,7 +227,7 @@ public sealed class SyncTableTests
         foreach (var mean in new double[] { 2, 4, 8, 16, 32, 60, 60 })
         {
             Finish(Assert.Single(Due(now, fresh: false)), SyncOutcome.Failed, now);
-            var due = _table.NextDue(TimeSpan.FromSeconds(now))!.Value.TotalSeconds - now;
+            var due = _table.GetNextDueTime(TimeSpan.FromSeconds(now))!.Value.TotalSeconds - now;
             Assert.InRange(due, mean * 0.8, mean * 1.2);
             now += due + 0.001;
         }
@@ -248,9 +248,9 @@ public sealed class SyncTableTests
         }
         for (var i = 1; i <= 10; i++)
             _table.StartReconnecting(Id(i), TimeSpan.FromSeconds(10));
-        Observe(11, SyncReason.Dialled, 10);
+        Observe(11, SyncReason.ExplicitDial, 10);
         var starts = Due(10);
-        Assert.Equal(SyncTable.MaxReconnecting + 1, starts.Count);
+        Assert.Equal(SyncTable.MaxReconnectSyncs + 1, starts.Count);
         Assert.Equal(Id(11), starts[0].Peer);
         Finish(starts[1], SyncOutcome.Failed, 11);
         Assert.Single(Due(11));
@@ -267,14 +267,14 @@ public sealed class SyncTableTests
         Observe(1, SyncReason.Bootstrap);
         Finish(Assert.Single(Due(0)), SyncOutcome.Succeeded, 0);
         Lose(1, 1);
-        _table.OnInbound(Id(1), TimeSpan.FromSeconds(2));
+        _table.OnInboundSync(Id(1), TimeSpan.FromSeconds(2));
         Assert.Empty(Due(100));
     }
 
     [Fact]
     public void A_dialled_peer_counts_as_configured_for_a_while()
     {
-        Observe(1, SyncReason.Dialled);
+        Observe(1, SyncReason.ExplicitDial);
         Finish(Assert.Single(Due(0)), SyncOutcome.Succeeded, 0);
         Lose(1, 299);
         Finish(Assert.Single(Due(299)), SyncOutcome.Succeeded, 299);
@@ -288,11 +288,11 @@ public sealed class SyncTableTests
         var first = _table.Request(Id(1))!.Value;
         Assert.True(first.IsNew);
         Assert.Equal(first with { IsNew = false }, _table.Request(Id(1)));
-        _table.OnSnapshotSent(first.SyncId);
+        _table.OnSendingSnapshot(first.SyncId);
         var second = _table.Request(Id(1))!.Value;
         Assert.True(second.IsNew);
         Assert.Equal(second with { IsNew = false }, _table.Request(Id(1)));
-        _table.OnSnapshotSent(second.SyncId);
+        _table.OnSendingSnapshot(second.SyncId);
         Assert.Null(_table.Request(Id(1)));
         Assert.True(_table.Request(Id(2))!.Value.IsNew);
         Finish(first, SyncOutcome.Succeeded, 1);
@@ -308,26 +308,26 @@ public sealed class SyncTableTests
         var wanted = _table.Request(Id(2))!.Value;
         Observe(2, SyncReason.Learned);
         Assert.Empty(Due(0)); // the running one counts as the background sync
-        Assert.Equal(2, _table.RunningBackground);
+        Assert.Equal(2, _table.BackgroundSyncCount);
         Finish(wanted, SyncOutcome.Succeeded, 1);
         Finish(background, SyncOutcome.Succeeded, 1);
-        Assert.Equal(0, _table.RunningBackground);
+        Assert.Equal(0, _table.BackgroundSyncCount);
         Assert.Empty(Due(1000));
     }
 
     [Fact]
     public void A_synced_peer_is_refreshed_after_the_interval_in_whichever_direction()
     {
-        var table = new SyncTable(new SeededRandom(1), refreshAfter: TimeSpan.FromSeconds(100));
+        var table = new SyncTable(new SeededRandom(1), refreshInterval: TimeSpan.FromSeconds(100));
         List<SyncStart> DueAt(double seconds, bool fresh = true)
         {
             var starts = new List<SyncStart>();
-            table.TakeDue(TimeSpan.FromSeconds(seconds), _ => fresh, starts);
+            table.CollectDue(TimeSpan.FromSeconds(seconds), _ => fresh, starts);
             return starts;
         }
-        table.OnInbound(Id(1), TimeSpan.Zero);
+        table.OnInboundSync(Id(1), TimeSpan.Zero);
         Assert.Empty(DueAt(99.9));
-        table.OnInbound(Id(1), TimeSpan.FromSeconds(99.9));
+        table.OnInboundSync(Id(1), TimeSpan.FromSeconds(99.9));
         Assert.Empty(DueAt(199.8));
         var refresh = Assert.Single(DueAt(220));
         table.OnFinished(refresh.SyncId, SyncOutcome.Succeeded, TimeSpan.FromSeconds(220));
@@ -340,13 +340,13 @@ public sealed class SyncTableTests
     public void Refreshing_begins_and_ends_and_four_run_at_a_time_unpaced()
     {
         for (var i = 0; i < 50; i++)
-            _table.OnInbound(Id(i), TimeSpan.FromSeconds(i));
+            _table.OnInboundSync(Id(i), TimeSpan.FromSeconds(i));
         Assert.Empty(Due(1000));
         _table.SetRefreshInterval(TimeSpan.FromSeconds(100), TimeSpan.FromSeconds(1000)); // all of them are overdue
         var refreshed = new HashSet<PeerId>();
         while (Due(1030) is { Count: > 0 } starts)
         {
-            Assert.InRange(starts.Count, 1, SyncTable.MaxRefreshing);
+            Assert.InRange(starts.Count, 1, SyncTable.MaxRefreshSyncs);
             foreach (var start in starts)
             {
                 Assert.True(refreshed.Add(start.Peer));
@@ -357,7 +357,7 @@ public sealed class SyncTableTests
         Assert.Empty(Due(1129.9));
         _table.SetRefreshInterval(null, TimeSpan.FromSeconds(1129.9));
         Assert.Empty(Due(2000));
-        Assert.Equal(0, _table.RunningBackground);
+        Assert.Equal(0, _table.BackgroundSyncCount);
     }
 
     [Fact]
@@ -365,9 +365,9 @@ public sealed class SyncTableTests
     {
         _table.SetRefreshInterval(TimeSpan.FromSeconds(100), TimeSpan.Zero);
         for (var i = 0; i < 20; i++)
-            _table.OnInbound(Id(i), TimeSpan.Zero);
-        Assert.Equal(SyncTable.MaxRefreshing, Due(200).Count);
-        Observe(100, SyncReason.Dialled, 200);
+            _table.OnInboundSync(Id(i), TimeSpan.Zero);
+        Assert.Equal(SyncTable.MaxRefreshSyncs, Due(200).Count);
+        Observe(100, SyncReason.ExplicitDial, 200);
         Observe(101, SyncReason.Learned, 200);
         Assert.Equal([Id(100), Id(101)], Due(200).Select(static s => s.Peer));
     }
@@ -377,17 +377,17 @@ public sealed class SyncTableTests
     {
         Observe(1, SyncReason.Learned);
         var first = Assert.Single(Due(0));
-        _table.Refresh(Id(1), TimeSpan.Zero);
-        _table.Refresh(Id(1), TimeSpan.Zero);
+        _table.QueueResync(Id(1), TimeSpan.Zero);
+        _table.QueueResync(Id(1), TimeSpan.Zero);
         Assert.Empty(Due(0));
         Finish(first, SyncOutcome.Succeeded, 1);
         var second = Assert.Single(Due(1));
         Finish(second, SyncOutcome.Succeeded, 2);
         Assert.Empty(Due(2));
-        _table.Refresh(Id(1), TimeSpan.FromSeconds(3));
-        _table.Refresh(Id(1), TimeSpan.FromSeconds(3));
+        _table.QueueResync(Id(1), TimeSpan.FromSeconds(3));
+        _table.QueueResync(Id(1), TimeSpan.FromSeconds(3));
         Assert.Single(Due(3));
-        _table.Refresh(Id(2), TimeSpan.FromSeconds(3)); // an unknown peer
+        _table.QueueResync(Id(2), TimeSpan.FromSeconds(3)); // an unknown peer
         Assert.Single(Due(3));
     }
 
@@ -399,14 +399,14 @@ public sealed class SyncTableTests
             Observe(i, SyncReason.Learned);
         _table.CatalogSize = 320; // ten tokens
         var starts = Due(0);
-        Assert.Equal(SyncTable.MaxLearning, starts.Count); // 16 tokens allow two syncs to start
+        Assert.Equal(SyncTable.MaxLearnedPeerSyncs, starts.Count); // 16 tokens allow two syncs to start
         foreach (var start in starts)
         {
             _table.OnNewPeersFound(start.SyncId);
             Finish(start, SyncOutcome.Succeeded, 0);
         }
         Assert.Empty(Due(2.4)); // the balance is -4 and must reach 1, which takes 2.5 s
-        Assert.Equal(2.5, _table.NextDue(TimeSpan.FromSeconds(2.4))!.Value.TotalSeconds, 6);
+        Assert.Equal(2.5, _table.GetNextDueTime(TimeSpan.FromSeconds(2.4))!.Value.TotalSeconds, 6);
         Assert.Single(Due(2.6));
     }
 
@@ -422,7 +422,7 @@ public sealed class SyncTableTests
             foreach (var start in starts)
                 Finish(start, SyncOutcome.Succeeded, 0);
         }
-        Assert.InRange(started, LearnedPeerQueue.EmptySyncsBeforeDrain, LearnedPeerQueue.EmptySyncsBeforeDrain + SyncTable.MaxLearning);
+        Assert.InRange(started, LearnedPeerQueue.EmptySyncsBeforeDrain, LearnedPeerQueue.EmptySyncsBeforeDrain + SyncTable.MaxLearnedPeerSyncs);
         Assert.Empty(Due(1000));
         Observe(10, SyncReason.Learned, 1000);
         Observe(11, SyncReason.Learned, 1000);
@@ -438,9 +438,9 @@ public sealed class SyncTableTests
     [Fact]
     public void One_more_sync_runs_two_seconds_after_startup()
     {
-        var table = new SyncTable(new SeededRandom(1), refreshAfter: null) { CatalogSize = 11 };
+        var table = new SyncTable(new SeededRandom(1), refreshInterval: null) { CatalogSize = 11 };
         for (var i = 0; i < 10; i++)
-            table.Observe(Id(i), SyncReason.Learned, TimeSpan.Zero, Persist);
+            table.AddCandidate(Id(i), SyncReason.Learned, TimeSpan.Zero, Persist);
         Assert.Empty(Take(table, 0));
         while (Take(table, 0.4) is { Count: > 0 } starts)
         {
@@ -472,8 +472,8 @@ public sealed class SyncTableTests
         }
         Assert.InRange(started, 16, 64);
         for (var i = 2000; i < 2100; i++)
-            Observe(i, SyncReason.Dialled, 2000);
-        Assert.Equal(SyncTable.MaxBackground, Due(2000).Count); // dialed peers are not sampled
+            Observe(i, SyncReason.ExplicitDial, 2000);
+        Assert.Equal(SyncTable.MaxBackgroundSyncs, Due(2000).Count); // dialed peers are not sampled
     }
 
     [Fact]
@@ -482,10 +482,10 @@ public sealed class SyncTableTests
         _table.CatalogSize = 1_000_000;
         for (var i = 0; i < 10; i++)
             Observe(i, SyncReason.Learned);
-        Assert.True(_table.Knows(Id(0)));
-        _table.Forget(Id(0));
-        Assert.False(_table.Knows(Id(0)));
-        Observe(1, SyncReason.Dialled); // a peer that was not sampled already counts as synced
+        Assert.True(_table.Contains(Id(0)));
+        _table.RemovePeer(Id(0));
+        Assert.False(_table.Contains(Id(0)));
+        Observe(1, SyncReason.ExplicitDial); // a peer that was not sampled already counts as synced
         Assert.Empty(Due(1000));
         _table.SetRefreshInterval(TimeSpan.FromSeconds(100), TimeSpan.FromSeconds(1000));
         var refreshed = new HashSet<PeerId>();
@@ -507,16 +507,16 @@ public sealed class SyncTableTests
     {
         for (ulong seed = 1; seed <= 10; seed++)
         {
-            var table = new SyncTable(new SeededRandom(seed), refreshAfter: null) { CatalogSize = 1 };
+            var table = new SyncTable(new SeededRandom(seed), refreshInterval: null) { CatalogSize = 1 };
             for (var i = 0; i < 10; i++)
-                table.Observe(Id(i), SyncReason.Learned, TimeSpan.FromSeconds(5), Persist);
+                table.AddCandidate(Id(i), SyncReason.Learned, TimeSpan.FromSeconds(5), Persist);
             table.CatalogSize = catalogSize;
             Assert.Empty(Take(table, 5));
-            var due = table.NextDue(TimeSpan.FromSeconds(5))!.Value.TotalSeconds - 5;
+            var due = table.GetNextDueTime(TimeSpan.FromSeconds(5))!.Value.TotalSeconds - 5;
             Assert.InRange(due, least - 0.000001, most + 0.000001);
             Assert.Empty(Take(table, 5 + due - 0.001));
-            Assert.Equal(SyncTable.MaxLearning, Take(table, 5 + due + 0.000001).Count);
-            table.Observe(Id(99), SyncReason.Dialled, TimeSpan.FromSeconds(5), Persist); // dialed peers are not delayed
+            Assert.Equal(SyncTable.MaxLearnedPeerSyncs, Take(table, 5 + due + 0.000001).Count);
+            table.AddCandidate(Id(99), SyncReason.ExplicitDial, TimeSpan.FromSeconds(5), Persist); // dialed peers are not delayed
             Assert.Single(Take(table, 5));
         }
     }
@@ -530,17 +530,17 @@ public sealed class SyncTableTests
         Assert.Empty(Due(0));
         Observe(1, SyncReason.Learned, 0.1); // its entry arrived by gossip
         Observe(2, SyncReason.Neighbor, 0.1); // once more
-        Observe(3, SyncReason.Dialled, 0.1);
+        Observe(3, SyncReason.ExplicitDial, 0.1);
         Assert.Equal(Id(3), Assert.Single(Due(0.1)).Peer);
-        Assert.Equal(0.5, _table.NextDue(TimeSpan.FromSeconds(0.1))!.Value.TotalSeconds);
+        Assert.Equal(0.5, _table.GetNextDueTime(TimeSpan.FromSeconds(0.1))!.Value.TotalSeconds);
         Assert.Empty(Due(0.499));
         Assert.Equal(Id(2), Assert.Single(Due(0.5, fresh: false)).Peer);
 
         // Without gossip no announcement will arrive, so the sync starts immediately.
         var unannounced = new SyncTable(new SeededRandom(1), TimeSpan.FromSeconds(100));
-        unannounced.Observe(Id(1), SyncReason.Neighbor, TimeSpan.Zero, TimeSpan.Zero);
+        unannounced.AddCandidate(Id(1), SyncReason.Neighbor, TimeSpan.Zero, TimeSpan.Zero);
         var starts = new List<SyncStart>();
-        unannounced.TakeDue(TimeSpan.Zero, static _ => true, starts);
+        unannounced.CollectDue(TimeSpan.Zero, static _ => true, starts);
         Assert.Single(starts);
     }
 }

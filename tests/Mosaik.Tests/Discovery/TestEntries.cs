@@ -40,7 +40,7 @@ internal static class TestEntries
     /// <summary>An entry described by the inputs of a vector.</summary>
     public static PeerEntry FromInputs(JsonElement inputs)
     {
-        Assert.Equal(PeerEntry.OwnProtocolVersion, inputs.GetProperty("protocol").GetString());
+        Assert.Equal(PeerEntry.LocalProtocolVersion, inputs.GetProperty("protocol").GetString());
         var key = SecretKey.FromSeed(Convert.FromHexString(inputs.GetProperty("seed").GetString()!));
         var address = new EndpointAddress(key.PeerId, Texts(inputs, "addrs").Select(TransportAddress.Parse));
         var version = new PeerVersion(Vector.Int64(inputs.GetProperty("start")), Vector.Int64(inputs.GetProperty("update")));

@@ -20,7 +20,7 @@ public sealed class BatchPaceTests : IDisposable
         var pace = new BatchPacer();
         var at = TimeSpan.FromSeconds(5);
         Assert.True(pace.CanStartBatch(LogIndex.Zero, at));
-        pace.OnBatch(new LogIndex(7), at);
+        pace.OnBatchAppended(new LogIndex(7), at);
         Assert.False(pace.CanStartBatch(new LogIndex(6), at));
         Assert.True(pace.CanStartBatch(new LogIndex(7), at));
         Assert.True(pace.CanStartBatch(new LogIndex(6), at + BatchPacer.MaxDelay));
@@ -33,15 +33,15 @@ public sealed class BatchPaceTests : IDisposable
         var wakes = 0;
         var queue = new CallQueue(10, () => wakes++);
         var taken = new List<GroupCall>();
-        Assert.False(queue.HasWork(isHeld: true));
+        Assert.False(queue.HasWork(areCommandsPaused: true));
         queue.Add(new Call(1));
         Assert.Equal(0, wakes);
-        queue.Take(taken, 10, isHeld: true);
+        queue.DequeueBatch(taken, 10, areCommandsPaused: true);
         Assert.Empty(taken);
-        Assert.True(queue.HasWork(isHeld: false));
+        Assert.True(queue.HasWork(areCommandsPaused: false));
         queue.Add(new Call(0));
         Assert.Equal(1, wakes);
-        queue.Take(taken, 10, isHeld: false);
+        queue.DequeueBatch(taken, 10, areCommandsPaused: false);
         Assert.Equal(2, taken.Count);
     }
 
@@ -52,11 +52,11 @@ public sealed class BatchPaceTests : IDisposable
         var taken = new List<GroupCall>();
         foreach (var commands in new[] { 2, 2, 1 })
             queue.Add(new Call(commands));
-        queue.Take(taken, 10, isHeld: false);
+        queue.DequeueBatch(taken, 10, areCommandsPaused: false);
         Assert.Equal(2, Assert.Single(taken).CommandCount); // the third call does not overtake the second
-        Assert.False(queue.HasWork(isHeld: false));
+        Assert.False(queue.HasWork(areCommandsPaused: false));
         queue.ReleaseCapacity(2, 0);
-        queue.Take(taken, 10, isHeld: false);
+        queue.DequeueBatch(taken, 10, areCommandsPaused: false);
         Assert.Equal(3, taken.Count);
     }
 
@@ -110,13 +110,13 @@ public sealed class BatchPaceTests : IDisposable
         var (leader, other) = (SecretKey.FromSeed(new byte[32]).PeerId, (PeerId?)null);
         var fed = new UncommittedFeeds();
         Assert.Equal((0L, 0L), fed.RemoveCompleted(LogIndex.Zero, leader, Term.One));
-        fed.Appended(new LogIndex(2), 2, 20);
-        fed.Appended(new LogIndex(5), 3, 30);
+        fed.OnAppended(new LogIndex(2), 2, 20);
+        fed.OnAppended(new LogIndex(5), 3, 30);
         Assert.Equal((0L, 0L), fed.RemoveCompleted(new LogIndex(1), leader, Term.One));
         Assert.Equal((2L, 20L), fed.RemoveCompleted(new LogIndex(4), leader, Term.One));
-        fed.Appended(new LogIndex(6), 1, 10);
+        fed.OnAppended(new LogIndex(6), 1, 10);
         Assert.Equal((4L, 40L), fed.RemoveCompleted(new LogIndex(4), leader, new Term(2)));
-        fed.Appended(new LogIndex(5), 1, 1);
+        fed.OnAppended(new LogIndex(5), 1, 1);
         Assert.Equal((1L, 1L), fed.RemoveCompleted(new LogIndex(4), other, new Term(2)));
         Assert.Equal((0L, 0L), fed.RemoveCompleted(new LogIndex(9), other, new Term(2)));
     }
@@ -128,7 +128,7 @@ public sealed class BatchPaceTests : IDisposable
     {
         public override int CommandCount => commands;
 
-        public override void Begin(GroupDriver driver) => throw new NotSupportedException("has no driver");
+        public override void Start(GroupDriver driver) => throw new NotSupportedException("has no driver");
 
         public override void Fail(Exception error) => throw error;
     }

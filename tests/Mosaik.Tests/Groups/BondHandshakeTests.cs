@@ -23,7 +23,7 @@ public sealed class BondHandshakeTests
         var vector = Vectors["bond/proof"];
         var (key, exporter) = (GroupKey.FromSecret(vector.Text("secretText")), UniqueId.FromRaw(vector.Bytes("exporter")));
         var prover = PeerId.FromRawUnchecked(vector.Bytes("prover"));
-        var proof = BondProof.Of(key, exporter, prover);
+        var proof = BondProof.Compute(key, exporter, prover);
         Assert.Equal(vector.Expected, proof.ToByteArray());
         Assert.True(BondProof.Verify(proof, key, exporter, prover));
         Assert.False(BondProof.Verify(proof, key, exporter, PeerId.FromRawUnchecked(Repeat(0x23))));
@@ -65,8 +65,8 @@ public sealed class BondHandshakeTests
     {
         var expected = Vectors[name].Expected;
         var extension = isExtended ? Available : null;
-        Assert.Equal(expected, BondHandshake.EncodeStart(NetworkOf33, GroupOf44, ProofOf55, [], extension));
-        Assert.True(BondHandshake.TryReadStart(expected, out var start));
+        Assert.Equal(expected, BondHandshake.EncodeRequest(NetworkOf33, GroupOf44, ProofOf55, [], extension));
+        Assert.True(BondHandshake.TryReadRequest(expected, out var start));
         Assert.Equal((NetworkOf33, GroupOf44, ProofOf55), (start.Network, start.Group, start.Body.Proof));
         Assert.Equal(extension, start.Body.Extension);
         Assert.Empty(start.Body.Entries);
@@ -77,8 +77,8 @@ public sealed class BondHandshakeTests
     {
         var expected = Vectors[name].Expected;
         var extension = isExtended ? Available : null;
-        Assert.Equal(expected, BondHandshake.EncodeEnd(ProofOf55, [], extension));
-        Assert.True(BondHandshake.TryReadEnd(expected, out var end));
+        Assert.Equal(expected, BondHandshake.EncodeResponse(ProofOf55, [], extension));
+        Assert.True(BondHandshake.TryReadResponse(expected, out var end));
         Assert.Equal(ProofOf55, end.Proof);
         Assert.Equal(extension, end.Extension);
     }
@@ -87,7 +87,7 @@ public sealed class BondHandshakeTests
     public void Peer_entries_round_trip()
     {
         var entries = new[] { EntryOf("a"), EntryOf("b") };
-        Assert.True(BondHandshake.TryReadEnd(BondHandshake.EncodeEnd(ProofOf55, entries, Available), out var end));
+        Assert.True(BondHandshake.TryReadResponse(BondHandshake.EncodeResponse(ProofOf55, entries, Available), out var end));
         Assert.Equal(entries.Select(e => e.Bytes.ToArray()), end.Entries.Select(e => e.Bytes.ToArray()));
         Assert.Equal(Available, end.Extension);
     }
@@ -95,10 +95,10 @@ public sealed class BondHandshakeTests
     [Fact]
     public void Unknown_trailing_bytes_are_not_read_as_an_extension()
     {
-        var end = BondHandshake.EncodeEnd(ProofOf55, [], null);
+        var end = BondHandshake.EncodeResponse(ProofOf55, [], null);
         foreach (var tail in new byte[][] { [1, 2, 3, 4, 5, 6], "MNX1"u8.ToArray(), "MNX2aaaa"u8.ToArray() })
         {
-            Assert.True(BondHandshake.TryReadEnd((byte[])[.. end, .. tail], out var read));
+            Assert.True(BondHandshake.TryReadResponse((byte[])[.. end, .. tail], out var read));
             Assert.Null(read.Extension);
         }
     }
@@ -106,33 +106,33 @@ public sealed class BondHandshakeTests
     [Fact]
     public void A_truncated_block_a_repeated_type_and_a_value_of_the_wrong_form_are_refused()
     {
-        var end = BondHandshake.EncodeEnd(ProofOf55, [], null);
+        var end = BondHandshake.EncodeResponse(ProofOf55, [], null);
         var block = Vectors["extension/ext-majority-voter"].Expected;
         for (var length = 5; length < block.Length; length++)
-            Assert.False(BondHandshake.TryReadEnd((byte[])[.. end, .. block[..length]], out _), $"{length} bytes");
+            Assert.False(BondHandshake.TryReadResponse((byte[])[.. end, .. block[..length]], out _), $"{length} bytes");
         foreach (var tlvs in new byte[][] { [1, 1, 1, 1, 1, 1], [1, 1, 2], [1, 2, 1, 1], [2, 1, 0], [9, 0, 9, 0], [9, 5, 0] })
-            Assert.False(BondHandshake.TryReadEnd((byte[])[.. end, .. "MNX1"u8, 1, 1, (byte)tlvs.Length, .. tlvs], out _));
+            Assert.False(BondHandshake.TryReadResponse((byte[])[.. end, .. "MNX1"u8, 1, 1, (byte)tlvs.Length, .. tlvs], out _));
     }
 
     [Fact]
     public void Unknown_types_capabilities_and_versions_are_skipped()
     {
-        var end = BondHandshake.EncodeEnd(ProofOf55, [], null);
+        var end = BondHandshake.EncodeResponse(ProofOf55, [], null);
         byte[] tlvs = [0x44, 3, 1, 2, 3, 1, 1, 0];
-        Assert.True(BondHandshake.TryReadEnd((byte[])[.. end, .. "MNX1"u8, 2, 0x81, 1, (byte)tlvs.Length, .. tlvs, 7, 7], out var read));
+        Assert.True(BondHandshake.TryReadResponse((byte[])[.. end, .. "MNX1"u8, 2, 0x81, 1, (byte)tlvs.Length, .. tlvs, 7, 7], out var read));
         Assert.Equal(new BondExtension(129, GroupRole.Learner, null), read.Extension);
     }
 
     [Fact]
     public void A_truncated_message_is_rejected_or_read_without_its_extension()
     {
-        var bytes = BondHandshake.EncodeStart(NetworkOf33, GroupOf44, ProofOf55, [EntryOf("a")], Available);
+        var bytes = BondHandshake.EncodeRequest(NetworkOf33, GroupOf44, ProofOf55, [EntryOf("a")], Available);
         var plain = bytes.Length - Vectors["extension/ext-available"].Expected.Length;
         for (var length = 0; length < bytes.Length; length++)
         {
             // Up to four bytes of the block are ignored as unknown trailing data.
             var isReadable = length >= plain && length <= plain + 4;
-            Assert.Equal(isReadable, BondHandshake.TryReadStart(bytes.AsMemory(0, length), out _));
+            Assert.Equal(isReadable, BondHandshake.TryReadRequest(bytes.AsMemory(0, length), out _));
         }
     }
 

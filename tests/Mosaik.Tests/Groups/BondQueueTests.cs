@@ -74,7 +74,7 @@ public sealed class BondQueueTests
     private static int[] Take(BondQueue queue, int maxBytes)
     {
         var batch = new FrameBatch();
-        queue.Take(batch, maxBytes);
+        queue.DequeueBatch(batch, maxBytes);
         var lengths = new List<int>();
         for (var left = batch.Join(); !left.IsEmpty; left = left[lengths[^1]..])
             lengths.Add(SharedFrame.HeaderLength + BinaryPrimitives.ReadInt32BigEndian(left.Span));

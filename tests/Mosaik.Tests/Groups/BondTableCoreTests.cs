@@ -19,12 +19,12 @@ public sealed class BondTableCoreTests
         var small = Table(Small);
         small.SetTarget(Large, true, true, Start);
         Assert.Equal(Large, Dial(small).Peer);
-        Assert.Equal(DialPhase.Dialling, small.PhaseOf(Large));
+        Assert.Equal(DialPhase.Dialling, small.GetPhase(Large));
 
         var large = Table(Large);
         large.SetTarget(Small, true, true, Start);
         Assert.Empty(large.TakeEffects());
-        Assert.Equal(DialPhase.Delayed, large.PhaseOf(Small));
+        Assert.Equal(DialPhase.Delayed, large.GetPhase(Small));
         Assert.InRange(large.NextDeadline!.Value - Start, TimeSpan.FromMilliseconds(100), TimeSpan.FromMilliseconds(250));
         large.Advance(large.NextDeadline.Value - TimeSpan.FromTicks(1));
         Assert.Empty(large.TakeEffects());
@@ -48,8 +48,8 @@ public sealed class BondTableCoreTests
     {
         var table = Table(Small);
         table.SetTarget(Large, true, true, Start);
-        table.OnDialFailed(Large, Dial(table).Dial, isRefused: true, Start);
-        Assert.Equal(DialPhase.Backoff, table.PhaseOf(Large));
+        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: true, Start);
+        Assert.Equal(DialPhase.Backoff, table.GetPhase(Large));
         table.OnAddressChanged(Start);
         Assert.Equal(Large, Dial(table).Peer);
     }
@@ -62,18 +62,18 @@ public sealed class BondTableCoreTests
         var now = Start;
         foreach (var seconds in new[] { 0.5, 1, 2, 4, 8, 16, 30, 30 })
         {
-            table.OnDialFailed(Large, Dial(table).Dial, isRefused: false, now);
-            Assert.Equal(DialPhase.Backoff, table.PhaseOf(Large));
+            table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: false, now);
+            Assert.Equal(DialPhase.Backoff, table.GetPhase(Large));
             Assert.InRange((table.NextDeadline!.Value - now).TotalSeconds, seconds * 0.8, seconds * 1.2);
             now = table.NextDeadline.Value;
             table.Advance(now);
         }
 
-        table.OnDialFailed(Large, Dial(table).Dial, isRefused: false, now);
+        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: false, now);
         table.SetTarget(Large, true, entryChanged: false, now);
         Assert.Empty(table.TakeEffects());
         table.SetTarget(Large, true, entryChanged: true, now);
-        table.OnDialFailed(Large, Dial(table).Dial, isRefused: false, now);
+        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: false, now);
         Assert.InRange((table.NextDeadline!.Value - now).TotalSeconds, 0.4, 0.6);
     }
 
@@ -82,7 +82,7 @@ public sealed class BondTableCoreTests
     {
         var table = Table(Small);
         table.SetTarget(Large, true, true, Start);
-        table.OnDialFailed(Large, Dial(table).Dial, isRefused: true, Start);
+        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: true, Start);
         Assert.InRange((table.NextDeadline!.Value - Start).TotalSeconds, 24, 36);
         table.SetTarget(Large, true, entryChanged: true, Start);
         Assert.Single(table.TakeEffects());
@@ -93,13 +93,13 @@ public sealed class BondTableCoreTests
     {
         var table = Table(Small);
         table.SetTarget(Large, true, true, Start);
-        table.OnDialFailed(Large, Dial(table).Dial, isRefused: true, Start);
+        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: true, Start);
         table.Advance(Start + TimeSpan.FromMinutes(1));
         var now = Start + TimeSpan.FromMinutes(1);
-        Assert.True(table.OnDialCompleted(Large, Dial(table).Dial, 7, null, now));
+        Assert.True(table.OnDialSucceeded(Large, Dial(table).DialNumber, 7, null, now));
         Assert.Null(table.NextDeadline);
         table.OnBondLost(Large, 6, now); // an older bond
-        Assert.Equal(DialPhase.Bonded, table.PhaseOf(Large));
+        Assert.Equal(DialPhase.Bonded, table.GetPhase(Large));
         now += TimeSpan.FromSeconds(10);
         table.OnBondLost(Large, 7, now);
         Assert.InRange((table.NextDeadline!.Value - now).TotalSeconds, 0.4, 0.6);
@@ -110,12 +110,12 @@ public sealed class BondTableCoreTests
     {
         var table = Table(Small);
         table.SetTarget(Large, true, true, Start);
-        var dial = Dial(table).Dial;
+        var dial = Dial(table).DialNumber;
         table.SetTarget(Large, false, true, Start);
         Assert.Equal(new BondEffect.AbortDial(Large, dial, CloseCode.Cancelled), Assert.Single(table.TakeEffects()));
-        Assert.False(table.OnStartSent(Large, dial));
-        Assert.False(table.OnDialCompleted(Large, dial, 1, null, Start));
-        Assert.Equal(DialPhase.Idle, table.PhaseOf(Large));
+        Assert.False(table.OnRequestSent(Large, dial));
+        Assert.False(table.OnDialSucceeded(Large, dial, 1, null, Start));
+        Assert.Equal(DialPhase.Idle, table.GetPhase(Large));
     }
 
     [Fact]
@@ -125,10 +125,10 @@ public sealed class BondTableCoreTests
         {
             var table = Table(self);
             var dial = Begin(table, peer);
-            Assert.Equal(InboundVerdict.Accept, table.CheckInbound(peer, null, false));
+            Assert.Equal(InboundBondDecision.Accept, table.CheckInbound(peer, null, false));
             table.AcceptInbound(peer, 1, null, Start);
             Assert.Equal(new BondEffect.AbortDial(peer, dial, CloseCode.Cancelled), Assert.Single(table.TakeEffects()));
-            Assert.Equal(DialPhase.Bonded, table.PhaseOf(peer));
+            Assert.Equal(DialPhase.Bonded, table.GetPhase(peer));
         }
     }
 
@@ -137,17 +137,17 @@ public sealed class BondTableCoreTests
     {
         var small = Table(Small);
         var dial = Begin(small, Large);
-        Assert.True(small.OnStartSent(Large, dial));
-        Assert.Equal(InboundVerdict.AlreadyBonded, small.CheckInbound(Large, null, false));
-        Assert.True(small.OnDialCompleted(Large, dial, 1, null, Start));
+        Assert.True(small.OnRequestSent(Large, dial));
+        Assert.Equal(InboundBondDecision.AlreadyBonded, small.CheckInbound(Large, null, false));
+        Assert.True(small.OnDialSucceeded(Large, dial, 1, null, Start));
 
         var large = Table(Large);
         dial = Begin(large, Small);
-        Assert.True(large.OnStartSent(Small, dial));
-        Assert.Equal(InboundVerdict.Accept, large.CheckInbound(Small, null, false));
+        Assert.True(large.OnRequestSent(Small, dial));
+        Assert.Equal(InboundBondDecision.Accept, large.CheckInbound(Small, null, false));
         large.AcceptInbound(Small, 1, null, Start);
         Assert.Equal(new BondEffect.AbortDial(Small, dial, CloseCode.AlreadyBonded), Assert.Single(large.TakeEffects()));
-        Assert.False(large.OnDialCompleted(Small, dial, 2, null, Start));
+        Assert.False(large.OnDialSucceeded(Small, dial, 2, null, Start));
     }
 
     [Fact]
@@ -156,13 +156,13 @@ public sealed class BondTableCoreTests
         var (first, second) = (IncarnationOf(1), IncarnationOf(2));
         var table = Table(Small);
         table.AcceptInbound(Large, 1, first, Start);
-        Assert.Equal(InboundVerdict.AlreadyBonded, table.CheckInbound(Large, first, hasMissedHeartbeat: false));
-        Assert.Equal(InboundVerdict.Replace, table.CheckInbound(Large, first, hasMissedHeartbeat: true));
-        Assert.Equal(InboundVerdict.Replace, table.CheckInbound(Large, second, hasMissedHeartbeat: false));
+        Assert.Equal(InboundBondDecision.AlreadyBonded, table.CheckInbound(Large, first, hasMissedHeartbeat: false));
+        Assert.Equal(InboundBondDecision.Replace, table.CheckInbound(Large, first, hasMissedHeartbeat: true));
+        Assert.Equal(InboundBondDecision.Replace, table.CheckInbound(Large, second, hasMissedHeartbeat: false));
         table.AcceptInbound(Large, 2, second, Start);
         Assert.Equal(new BondEffect.CloseBond(Large, 1, CloseCode.Cancelled), Assert.Single(table.TakeEffects()));
         table.OnBondLost(Large, 1, Start);
-        Assert.Equal(DialPhase.Bonded, table.PhaseOf(Large));
+        Assert.Equal(DialPhase.Bonded, table.GetPhase(Large));
     }
 
     [Fact]
@@ -170,9 +170,9 @@ public sealed class BondTableCoreTests
     {
         var table = Table(Small);
         var dial = Begin(table, Large);
-        table.OnStartSent(Large, dial);
-        Assert.True(table.OnStartSent(Large, dial, sent: false));
-        Assert.Equal(InboundVerdict.Accept, table.CheckInbound(Large, null, false));
+        table.OnRequestSent(Large, dial);
+        Assert.True(table.OnRequestSent(Large, dial, isSent: false));
+        Assert.Equal(InboundBondDecision.Accept, table.CheckInbound(Large, null, false));
     }
 
     /// <summary>
@@ -213,7 +213,7 @@ public sealed class BondTableCoreTests
     {
         table.SetTarget(peer, true, true, Start);
         table.Advance(Start + TimeSpan.FromSeconds(1));
-        return Dial(table).Dial;
+        return Dial(table).DialNumber;
     }
 
     private static PeerId PeerIdOf(byte value) => PeerId.FromRawUnchecked(Enumerable.Repeat(value, PeerId.Length).ToArray());
@@ -289,13 +289,13 @@ public sealed class BondTableCoreTests
                 {
                     case BondEffect.StartDial dial:
                         var connection = ++_connections;
-                        _pending.Add(() => Send(node, dial.Dial, connection));
+                        _pending.Add(() => Send(node, dial.DialNumber, connection));
                         break;
                     case BondEffect.AbortDial abort:
-                        Close(_dialled.GetValueOrDefault((node, abort.Dial)));
+                        Close(_dialled.GetValueOrDefault((node, abort.DialNumber)));
                         break;
                     case BondEffect.CloseBond close:
-                        Close(close.Bond);
+                        Close(close.BondNumber);
                         break;
                 }
             }
@@ -303,7 +303,7 @@ public sealed class BondTableCoreTests
 
         private void Send(int node, long dial, long connection)
         {
-            if (!_tables[node].OnStartSent(Other(node), dial))
+            if (!_tables[node].OnRequestSent(Other(node), dial))
                 return;
             _dialled[(node, dial)] = connection;
             _pending.Add(() => Arrive(node, dial, connection));
@@ -321,7 +321,7 @@ public sealed class BondTableCoreTests
             }
 
             var verdict = _tables[to].CheckInbound(Other(to), null, hasMissedHeartbeat: false);
-            if (verdict != InboundVerdict.Accept)
+            if (verdict != InboundBondDecision.Accept)
             {
                 _closed.Add(connection);
                 if (from != _foreign)
@@ -347,7 +347,7 @@ public sealed class BondTableCoreTests
                 return;
             }
 
-            if (_tables[node].OnDialCompleted(Other(node), dial, connection, null, _now))
+            if (_tables[node].OnDialSucceeded(Other(node), dial, connection, null, _now))
                 _bonds[node] = connection;
             else
                 Close(connection);

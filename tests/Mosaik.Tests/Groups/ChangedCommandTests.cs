@@ -112,7 +112,7 @@ public sealed class ChangedCommandTests : IDisposable
     public void Only_commands_that_use_an_addition_are_held_back()
     {
         var codec = new PostcardDatumCodec<NewCommand>();
-        var (own, other) = (GroupLayouts.Of(codec, codec, codec)!, GroupLayouts.Of(new PostcardDatumCodec<OldCommand>(), codec, codec)!);
+        var (own, other) = (GroupLayouts.Create(codec, codec, codec)!, GroupLayouts.Create(new PostcardDatumCodec<OldCommand>(), codec, codec)!);
         Assert.Null(own.Data.FindConflict(other.Data));
         Assert.Null(other.FindGap(new LayoutClaim(own.Data, LocalProgress.None, 1)));
 
@@ -120,7 +120,7 @@ public sealed class ChangedCommandTests : IDisposable
         foreach (var layout in new[] { other.Data, other.Data.Merge(own.Data) })
         {
             var gap = own.FindGap(new LayoutClaim(layout, LocalProgress.None, 1))!;
-            string? Unknown(NewCommand command) => gap.FindIn(codec.Converter.Encode(command));
+            string? Unknown(NewCommand command) => gap.FindUnknownPart(codec.Converter.Encode(command));
             NewLine plain = new("a", LongerTier.Gold, [null, "b"], new() { ["k"] = NewRights.Read });
             Assert.Null(Unknown(new NewCommand.Add([plain, plain with { Note = null, Tier = null }], int.MinValue)));
             Assert.Null(Unknown(new NewCommand.Add([], int.MaxValue)));

@@ -53,11 +53,11 @@ public sealed class CommandEncoderTests
     {
         var options = new GroupOptions { MaxCommandBytes = int.MaxValue };
         options.Validate();
-        var command = new byte[RaftWire.MaxCommand];
+        var command = new byte[RaftWire.MaxCommandBytes];
         Assert.Equal(command.Length, CommandEncoder.Encode<byte[]>(Codec, [command], options, null).Bytes);
         var error = Assert.Throws<DatumTooLargeException>(
-            () => CommandEncoder.Encode<byte[]>(Codec, [new byte[RaftWire.MaxCommand + 1]], options, null));
-        Assert.Equal(RaftWire.MaxCommand, error.Limit);
+            () => CommandEncoder.Encode<byte[]>(Codec, [new byte[RaftWire.MaxCommandBytes + 1]], options, null));
+        Assert.Equal(RaftWire.MaxCommandBytes, error.Limit);
         Assert.DoesNotContain("raise", error.Message, StringComparison.Ordinal);
     }
 

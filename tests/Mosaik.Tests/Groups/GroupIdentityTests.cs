@@ -37,7 +37,7 @@ public sealed class GroupIdentityTests
             HeartbeatJitter = TimeSpan.FromMilliseconds(vector.Int64("heartbeatJitterMs")),
             MaxMissedHeartbeats = (uint)vector.Int64("maxMissedHeartbeats"),
         };
-        Assert.Equal(vector.Expected, GroupIdentity.ConsensusDigest(options).ToByteArray());
+        Assert.Equal(vector.Expected, GroupIdentity.HashConsensusOptions(options).ToByteArray());
     }
 
     [Fact]
@@ -54,7 +54,7 @@ public sealed class GroupIdentityTests
     {
         Assert.Equal(Vectors["identity/groupid-noop"].Expected, NoOpId().ToByteArray());
         Assert.Equal(Vectors["identity/groupid-noop-validator"].Expected, NoOpId(validators: [new Validator("v1")]).ToByteArray());
-        var book = GroupIdentity.IdOf(
+        var book = GroupIdentity.ComputeId(
             Key, new(), UniqueId.From("orderbook_state_machine"), new LogReplaySync(typeof(OrderBook)).Signature, [], Safety.Available);
         Assert.Equal(Vectors["identity/groupid-orderbook"].Expected, book.ToByteArray());
     }
@@ -141,7 +141,7 @@ public sealed class GroupIdentityTests
 
     private static GroupId NoOpId(
         Safety? safety = null, ConsensusOptions? consensus = null, params ITicketValidator[] validators) =>
-        GroupIdentity.IdOf(
+        GroupIdentity.ComputeId(
             Key, consensus ?? new(), NoOpSignature, new LogReplaySync(typeof(RustNoOp)).Signature, validators, safety ?? Safety.Available);
 
     private static PeerId PeerIdOf(byte value) => PeerId.FromRawUnchecked(Enumerable.Repeat(value, PeerId.Length).ToArray());

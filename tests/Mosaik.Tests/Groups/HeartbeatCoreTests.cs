@@ -13,9 +13,9 @@ public sealed class HeartbeatCoreTests
     public void The_first_tick_is_immediate_and_pings()
     {
         var core = Core();
-        Assert.Equal(Start, core.NextTick);
+        Assert.Equal(Start, core.NextTickAt);
         Assert.Equal(HeartbeatCore.Action.Ping, core.Tick(Start, Start, Start, isIdle: true));
-        Assert.InRange(core.NextTick - Start, TimeSpan.FromMilliseconds(351), TimeSpan.FromMilliseconds(500));
+        Assert.InRange(core.NextTickAt - Start, TimeSpan.FromMilliseconds(351), TimeSpan.FromMilliseconds(500));
     }
 
     [Fact]
@@ -28,7 +28,7 @@ public sealed class HeartbeatCoreTests
         var (answered, unanswered) = (Core(), Core());
         var receivedAt = Start + TimeSpan.FromSeconds(1);
         Assert.Equal(HeartbeatCore.Action.None, answered.Tick(receivedAt + TimeSpan.FromMilliseconds(499), receivedAt, receivedAt, isIdle: true, hasRaftTraffic: true));
-        Assert.Equal(HeartbeatCore.Action.Ping, answered.Tick(answered.NextTick, receivedAt, receivedAt, isIdle: true, hasRaftTraffic: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, answered.Tick(answered.NextTickAt, receivedAt, receivedAt, isIdle: true, hasRaftTraffic: true));
         Assert.Equal(HeartbeatCore.Action.Ping, unanswered.Tick(receivedAt, receivedAt, Start, isIdle: true, hasRaftTraffic: true));
     }
 
@@ -40,7 +40,7 @@ public sealed class HeartbeatCoreTests
             var core = Core(seed: seed);
             var now = Start;
             while (core.Tick(now, Start, now, isIdle: true) != HeartbeatCore.Action.Disconnect)
-                now = core.NextTick;
+                now = core.NextTickAt;
             Assert.InRange((now - Start).TotalSeconds, 3.85, 5.5);
         }
     }
@@ -53,14 +53,14 @@ public sealed class HeartbeatCoreTests
         for (var i = 0; i < 9; i++)
         {
             core.Tick(now, receivedAt, now, isIdle: true);
-            now = core.NextTick;
+            now = core.NextTickAt;
         }
 
-        Assert.True(core.Missed > 0);
+        Assert.True(core.MissedCount > 0);
         receivedAt = now;
         Assert.Equal(HeartbeatCore.Action.None, core.Tick(now, receivedAt, now, isIdle: true));
-        Assert.Equal(0u, core.Missed);
-        Assert.Equal(receivedAt + TimeSpan.FromMilliseconds(500), core.NextTick);
+        Assert.Equal(0u, core.MissedCount);
+        Assert.Equal(receivedAt + TimeSpan.FromMilliseconds(500), core.NextTickAt);
     }
 
     [Fact]
@@ -70,8 +70,8 @@ public sealed class HeartbeatCoreTests
         core.Tick(Start, Start, Start, isIdle: true);
         var late = Start + TimeSpan.FromSeconds(30);
         Assert.Equal(HeartbeatCore.Action.Ping, core.Tick(late, Start, late, isIdle: true));
-        Assert.Equal(1u, core.Missed);
-        Assert.Equal(late + TimeSpan.FromMilliseconds(500), core.NextTick);
+        Assert.Equal(1u, core.MissedCount);
+        Assert.Equal(late + TimeSpan.FromMilliseconds(500), core.NextTickAt);
         Assert.Equal(HeartbeatCore.Action.None, core.Tick(late, Start, late, isIdle: true));
     }
 
@@ -86,7 +86,7 @@ public sealed class HeartbeatCoreTests
         core.Tick(Start, Start, sent, isIdle: true);
         for (var now = Start; now < Start + TimeSpan.FromSeconds(20); now += TimeSpan.FromMilliseconds(10))
         {
-            if (now >= core.NextTick && core.Tick(now, now, sent, isIdle: true) == HeartbeatCore.Action.Ping)
+            if (now >= core.NextTickAt && core.Tick(now, now, sent, isIdle: true) == HeartbeatCore.Action.Ping)
                 sent = now;
             Assert.InRange((now - sent).TotalMilliseconds, 0, 1000);
         }

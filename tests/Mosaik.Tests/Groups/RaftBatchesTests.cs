@@ -6,18 +6,18 @@ namespace Mosaik.Tests.Groups;
 /// <summary>The batches that hold the effects of a turn until they are executed.</summary>
 public sealed class RaftBatchesTests
 {
-    private readonly RaftBatches _batches = new();
+    private readonly RaftEffectsPool _batches = new();
 
     [Fact]
     public void A_deferred_batch_keeps_its_own_status_and_events()
     {
         _batches.Current.Events.Add(new RaftEvent.ElectionStarted(Term.One));
         var held = _batches.Complete(new RaftStatus { Term = Term.One });
-        _batches.Current.Termination = "later";
+        _batches.Current.TerminationReason = "later";
         var next = _batches.Complete(new RaftStatus { Term = Term.One.Next });
 
-        Assert.Equal((Term.One, 1, null), (held.Status.Term, held.Events.Count, held.Termination));
-        Assert.Equal((Term.One.Next, 0, "later"), (next.Status.Term, next.Events.Count, next.Termination));
+        Assert.Equal((Term.One, 1, null), (held.Status.Term, held.Events.Count, held.TerminationReason));
+        Assert.Equal((Term.One.Next, 0, "later"), (next.Status.Term, next.Events.Count, next.TerminationReason));
     }
 
     [Fact]

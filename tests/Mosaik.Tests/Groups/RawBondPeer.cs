@@ -48,8 +48,8 @@ internal sealed class RawBondPeer
         ITransportConnection connection, GroupId group, BondExtension? extension = null, GroupKey? key = null, NetworkId? network = null,
         ITransportStream? stream = null)
     {
-        var proof = BondProof.Of(key ?? GroupWorld.Key, ExporterOf(connection, group, stream), Id);
-        return BondHandshake.EncodeStart(network ?? _world.Discovery.Id, group, proof, [], extension);
+        var proof = BondProof.Compute(key ?? GroupWorld.Key, ExporterOf(connection, group, stream), Id);
+        return BondHandshake.EncodeRequest(network ?? _world.Discovery.Id, group, proof, [], extension);
     }
 
     /// <summary>Returns the TLS exporter value of a connection, or of one stream of a shared connection.</summary>
@@ -70,13 +70,13 @@ internal sealed class RawBondPeer
     }
 
     /// <summary>Performs the bond handshake and returns the node's response.</summary>
-    public async Task<(ITransportConnection Connection, ITransportStream Stream, BondHandshake.End End)> BondAsync(
+    public async Task<(ITransportConnection Connection, ITransportStream Stream, BondHandshake.Response End)> BondAsync(
         Network node, GroupId group, BondExtension? extension = null)
     {
         var (connection, stream) = await OpenAsync(node);
         await stream.WriteAsync(RawPeer.Frame(Start(connection, group, extension)));
         var answer = await _world.WithinAsync(new ValueTask<byte[]>(RawPeer.ReadFrameAsync(stream)), 5);
-        Assert.True(BondHandshake.TryReadEnd(answer, out var end));
+        Assert.True(BondHandshake.TryReadResponse(answer, out var end));
         return (connection, stream, end);
     }
 }

@@ -81,7 +81,7 @@ public sealed class SharedConnectionTests : IDisposable
         var (ours, theirs) = (Join(nodes[0], 20), Join(nodes[1], 20));
         HashSet<SharedConnection> dialled = [];
         foreach (var node in nodes)
-            node.Groups.Context.Connections.Opening = link => dialled.Add(((StreamConnection)link).Shared);
+            node.Groups.Context.Connections.LinkOpening = link => dialled.Add(((StreamConnection)link).Shared);
         await _world.DiscoverAsync(nodes);
         await _world.DelayAsync(6);
         Assert.All(ours.Concat(theirs), static g => Assert.Single(g.Bonds));
@@ -170,7 +170,7 @@ public sealed class SharedConnectionTests : IDisposable
         using var stall = new ManualResetEventSlim();
         await other.Groups.Find(theirs[0].Id)!.Loop.PostAsync(() => stall.Wait(BusyMachine.Timeout)); // the node has joined the group
         var stalled = ours[0].Bonds.Single().Connection;
-        var frame = BondMessage.OfEntry(BondMessage.Raft, new byte[4000]);
+        var frame = BondMessage.CreateFrame(BondMessage.Raft, new byte[4000]);
         for (var i = 0; i < 12_000; i++)
             stalled.Send(frame, FrameKind.Message);
         for (var i = 1; i < 20; i++)
@@ -181,7 +181,7 @@ public sealed class SharedConnectionTests : IDisposable
         }
 
         await Task.WhenAll(ours.Select(static g => g.Bonds.WhenAny(static b => b.Count == 1).WaitAsync().AsTask())).WaitAsync(BusyMachine.Timeout);
-        Assert.False(stalled.IsIdle || stalled.Handle.IsTerminated);
+        Assert.False(stalled.IsSendQueueEmpty || stalled.Handle.IsTerminated);
         stall.Set();
     }
 

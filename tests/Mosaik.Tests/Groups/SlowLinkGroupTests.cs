@@ -20,7 +20,7 @@ public sealed class SlowLinkGroupTests : IDisposable
     [InlineData(false, false, true)]
     public void A_large_command_completes_without_failing_other_calls(bool isMajority, bool byLeader, bool isPlain) => _world.Run(async () =>
     {
-        var groups = await JoinAsync("blobs", (isMajority ? GroupOptions.Replicas(3) : new GroupOptions()) with { IsPlain = isPlain });
+        var groups = await JoinAsync("blobs", (isMajority ? GroupOptions.Replicas(3) : new GroupOptions()) with { DisablesExtensions = isPlain });
         var leadership = groups[0].LeadershipToken;
         Throttle(20);
         var start = _world.Now;

@@ -19,7 +19,7 @@ public sealed class JobTableTests
         ],
         [new(Verb.AddSchedule, "other", 0, "UTC 0 0 * * *")], [new(8, 9)]);
 
-    private static readonly JobCommand Second = First with { Number = new(7, 2, 1), Jobs = [], Settlements = [new((Time * 1000) + 1, Outcome.Dead, 0, "error")] };
+    private static readonly JobCommand Second = First with { Number = new(7, 2, 1), Jobs = [], Settlements = [new((Time * 1000) + 1, Outcome.DeadLetter, 0, "error")] };
 
     private static readonly JobCommand Extended = First with
     {
@@ -33,7 +33,7 @@ public sealed class JobTableTests
                 new(ControlVerb.Cancel) { Id = "row" },
                 new(ControlVerb.ChangeSchedule)
                 {
-                    Schedule = new("daily", default, new StoredSchedule("daily", new("0 6 * * *", "UTC", default, default)) { Version = new(1, 0, 0), After = 2, Next = 3 }),
+                    Schedule = new("daily", default, new StoredSchedule("daily", new("0 6 * * *", "UTC", default, default)) { Version = new(1, 0, 0), ProcessedUntil = 2, NextRunAt = 3 }),
                 },
             ],
             [new("a", ["order"], 4096, 60_000)]),
@@ -43,13 +43,13 @@ public sealed class JobTableTests
     [Fact]
     public void The_stored_format_is_unchanged()
     {
-        string[] written = [$"{QueueType.Instance.BaseIdOf("mails", ["format::json"], new())}", Hex(First), Hex(Second), .. Hex(Filled())];
+        string[] written = [$"{QueueType.Instance.ComputeBaseId("mails", ["format::json"], new())}", Hex(First), Hex(Second), .. Hex(Filled())];
         var stored = File.ReadAllLines(Repository.PathOf("tests", "vectors", "work-queue-1.txt"));
-        var table = new JobTableCore().Load(new(stored[3..].Select(static line => (ReadOnlyMemory<byte>)Convert.FromHexString(line))));
+        var table = new QueueReplicaCore().Load(new(stored[3..].Select(static line => (ReadOnlyMemory<byte>)Convert.FromHexString(line))));
 
         Assert.Equal(stored, written);
         Assert.Equal(stored[3..], Hex(table));
-        Assert.True(JobReports.Statistics(table, Time) is [{ Name: "a", Running: 1, Waiting: 1, Delayed: 1, DeadLetters: 1 }, { Name: "b", Waiting: 3, Delayed: 1 }]);
+        Assert.True(JobReports.GetStatistics(table, Time) is [{ Name: "a", Running: 1, Waiting: 1, Delayed: 1, DeadLetters: 1 }, { Name: "b", Waiting: 3, Delayed: 1 }]);
     }
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class JobTableTests
         var stored = File.ReadAllLines(Repository.PathOf("tests", "vectors", "work-queue-2.txt"));
 
         Assert.Equal(stored, written);
-        Assert.Equal(stored[1..], Hex(new JobTableCore().Load(new(stored[1..].Select(static line => (ReadOnlyMemory<byte>)Convert.FromHexString(line))))));
+        Assert.Equal(stored[1..], Hex(new QueueReplicaCore().Load(new(stored[1..].Select(static line => (ReadOnlyMemory<byte>)Convert.FromHexString(line))))));
     }
 
     [Fact]
@@ -75,20 +75,20 @@ public sealed class JobTableTests
     [Fact]
     public void A_snapshot_of_level_2_stores_a_payload_once()
     {
-        var table = new JobTableCore();
-        table.Apply(Extended with { Admission = new(1 << 20, 0, ["b", "c", "d"]), Jobs = [new(JobBody.Encode(new byte[3000]), 0, null)] }, Time);
+        var table = new QueueReplicaCore();
+        table.Apply(Extended with { AdmissionSettings = new(1 << 20, 0, ["b", "c", "d"]), Jobs = [new(JobBody.Encode(new byte[3000]), 0, null)] }, Time);
 
         Assert.InRange(table.Save().Sum(static piece => piece.Length), 3000, 4000);
-        Assert.Equal([3000, 3000, 3000, 3000], JobQueries.FindCopies(new JobTableCore().Load(new(table.Save())), 1).Select(static job => job.Payload.Length));
+        Assert.Equal([3000, 3000, 3000, 3000], JobQueries.FindCopies(new QueueReplicaCore().Load(new(table.Save())), 1).Select(static job => job.Payload.Length));
     }
 
     [Fact]
     public void A_type_without_a_subscriber_is_recorded_once()
     {
-        var table = new JobTableCore();
+        var table = new QueueReplicaCore();
         JobDetails[] details = [new(JobConflict.Ignore, "order"), new(JobConflict.Ignore, null), new(JobConflict.Ignore, "other"), new(JobConflict.Ignore, "other")];
 
-        table.Apply(First with { Admission = new(1 << 20, 0, []), Extension = new(default, details, [], [new("a", ["order"], 0, 0)]) }, Time);
+        table.Apply(First with { AdmissionSettings = new(1 << 20, 0, []), Extension = new(default, details, [], [new("a", ["order"], 0, 0)]) }, Time);
 
         Assert.Equal("other", Assert.Single(table.DroppedTypes));
     }
@@ -96,20 +96,20 @@ public sealed class JobTableTests
     [Fact]
     public void The_types_of_a_departed_worker_stay_subscribed_for_ten_minutes()
     {
-        var (table, number) = (new JobTableCore(), 0UL);
+        var (table, number) = (new QueueReplicaCore(), 0UL);
 
         Assert.Equal(["old"], Subscribe(1, 0, "old"));
         Assert.Equal(["old", "new"], Subscribe(2, 0, "new"));
         Assert.Equal(["old", "new"], Subscribe(2, 0));
-        Assert.Equal(["old", "new"], Subscribe(3, JobTableCore.KeepTypesMs - 1, "old"));
-        Assert.Equal(["old"], Subscribe(4, JobTableCore.KeepTypesMs));
+        Assert.Equal(["old", "new"], Subscribe(3, QueueReplicaCore.TypeRetentionMs - 1, "old"));
+        Assert.Equal(["old"], Subscribe(4, QueueReplicaCore.TypeRetentionMs));
         Assert.Equal("new", Assert.Single(table.Groups[0].Policy.FormerTypes));
 
         string[] Subscribe(ulong session, long elapsed, params string[] types)
         {
-            var command = new JobCommand(new(session, ++number, 0), new("", 0, 1, types is [] ? [] : First.Presence.Offers), new(1, 0, []), [], [], [], []);
+            var command = new JobCommand(new(session, ++number, 0), new("", 0, 1, types is [] ? [] : First.WorkerHeartbeat.Offers), new(1, 0, []), [], [], [], []);
             table.Apply(command with { Extension = new(default, [], [], [new("a", types, 0, 0)]) }, Time + elapsed);
-            table = new JobTableCore().Load(new(table.Save()));
+            table = new QueueReplicaCore().Load(new(table.Save()));
             return table.Groups[0].Policy.Subscription.Types;
         }
     }
@@ -130,7 +130,7 @@ public sealed class JobTableTests
                 continue;
             var table = Filled();
             table.Apply(command, Time + 600);
-            Assert.Equal(table.Bytes, new JobTableCore().Load(new(table.Save())).Bytes);
+            Assert.Equal(table.Bytes, new QueueReplicaCore().Load(new(table.Save())).Bytes);
             applied++;
         }
 
@@ -148,9 +148,9 @@ public sealed class JobTableTests
 
         Assert.Equal(2, loaded.Load([.. sessions.Save(), new byte[1]]));
         Assert.False(loaded.IsNew(first));
-        Assert.Null(loaded.ReplyTo(first));
+        Assert.Null(loaded.FindReply(first));
         Assert.True(loaded.IsNew(loaded.CreateCommandNumber(100, 2)));
-        Assert.Equal([2], loaded.ReplyTo(new(39, 1, 0)));
+        Assert.Equal([2], loaded.FindReply(new(39, 1, 0)));
     }
 
     private static byte[] Encode(JobCommand command)
@@ -162,11 +162,11 @@ public sealed class JobTableTests
 
     private static string Hex(JobCommand command) => Convert.ToHexStringLower(Encode(command));
 
-    private static IEnumerable<string> Hex(JobTableCore table) => table.Save().Select(static piece => Convert.ToHexStringLower(piece.Span));
+    private static IEnumerable<string> Hex(QueueReplicaCore table) => table.Save().Select(static piece => Convert.ToHexStringLower(piece.Span));
 
-    private static JobTableCore Filled()
+    private static QueueReplicaCore Filled()
     {
-        var table = new JobTableCore();
+        var table = new QueueReplicaCore();
         table.Apply(First, Time);
         table.Apply(Second, Time + 1);
         return table;

@@ -31,7 +31,7 @@ public sealed class ScheduleCoreTests
             Assert.Equal(Select(settled, end, current), runs.Select(static run => run.Scheduled).Where(at => at >= settled && at < end));
             Assert.Subset(runs.Select(static run => run.Scheduled).ToHashSet(), Select(start, settled, [.. old.Intersect(next)]).ToHashSet());
             Assert.All(runs.Where(run => run.Enqueued > start), run => Assert.True(old.Union(next).Contains(run.Scheduled % 60) && run.Scheduled >= start - 5, $"{run}"));
-            Assert.Equal(current is not [], cluster.Table.GetSchedules().All.Values.Any(static stored => stored.IsListed()));
+            Assert.Equal(current is not [], cluster.Table.GetSchedules().ByName.Values.Any(static stored => stored.IsListed()));
         }
 
         Assert.True(seed % 2 == 1 || cluster.Table.Level == 1, "declared schedules alone do not raise the feature level");
@@ -48,7 +48,7 @@ public sealed class ScheduleCoreTests
         cluster.Pass(300);
 
         Assert.Equal(5, Assert.Single(cluster.GetRuns().CountBy(static run => run.Scheduled % 60)).Value);
-        Assert.Equal(2, cluster.Nodes.Values.Sum(static node => node.Overridden));
+        Assert.Equal(2, cluster.Nodes.Values.Sum(static node => node.OverriddenCount));
     }
 
     [Fact]
@@ -58,12 +58,12 @@ public sealed class ScheduleCoreTests
         cluster.Start([30]);
         var other = cluster.Start([]);
         cluster.Pass(60);
-        Assert.Equal(1, cluster.Nodes[other].Overridden);
+        Assert.Equal(1, cluster.Nodes[other].OverriddenCount);
         cluster.Pass(3600);
         cluster.Nodes.Clear();
         other = cluster.Start([]);
         cluster.Pass(360);
-        Assert.Equal(1, cluster.Nodes[other].Overdue);
+        Assert.Equal(1, cluster.Nodes[other].OverdueCount);
         cluster.Start([30]);
         cluster.Pass(20);
 
@@ -112,15 +112,15 @@ public sealed class ScheduleCoreTests
         cluster.Pass(10);
 
         Assert.Equal(20, Assert.Single(cluster.GetRuns()).Scheduled);
-        Assert.Equal("UTC 20 * * * * *", cluster.Table.FindSchedule("tick")?.Definition);
+        Assert.Equal("UTC 20 * * * * *", cluster.Table.FindScheduleProgress("tick")?.Definition);
         Assert.Equal(JobReply.Ignored, cluster.Apply(job: new(JobBody.Encode([]), 0, new("tick", "UTC 20 * * * * *", Epoch + 20_000))));
     }
 
     [Fact]
     public void A_Quartz_expression_is_accepted_unless_its_meaning_would_change()
     {
-        Assert.Equal(TimeSpan.MillisecondsPerDay * 4, CronCalendar.Parse("0 0 0 ? * MON *", TimeZoneInfo.Utc).FindNext(0));
-        Assert.All(["0 0 0 ? * 2 *", "0 0 0 * * ? 2030"], static cron => Assert.Throws<ArgumentException>(() => CronCalendar.Parse(cron, TimeZoneInfo.Utc)));
+        Assert.Equal(TimeSpan.MillisecondsPerDay * 4, CronSchedule.Parse("0 0 0 ? * MON *", TimeZoneInfo.Utc).FindNextOccurrence(0));
+        Assert.All(["0 0 0 ? * 2 *", "0 0 0 * * ? 2030"], static cron => Assert.Throws<ArgumentException>(() => CronSchedule.Parse(cron, TimeZoneInfo.Utc)));
     }
 
     /// <summary>Deploys a release with a downtime, as a rolling update, or as an update that is rolled back. Returns the remaining release.</summary>
@@ -163,7 +163,7 @@ public sealed class ScheduleCoreTests
 
         public SortedList<ulong, ScheduleCore> Nodes { get; } = [];
 
-        public JobTableCore Table { get; private set; } = new();
+        public QueueReplicaCore Table { get; private set; } = new();
 
         public int Second { get; private set; }
 
@@ -197,12 +197,12 @@ public sealed class ScheduleCoreTests
             }
 
             var bytes = Table.Bytes;
-            Table = new JobTableCore().Load(new(Table.Save()));
+            Table = new QueueReplicaCore().Load(new(Table.Save()));
             Assert.Equal(bytes, Table.Bytes);
             return Second;
         }
 
-        public int Apply(NewJob? job = null, Operation? operation = null, JobControl? control = null)
+        public int Apply(NewJob? job = null, QueueOperation? operation = null, JobControl? control = null)
         {
             var (number, bytes) = (Table.Sessions.CreateCommandNumber(1, ++_lastCommand), new ArrayBufferWriter<byte>());
             JobCommandCodec.Instance.Encode(
@@ -213,7 +213,7 @@ public sealed class ScheduleCoreTests
                 bytes);
             Assert.True(JobCommandCodec.Instance.TryDecode(bytes.WrittenSpan, out var command));
             Table.Apply(command, Wall);
-            return Mosaik.Postcard.PostcardSerializer.Default.Decode<JobReply>(Table.Sessions.ReplyTo(number)).Results[0];
+            return Mosaik.Postcard.PostcardSerializer.Default.Decode<JobReply>(Table.Sessions.FindReply(number)).Results[0];
         }
 
         private static int ToSecond(long time) => (int)((time - Epoch) / 1000);
@@ -224,7 +224,7 @@ public sealed class ScheduleCoreTests
                 change = change with { Job = new(JobBody.Encode(BitConverter.GetBytes(change.RunAt)), 0, default) };
             var (job, operation) = schedules.ToLevelOne(change, Wall, Wall);
             var control = job is null && operation is null ? new JobControl(ControlVerb.ChangeSchedule) { Schedule = change.WithToken((ulong)_random.NextInt64()) } : null;
-            _proposals.Enqueue(() => node.OnFinished(change.Name, Apply(job, operation, control) == JobReply.Accepted, Now), Second + (_random.NextDouble() * 2));
+            _proposals.Enqueue(() => node.OnProposalFinished(change.Name, Apply(job, operation, control) == JobReply.Accepted, Now), Second + (_random.NextDouble() * 2));
         }
     }
 }

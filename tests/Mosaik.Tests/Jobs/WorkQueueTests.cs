@@ -182,7 +182,7 @@ public sealed partial class WorkQueueTests : IDisposable
         for (var i = 0; i < 8; i++, await PassAsync(10))
             await queue.EnqueueAsync("job");
 
-        await using var watcher = (await _world.StartAsync("jobs")).Monitor.Watch(new WatchSettings());
+        await using var watcher = (await _world.StartAsync("jobs")).Monitor.CreateWatcher(new WatchSettings());
         await PassAsync(5);
 
         Assert.Equal(

@@ -11,7 +11,7 @@ public sealed class WorkerTests : IDisposable
     private readonly List<Network> _nodes = [];
     private readonly List<Job<string>> _seen = [];
 
-    private IEnumerable<string> Findings => _nodes[0].Local.Findings.Read().Select(static finding => finding.Code);
+    private IEnumerable<string> Findings => _nodes[0].Local.Findings.GetFindings().Select(static finding => finding.Code);
 
     public void Dispose() => _world.Dispose();
 

@@ -29,7 +29,7 @@ public sealed class DetailsTests
     private static readonly NodeDetails Details = new()
     {
         CpuTime = Second,
-        Memory = 5,
+        WorkingSetBytes = 5,
         Findings = [new("a", FindingLevel.Unhealthy, "s", "c", "i", "f") { Group = "g" }, new("b", FindingLevel.Notice, "s", "", "", "")],
         Tags = [("ams", "ams")],
         Streams = [new StreamDetails("prices", [new ConsumerDetails(Other, 1, 2, 3 * Second, Second)])],
@@ -43,10 +43,10 @@ public sealed class DetailsTests
         Configuration = new NodeConfiguration
         {
             Zone = "west",
-            Seeds = 1,
-            Faults = [new(ContactFaultKind.DifferentKey, "10.0.0.3:7001") { Peer = Other, LastAt = Second }, new(ContactFaultKind.NameNotResolved, "dns:shop:7001") { Detail = "no", FirstAt = Second }],
+            SeedCount = 1,
+            Faults = [new(ContactFaultKind.DifferentKey, "10.0.0.3:7001") { Peer = Other, LastSeenAt = Second }, new(ContactFaultKind.NameNotResolved, "dns:shop:7001") { Detail = "no", FirstSeenAt = Second }],
             Groups = [new(5, 3, AllowBootstrap: true)],
-            Suspended = [new("h", SuspensionCause.DefinitionConflict, "it differs") { Name = "h", Type = "Set<String>", Store = "h", ConfiguredVoters = 3 }, new("i", SuspensionCause.Rejoining, "full")],
+            SuspendedGroups = [new("h", SuspensionCause.DefinitionConflict, "it differs") { Name = "h", Type = "Set<String>", Store = "h", ConfiguredVoters = 3 }, new("i", SuspensionCause.Rejoining, "full")],
         },
     };
 
@@ -57,7 +57,7 @@ public sealed class DetailsTests
         Assert.True(bytes.AsSpan().StartsWith(StatusCodec.Encode(Plain)));
         Assert.True(StatusCodec.TryDecode([.. bytes, 0xbf, 1], Peer, out var read));
         var details = Assert.IsType<NodeDetails>(read.Details);
-        Assert.Equal(("orders-1", Second, 5, "prices"), (read.Name, details.CpuTime, details.Memory, details.Streams[0].Name));
+        Assert.Equal(("orders-1", Second, 5, "prices"), (read.Name, details.CpuTime, details.WorkingSetBytes, details.Streams[0].Name));
         Assert.Equal(Details.Findings, details.Findings);
         Assert.Equal(Details.Tags, details.Tags);
         Assert.Equal(Details.Streams[0].Consumers, details.Streams[0].Consumers);
@@ -66,8 +66,8 @@ public sealed class DetailsTests
         Assert.Equal(Details.Events, details.Events);
         Assert.Equal(Details.Configuration?.Groups, details.Configuration?.Groups);
         Assert.Equal(Details.Configuration?.Faults, details.Configuration?.Faults);
-        Assert.Equal(Details.Configuration?.Suspended, details.Configuration?.Suspended);
-        Assert.Equal(("west", 1), (details.Configuration?.Zone, details.Configuration?.Seeds));
+        Assert.Equal(Details.Configuration?.SuspendedGroups, details.Configuration?.SuspendedGroups);
+        Assert.Equal(("west", 1), (details.Configuration?.Zone, details.Configuration?.SeedCount));
         Assert.True(bytes.AsSpan().StartsWith(StatusCodec.Encode(Plain with { Name = "orders-1", Details = Details with { Configuration = null } })));
     }
 
@@ -80,7 +80,7 @@ public sealed class DetailsTests
         Assert.InRange(bytes.Length, 33, 64);
         Assert.Equal(network.ToByteArray(), bytes[..32]);
         Assert.Equal((question, default, default), (StatusRequest.Read(bytes.AsSpan(32)), StatusRequest.Read([]), StatusRequest.Read([1, 2, 3])));
-        Assert.Equal(120, StatusRequest.Read([0xd0, 2, 0xff, 0xff, 0x7f, 0]).ProbeFor.TotalSeconds);
+        Assert.Equal(120, StatusRequest.Read([0xd0, 2, 0xff, 0xff, 0x7f, 0]).ProbeDuration.TotalSeconds);
     }
 
     [Theory]
@@ -110,7 +110,7 @@ public sealed class DetailsTests
                 core.OnReport(status, now += Second);
                 var overview = core.BuildOverview([.. entries.Select(entry => new PeerObservation(entry, new PollReachability(Second).WithResponse(now), null, null))], now, shop.World.Time.GetUtcNow() + now);
                 Assert.DoesNotContain(string.Concat(overview.Events.Select(static item => item.Text + item.Reason)) + overview.Health.Headline, char.IsControl);
-                Assert.DoesNotContain('\n', new DashboardFeed([]).Next(overview) + OverviewJson.Of(overview));
+                Assert.DoesNotContain('\n', new DashboardFeed([]).CreateNextMessage(overview) + OverviewJson.Format(overview));
             }
 
             Assert.InRange(taken, 1000, 19_000);
@@ -126,12 +126,12 @@ public sealed class DetailsTests
         eventLog.Add(new NodeEvent(NodeEventKind.Joined, Other));
         eventLog.Add(new NodeEvent(NodeEventKind.Left, Other) { At = Second }); // a short-lived peer
         NodeEventKind[] news = [NodeEventKind.Silent, NodeEventKind.Back, NodeEventKind.Relayed, NodeEventKind.Direct];
-        Assert.Equal([.. news, NodeEventKind.Left], eventLog.After(0).Select(static item => item.Kind));
-        Assert.True(NodeEventLog.IsTransientDeparture(Assert.Single(eventLog.After(4))));
+        Assert.Equal([.. news, NodeEventKind.Left], eventLog.GetEventsAfter(0).Select(static item => item.Kind));
+        Assert.True(NodeEventLog.IsTransientDeparture(Assert.Single(eventLog.GetEventsAfter(4))));
         for (var i = 0; i < 1000; i++)
             eventLog.Add(new NodeEvent(NodeEventKind.NewLeader, Peer));
-        Assert.Equal(200, eventLog.After(0).Count);
-        Assert.Equal(news, eventLog.After(0).Take(4).Select(static item => item.Kind));
+        Assert.Equal(200, eventLog.GetEventsAfter(0).Count);
+        Assert.Equal(news, eventLog.GetEventsAfter(0).Take(4).Select(static item => item.Kind));
     }
 
     [Fact]
@@ -152,11 +152,11 @@ public sealed class DetailsTests
             await ledger.When.Online();
             var overview = await shop.WatchAsync();
 
-            Assert.Contains(log.Lines, line => line.Text.StartsWith($"Group ledger ({ledger.Id:S}): {overview.NameOf(ledger.Leader.GetValueOrDefault())} (", StringComparison.Ordinal));
+            Assert.Contains(log.Lines, line => line.Text.StartsWith($"Group ledger ({ledger.Id:S}): {overview.GetNodeName(ledger.Leader.GetValueOrDefault())} (", StringComparison.Ordinal));
             Assert.Contains(log.Lines, line => line.Text.StartsWith($"Opened map salaries ({salaries.StoreId:S})", StringComparison.Ordinal));
             Assert.Equal(["Map", "ledger"], overview.Groups.Select(static group => group.Name).Order(StringComparer.Ordinal));
             Assert.Contains(overview.Events, static item => item.Text == "north became the leader of Map");
-            Assert.DoesNotContain("salaries", new DashboardFeed([]).Next(overview) + string.Concat(overview.Events.Select(static item => item.Data)), StringComparison.Ordinal);
+            Assert.DoesNotContain("salaries", new DashboardFeed([]).CreateNextMessage(overview) + string.Concat(overview.Events.Select(static item => item.Data)), StringComparison.Ordinal);
             Assert.Equal("south", (await one.Monitor.AskAsync(two.Local.Id)).Name);
         });
     }
@@ -173,15 +173,15 @@ public sealed class DetailsTests
     public void A_rate_is_measured_by_the_reporting_nodes_clock()
     {
         var samples = new NodeSamples();
-        Assert.Null(samples.RateOf(Committed));
+        Assert.Null(samples.GetRate(Committed));
         samples.Add(At(seconds: 10, committed: 100), 5 * Second);
-        Assert.Null(samples.RateOf(Committed));
+        Assert.Null(samples.GetRate(Committed));
         samples.Add(At(seconds: 12, committed: 150), 6 * Second);
-        Assert.Equal(25, samples.RateOf(Committed));
+        Assert.Equal(25, samples.GetRate(Committed));
         samples.Add(At(seconds: 13, committed: 90), 7 * Second); // a rollback or a counter reset
-        Assert.Null(samples.RateOf(Committed));
+        Assert.Null(samples.GetRate(Committed));
 
-        static double? Committed(Sample sample) => sample.Status.Groups[0].Committed.Value;
+        static double? Committed(StatusSample sample) => sample.Status.Groups[0].Committed.Value;
     }
 
     [Fact]
@@ -189,13 +189,13 @@ public sealed class DetailsTests
     {
         var (leader, member) = (new NodeSamples(), new NodeSamples());
         member.Add(At(1, committed: 100), 10 * Second);
-        Assert.Null(GroupViewBuilder.LagOf(member, leader, "g"));
+        Assert.Null(GroupViewBuilder.GetLag(member, leader, "g"));
         leader.Add(At(1, committed: 105), 9 * Second);
         leader.Add(At(2, committed: 900), 11 * Second); // ignored, because it is newer than the member's sample
-        Assert.Equal(5ul, GroupViewBuilder.LagOf(member, leader, "g"));
+        Assert.Equal(5ul, GroupViewBuilder.GetLag(member, leader, "g"));
         member.Add(At(2, committed: 950), 12 * Second);
-        Assert.Equal(0ul, GroupViewBuilder.LagOf(member, leader, "g"));
-        Assert.Null(GroupViewBuilder.LagOf(member, leader, "another"));
+        Assert.Equal(0ul, GroupViewBuilder.GetLag(member, leader, "g"));
+        Assert.Null(GroupViewBuilder.GetLag(member, leader, "another"));
     }
 
     [Fact]

@@ -24,30 +24,30 @@ public sealed class DrillTests
 
     private static readonly GroupView Stock = new("stock", "stock")
     {
-        GivenName = "stock",
+        OriginalName = "stock",
         Type = "Map<String, Int32>",
         Store = "stock",
         Members = [Member(1), Member(2), Member(3)],
         Leader = Web[1],
         Voters = [Web[1], Web[2], Web[3]],
-        Size = 3,
-        Present = 3,
+        TargetVoterCount = 3,
+        PresentVoterCount = 3,
         Quorum = 2,
-        Committed = 7,
+        CommitIndex = 7,
         IsStored = true,
     };
 
-    private static readonly GroupView WithoutThird = Stock with { Members = [Member(1), Member(2)], Present = 2 };
+    private static readonly GroupView WithoutThird = Stock with { Members = [Member(1), Member(2)], PresentVoterCount = 2 };
 
     /// <summary>A second group with the same name, on web-3 alone.</summary>
-    private static readonly GroupView Second = Stock with { Id = "second", Members = [Member(3)], Leader = null, Voters = [], Present = 0, Quorum = 0, Committed = 0, AwaitsBootstrap = (1, 3) };
+    private static readonly GroupView Second = Stock with { Id = "second", Members = [Member(3)], Leader = null, Voters = [], PresentVoterCount = 0, Quorum = 0, CommitIndex = 0, BootstrapProgress = (1, 3) };
 
     private static readonly NetworkOverview Shop = new("shop", Now)
     {
         WatcherName = "laptop",
         Nodes = [Node(1), Node(2), Node(3)],
         Groups = [Stock],
-        NameOf = static id => id == Watcher ? "laptop" : id == Unknown ? id.ToString("S", null) : $"web-{Array.IndexOf(Web, id)}",
+        GetNodeName = static id => id == Watcher ? "laptop" : id == Unknown ? id.ToString("S", null) : $"web-{Array.IndexOf(Web, id)}",
     };
 
     [Fact]
@@ -55,7 +55,7 @@ public sealed class DrillTests
     {
         var overview = Silent(OutageReason.PortClosed, 3);
         var nodes = overview.Nodes.Concat(Enum.GetValues<NodeState>().Select(static state => Node(1) with { State = state, CpuPercent = 5 }));
-        var root = JsonElement.Parse(OverviewJson.Of(overview with { Health = HealthAnalyzer.Analyze(overview), Nodes = [.. nodes] }));
+        var root = JsonElement.Parse(OverviewJson.Format(overview with { Health = HealthAnalyzer.Analyze(overview), Nodes = [.. nodes] }));
         AssertAliases(root, ("summary", "sentence"));
         AssertAliases(root.GetProperty("problems")[0], ("summary", "what"), ("cause", "why"), ("impact", "means"), ("fix", "cure"));
         AssertAliases(root.GetProperty("nodes")[2], ("unresponsiveSince", "silentSince"), ("reason", "why"));
@@ -75,11 +75,11 @@ public sealed class DrillTests
 
     [Fact]
     public void A_paused_process() => Expect(
-        Silent(OutageReason.NoAnswer, 3), Level.Degraded, "web-3 does not answer.", "the process is paused or hung", Weak, "Check the process of web-3. Resume a process that is paused (SIGSTOP");
+        Silent(OutageReason.NoResponse, 3), Level.Degraded, "web-3 does not answer.", "the process is paused or hung", Weak, "Check the process of web-3. Resume a process that is paused (SIGSTOP");
 
     [Fact]
     public void A_partition() => Expect(
-        Shop with { Groups = [Stock with { Present = 2 }], Paths = [new(Web[1], Web[2], PeerProbeState.Direct), new(Web[1], Web[3], PeerProbeState.Unresponsive), new(Web[2], Web[3], PeerProbeState.Unresponsive)] },
+        Shop with { Groups = [Stock with { PresentVoterCount = 2 }], Paths = [new(Web[1], Web[2], PeerProbeState.Direct), new(Web[1], Web[3], PeerProbeState.Unresponsive), new(Web[2], Web[3], PeerProbeState.Unresponsive)] },
         Level.Degraded, "web-3 cannot reach web-1 and web-2.", "The nodes are running", "only on the side that has a quorum", "Allow UDP between web-3 and the other nodes");
 
     [Fact]
@@ -111,7 +111,7 @@ public sealed class DrillTests
     {
         FaultView[] faults = [Fault(witness, Enum.Parse<ContactFaultKind>(kind), "10.0.0.3:7001", Web[3])];
         var afterLeaving = Shop with { Nodes = [Node(1), Node(2)], Groups = [WithoutThird] };
-        foreach (var overview in new[] { afterLeaving, Silent(OutageReason.NoAnswer, 3) })
+        foreach (var overview in new[] { afterLeaving, Silent(OutageReason.NoResponse, 3) })
             Expect(overview with { Faults = faults }, Level.Degraded, sentence, "10.0.0.3:7001 fail the key check", Weak, "Set Mosaik:Key (NetworkOptions.Key) on web-3 to the key of the other nodes");
     }
 
@@ -120,7 +120,7 @@ public sealed class DrillTests
         Shop with
         {
             Nodes = [Node(3)],
-            Groups = [Stock with { Members = [Member(3)], Leader = null, Present = 1 }],
+            Groups = [Stock with { Members = [Member(3)], Leader = null, PresentVoterCount = 1 }],
             Faults = [Fault(3, ContactFaultKind.DifferentKey, "10.0.0.1:7001", Unknown)],
         },
         Level.Unhealthy, "web-3 does not have the same network key as 10.0.0.1:7001.", "fail the key check", "stock has no quorum", "Set the same Mosaik:Key");
@@ -141,7 +141,7 @@ public sealed class DrillTests
             Level.Degraded, "web-3 has a different Replicas setting.", "Replicas=3 on web-1 and web-2; Replicas=5 on web-3", "keeps its data and 3 voters",
             "let it finish. Otherwise set Mosaik:Replicas=3 on web-3");
         Expect(
-            Shop with { Groups = [WithoutThird, Second with { Size = 5, AwaitsBootstrap = (1, 5) }] },
+            Shop with { Groups = [WithoutThird, Second with { TargetVoterCount = 5, BootstrapProgress = (1, 5) }] },
             Level.Degraded, "web-3 has opened stock with a different Replicas setting.", "web-3 has Replicas=5; web-1 and web-2 have Replicas=3.", Weak, "Set Mosaik:Replicas=3 on web-3");
     }
 
@@ -151,7 +151,7 @@ public sealed class DrillTests
         const string what = "web-3 has opened stock with a different Replicas setting.", why = "web-3 has no Replicas setting", fix = "Set Mosaik:Replicas=3 on web-3";
         Expect(Suspended(Stock.Type, 0), Level.Degraded, what, why, "Calls to stock fail on web-3.", fix);
         Expect(
-            Shop with { Groups = [WithoutThird, Second with { Size = 0, AwaitsBootstrap = null, Leader = Web[3], Committed = 900 }] },
+            Shop with { Groups = [WithoutThird, Second with { TargetVoterCount = 0, BootstrapProgress = null, Leader = Web[3], CommitIndex = 900 }] },
             Level.Unhealthy, what, why, "web-3 serves a separate copy of stock", fix);
     }
 
@@ -169,7 +169,7 @@ public sealed class DrillTests
 
     [Fact]
     public void A_node_with_two_definitions_of_a_name_has_them_on_purpose() =>
-        Assert.Equal(Healthy, HealthAnalyzer.Analyze(Shop with { Groups = [Stock, Second with { Type = "Set<String>", Size = 0, AwaitsBootstrap = null, Leader = Web[3] }] }).Headline);
+        Assert.Equal(Healthy, HealthAnalyzer.Analyze(Shop with { Groups = [Stock, Second with { Type = "Set<String>", TargetVoterCount = 0, BootstrapProgress = null, Leader = Web[3] }] }).Headline);
 
     [Fact]
     public void A_peer_name_that_does_not_resolve()
@@ -183,7 +183,7 @@ public sealed class DrillTests
             Shop with { Nodes = [Node(1)], Groups = [Second with { Members = [Member(1)] }], Faults = faults[..1] },
             Level.Unhealthy, "web-1 cannot resolve its configured peers.", why, "stock cannot be bootstrapped.", fix);
         Expect(Shop with { Faults = faults[..1] }, Level.Degraded, "web-1 cannot resolve its configured peers.", why, "after a restart", fix);
-        Assert.Equal(Healthy, HealthAnalyzer.Analyze(Shop with { Nodes = [Node(1) with { Configuration = new() { Seeds = 2 } }, Node(2), Node(3)], Faults = faults[..1] }).Headline);
+        Assert.Equal(Healthy, HealthAnalyzer.Analyze(Shop with { Nodes = [Node(1) with { Configuration = new() { SeedCount = 2 } }, Node(2), Node(3)], Faults = faults[..1] }).Headline);
     }
 
     [Fact]
@@ -202,7 +202,7 @@ public sealed class DrillTests
     [Fact]
     public void An_unrestored_backup_explains_the_missing_leader()
     {
-        var overview = Shop with { Groups = [Second with { AwaitsBootstrap = null, LeaderlessSince = Now.AddMinutes(-5), MissingVoters = "it has a backup" }] };
+        var overview = Shop with { Groups = [Second with { BootstrapProgress = null, LeaderlessSince = Now.AddMinutes(-5), MissingVotersText = "it has a backup" }] };
         Assert.Equal("no-leader", Assert.Single(HealthAnalyzer.Analyze(overview).Problems).Code);
         var refusing = Node(3) with { Findings = [new Finding("restore-required", FindingLevel.Unhealthy, "Summary.", "Cause.", "Impact.", "Fix.")] };
         Assert.Equal("restore-required", Assert.Single(HealthAnalyzer.Analyze(overview with { Nodes = [Node(1), Node(2), refusing] }).Problems).Code);
@@ -211,7 +211,7 @@ public sealed class DrillTests
     [Fact]
     public void A_group_that_a_roll_out_has_not_bootstrapped_yet_is_degraded()
     {
-        var verdict = HealthAnalyzer.Analyze(Shop with { Groups = [Stock, Second with { Name = "orders", GivenName = "orders", Store = "orders", LeaderlessSince = Now.AddMinutes(-5) }] });
+        var verdict = HealthAnalyzer.Analyze(Shop with { Groups = [Stock, Second with { Name = "orders", OriginalName = "orders", Store = "orders", LeaderlessSince = Now.AddMinutes(-5) }] });
         Assert.Equal((Level.Degraded, "orders has not been bootstrapped yet."), (verdict.Level, Assert.Single(verdict.Problems).Summary));
         Assert.Equal("Let the roll-out continue, or start 2 more replicas.", verdict.Problems[0].Fix);
     }
@@ -244,13 +244,13 @@ public sealed class DrillTests
         Assert.Contains(fix, problem.Fix, StringComparison.Ordinal);
     }
 
-    private static NodeView Node(int n) => new(Web[n], $"web-{n}", NodeState.Up) { Uptime = TimeSpan.FromHours(1), Address = $"10.0.0.{n}:7001", Configuration = new() { Seeds = 1 } };
+    private static NodeView Node(int n) => new(Web[n], $"web-{n}", NodeState.Up) { Uptime = TimeSpan.FromHours(1), Address = $"10.0.0.{n}:7001", Configuration = new() { SeedCount = 1 } };
 
     private static MemberView Member(int n) =>
         new(Web[n], "follower") { Status = new GroupFigures { Id = "stock", Role = GroupRole.Voter, Committed = new LogIndex(7) }, ConfiguredVoters = 3 };
 
     private static FaultView Fault(int witness, ContactFaultKind kind, string target, PeerId? peer = null, int seconds = 10) =>
-        new(Web[witness], new ContactFault(kind, target) { Peer = peer, LastAt = TimeSpan.FromSeconds(seconds) }, Now.AddSeconds(-seconds));
+        new(Web[witness], new ContactFault(kind, target) { Peer = peer, LastSeenAt = TimeSpan.FromSeconds(seconds) }, Now.AddSeconds(-seconds));
 
     private static NetworkOverview Suspended(string type, int voters) => Shop with
     {
@@ -261,6 +261,6 @@ public sealed class DrillTests
     private static NetworkOverview Silent(OutageReason why, params int[] nodes) => Shop with
     {
         Nodes = [.. Enumerable.Range(1, 3).Select(n => nodes.Contains(n) ? Node(n) with { State = NodeState.Unresponsive, Outage = (Now, why) } : Node(n))],
-        Groups = [Stock with { Members = [.. Enumerable.Range(1, 3).Select(n => nodes.Contains(n) ? new MemberView(Web[n], "?") : Member(n))], Present = 3 - nodes.Length }],
+        Groups = [Stock with { Members = [.. Enumerable.Range(1, 3).Select(n => nodes.Contains(n) ? new MemberView(Web[n], "?") : Member(n))], PresentVoterCount = 3 - nodes.Length }],
     };
 }

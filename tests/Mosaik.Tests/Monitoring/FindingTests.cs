@@ -58,7 +58,7 @@ public sealed class FindingTests : IDisposable
         var sources = new FindingSources();
         using var notices = sources.Register(static () => Enumerable.Range(0, 100).Select(static n => new Finding("many", FindingLevel.Notice, $"{n}", "", "", "")));
         using var broken = sources.Register(static () => throw new FormatException());
-        Assert.Equal((FindingSources.MaxFindings, "check-failed"), (sources.Read().Count, sources.Read()[0].Code));
+        Assert.Equal((FindingSources.MaxFindings, "check-failed"), (sources.GetFindings().Count, sources.GetFindings()[0].Code));
     }
 
     [Fact]
@@ -116,9 +116,9 @@ public sealed class FindingTests : IDisposable
         diskLatency = 25;
         var write = maps[0].SetAsync(2, 2).AsTask();
         await _shop.DelayAsync(8);
-        Assert.Empty(leader.Read());
+        Assert.Empty(leader.GetFindings());
         await _shop.DelayAsync(4);
-        Assert.Equal("carts cannot commit writes.", Assert.Single(leader.Read()).Summary);
+        Assert.Equal("carts cannot commit writes.", Assert.Single(leader.GetFindings()).Summary);
         Assert.Equal("disk-stalled", Assert.Single((await _shop.WatchAsync()).Health.Problems).Code);
         diskLatency = 0.001;
         await write;
@@ -144,7 +144,7 @@ public sealed class FindingTests : IDisposable
         Assert.Equal("The last 5 attempts have failed, most recently with System.IO.IOException.", Evaluate(failing).Single().Cause);
         Assert.Equal("The last 5 attempts have failed.", Evaluate(failing with { LastError = "ann@shop got an Exception" }).Single().Cause);
 
-        static IEnumerable<Finding> Evaluate(ConsumerGroupStatistics group) => JobOutcomes.Evaluate("events", group, new NetworkOptions().HungJobTime);
+        static IEnumerable<Finding> Evaluate(ConsumerGroupStatistics group) => ConsumerGroupHealth.Evaluate("events", group, new NetworkOptions().HungJobThreshold);
         static ConsumerGroupStatistics Run(ConsumerGroupStatistics group, int minutes) => group with { Running = 1, OldestRunningAge = TimeSpan.FromMinutes(minutes) };
     }
 

@@ -23,8 +23,8 @@ public sealed class HealthAnalyzerTests
         Members = [.. "abc".Select(Member)],
         Leader = Ids['a'],
         Voters = [Ids['a'], Ids['b'], Ids['c']],
-        Size = 3,
-        Present = 3,
+        TargetVoterCount = 3,
+        PresentVoterCount = 3,
         Quorum = 2,
     };
 
@@ -33,7 +33,7 @@ public sealed class HealthAnalyzerTests
         WatcherName = "laptop",
         Nodes = [.. "abcdef".Select(static name => new NodeView(Ids[name], $"{name}", NodeState.Up) { Uptime = TimeSpan.FromHours(1), Tags = [name < 'd' ? ("ams", "ams") : ("fra", "fra")] })],
         Groups = [Carts],
-        NameOf = static id => $"{Ids.Single(one => one.Value == id).Key}",
+        GetNodeName = static id => $"{Ids.Single(one => one.Value == id).Key}",
     };
 
     [Theory]
@@ -49,7 +49,7 @@ public sealed class HealthAnalyzerTests
     [InlineData("abcdef", 0, false, 1, "No node answers.", "is unknown", "Check the network connection of this host")]
     public void Silent_nodes_are_one_problem(string silent, int present, bool isStored, int level, string sentence, string impact, string fix)
     {
-        var verdict = HealthAnalyzer.Analyze(WithSilent(silent) with { Groups = [Without(silent) with { Present = present, IsStored = isStored }] });
+        var verdict = HealthAnalyzer.Analyze(WithSilent(silent) with { Groups = [Without(silent) with { PresentVoterCount = present, IsStored = isStored }] });
         Assert.Equal(((Level)level, sentence, level > 0 ? 1 : 0), (verdict.Level, verdict.Headline, verdict.Problems.Count));
         Assert.All(verdict.Problems, problem => Assert.Contains(impact, problem.Impact, StringComparison.Ordinal));
         Assert.All(verdict.Problems, problem => Assert.Contains(fix, problem.Fix, StringComparison.Ordinal));
@@ -124,7 +124,7 @@ public sealed class HealthAnalyzerTests
     {
         var group = Carts with
         {
-            Present = present,
+            PresentVoterCount = present,
             VotersWithoutState = withoutState,
             LeaderlessSince = Now - (leaderlessFor * TimeSpan.FromSeconds(1)),
             Members = [Member('a'), Member('b'), Member('c') with { Lag = 1000, StuckSince = Now - (stuckFor * TimeSpan.FromSeconds(1)) }],
@@ -138,9 +138,9 @@ public sealed class HealthAnalyzerTests
     public void A_dead_consumer_is_not_also_a_slow_one_and_of_two_causes_the_worse_comes_first()
     {
         Assert.Single(HealthAnalyzer.Analyze(WithSilent("D") with { Streams = [Prices(1, 0)] }).Problems);
-        var both = HealthAnalyzer.Analyze(WithSilent("BC") with { Groups = [Without("BC") with { Present = 1 }], Streams = [Prices(1, 0)] });
+        var both = HealthAnalyzer.Analyze(WithSilent("BC") with { Groups = [Without("BC") with { PresentVoterCount = 1 }], Streams = [Prices(1, 0)] });
         Assert.Equal(["carts has lost its quorum: 2 of 3 voters are unavailable.", "d is too slow for prices and misses messages."], both.Problems.Select(static p => p.Summary));
-        Assert.Equal((Level.Unhealthy, Level.Degraded, Level.Healthy), (both.LevelOf(Ids['b']), both.LevelOf(Ids['d']), both.LevelOf(Ids['a'])));
+        Assert.Equal((Level.Unhealthy, Level.Degraded, Level.Healthy), (both.GetLevel(Ids['b']), both.GetLevel(Ids['d']), both.GetLevel(Ids['a'])));
         var dry = HealthAnalyzer.Analyze(WithSilent("E") with { Streams = [Prices(600, 0)] });
         Assert.Equal((Level.Unhealthy, "e does not answer.", "prices has no other producer."), (dry.Level, dry.Headline, dry.Problems[0].Impact));
     }
@@ -172,7 +172,7 @@ public sealed class HealthAnalyzerTests
             .. Healthy.Nodes.Select(node => !silent.Contains(node.Name, StringComparison.OrdinalIgnoreCase) ? node : node with
             {
                 State = NodeState.Unresponsive,
-                Outage = (Now, silent.Contains(node.Name, StringComparison.Ordinal) ? OutageReason.NoAnswer : OutageReason.PortClosed),
+                Outage = (Now, silent.Contains(node.Name, StringComparison.Ordinal) ? OutageReason.NoResponse : OutageReason.PortClosed),
             }),
         ],
     };

@@ -152,8 +152,8 @@ public sealed class ObserverTests : IDisposable
             Peers = [.. hosts.Select(static host => $"dns:10.1.0.{host}:7001")],
             Discovery = new() { IsObserver = true },
         });
-        var watcher = observer.Monitor.Watch(new WatchSettings());
-        Assert.True((await watcher.SettleAsync(TimeSpan.FromSeconds(10), default)).IsSettled);
+        var watcher = observer.Monitor.CreateWatcher(new WatchSettings());
+        Assert.True((await watcher.WaitUntilSettledAsync(TimeSpan.FromSeconds(10), default)).IsSettled);
         return watcher;
     }
 

@@ -46,11 +46,11 @@ public sealed class PageFeedTests
                     shop.World.Crash(shop["sensor-lon-1"]);
                 sensors.ForEach(sensor => sensor.TrySend(i));
                 await carts.SetAsync("apple", i);
-                var overview = await shop.Watcher.NextAsync(default);
-                messages.Add(feed.Next(overview));
+                var overview = await shop.Watcher.WaitForNextAsync(default);
+                messages.Add(feed.CreateNextMessage(overview));
                 Merge(document, Parse(messages[^1]));
                 if (i > 0 && messages[^1] != "{}")
-                    Assert.Equal(Canonical(Parse(new DashboardFeed([]).Next(overview))), Canonical(document));
+                    Assert.Equal(Canonical(Parse(new DashboardFeed([]).CreateNextMessage(overview))), Canonical(document));
             }
 
             Assert.Equal("sensor-lon-1 does not answer.", (string?)document["sentence"]);

@@ -24,13 +24,13 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(3);
         var overview = await shop.WatchAsync();
         var carts = Assert.Single(overview.Groups);
-        Assert.Equal(("carts", 3, 3, 2), (carts.Name, carts.Present, carts.Voters.Count, carts.Quorum));
-        Assert.InRange(carts.WriteTime.GetValueOrDefault().TotalMilliseconds, 1, 20);
+        Assert.Equal(("carts", 3, 3, 2), (carts.Name, carts.PresentVoterCount, carts.Voters.Count, carts.Quorum));
+        Assert.InRange(carts.WriteLatency.GetValueOrDefault().TotalMilliseconds, 1, 20);
         Assert.Equal(["ams", "ams", "fra"], overview.Nodes.SelectMany(static node => node.Tags).Select(static tag => tag.Name).Order(StringComparer.Ordinal));
         Assert.Equal(NodeState.UpWithoutStatus, overview.Nodes.Single(node => node.Id == shop["shy"].Local.Id).State);
         Assert.Equal(6, overview.Paths.Count(path => path.To != shop["shy"].Local.Id && path.Rtt > TimeSpan.Zero));
         for (var i = 0; i < 60; i++)
-            Assert.Equal(Healthy, (await shop.Watcher.NextAsync(default)).Health.Headline);
+            Assert.Equal(Healthy, (await shop.Watcher.WaitForNextAsync(default)).Health.Headline);
     });
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class PreparedNetworkTests
     {
         await shop.StartAsync("first");
         await shop.StartOrdersAsync();
-        var leader = (await shop.WatchAsync()).NameOf(shop.Overview.Groups[0].Leader.GetValueOrDefault());
+        var leader = (await shop.WatchAsync()).GetNodeName(shop.Overview.Groups[0].Leader.GetValueOrDefault());
         await shop.DelayAsync(20);
         await shop[leader].DisposeAsync();
         await shop.WaitForHeadlineAsync("carts has 2 of 3 voters.");
@@ -110,7 +110,7 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(1);
         Assert.True(await shop["laptop"].Discovery.InsertAsync(entry));
         for (var i = 0; i < 20; i++)
-            Assert.Equal(Healthy, (await shop.Watcher.NextAsync(default)).Health.Headline);
+            Assert.Equal(Healthy, (await shop.Watcher.WaitForNextAsync(default)).Health.Headline);
         Assert.NotNull(shop["laptop"].Discovery.Catalog.Get(entry.Id));
         Assert.Equal(["web-1"], shop.Overview.Nodes.Select(static node => node.Name));
         Assert.Empty(shop.Overview.Events);
@@ -167,9 +167,9 @@ public sealed class PreparedNetworkTests
         await shop.WaitForHeadlineAsync(sentence);
         await shop.DelayAsync(3);
         for (var i = 0; i < 20; i++)
-            Assert.Equal(sentence, (await shop.Watcher.NextAsync(default)).Health.Headline);
+            Assert.Equal(sentence, (await shop.Watcher.WaitForNextAsync(default)).Health.Headline);
         Assert.Contains("LagPolicy.SlowProducer", shop.Overview.Health.Problems[0].Fix, StringComparison.Ordinal);
-        Assert.Equal(["audit-1"], shop.Overview.Streams[0].Consumers.Where(static c => c.Missed > 0).Select(c => shop.Overview.NameOf(c.Node)));
+        Assert.Equal(["audit-1"], shop.Overview.Streams[0].Consumers.Where(static c => c.MissedCount > 0).Select(c => shop.Overview.GetNodeName(c.Node)));
         Assert.Single(shop.Overview.Events, static item => item.Text == "audit-1 missed messages of prices");
 
         pause = 0;

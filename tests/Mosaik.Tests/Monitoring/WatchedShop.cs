@@ -65,8 +65,8 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
     /// <returns>The first settled overview.</returns>
     public async Task<NetworkOverview> WatchAsync(WatchSettings? settings = null, string name = "laptop", bool isObserver = true)
     {
-        _watcher = (await StartAsync(name, configure: options => options with { Discovery = new() { IsObserver = isObserver } })).Monitor.Watch(settings ?? new WatchSettings());
-        return await _watcher.SettleAsync(TimeSpan.FromSeconds(30), default);
+        _watcher = (await StartAsync(name, configure: options => options with { Discovery = new() { IsObserver = isObserver } })).Monitor.CreateWatcher(settings ?? new WatchSettings());
+        return await _watcher.WaitUntilSettledAsync(TimeSpan.FromSeconds(30), default);
     }
 
     /// <summary>Waits until the health headline equals <paramref name="sentence"/>.</summary>

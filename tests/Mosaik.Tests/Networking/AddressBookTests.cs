@@ -13,7 +13,7 @@ public sealed class AddressBookTests
     private readonly AddressBook _book;
 
     public AddressBookTests() =>
-        _book = new AddressBook { Catalog = peer => _catalog.GetValueOrDefault(peer, []) };
+        _book = new AddressBook { CatalogLookup = peer => _catalog.GetValueOrDefault(peer, []) };
 
     [Fact]
     public void An_unknown_peer_has_no_addresses() => Assert.Empty(_book.Resolve(Alice, default));
@@ -187,7 +187,7 @@ public sealed class AddressBookTests
         for (var i = 0; i < 100; i++)
             _book.Add(Peer(i), AddressSource.Gossip, [Ip(1)], At(1));
         _book.Add(Alice, AddressSource.Explicit, [Ip(1)], At(300)); // sweeps, and finds nothing
-        for (var i = 0; i < AddressBook.SweepEvery - 1; i++)
+        for (var i = 0; i < AddressBook.MaxChangesBetweenSweeps - 1; i++)
             _book.Add(Alice, AddressSource.Explicit, [Ip(1)], At(301));
         Assert.Equal(101, _book.Count);
         _book.Add(Alice, AddressSource.Explicit, [Ip(1)], At(301));

@@ -20,7 +20,7 @@ public sealed class AddressFinderTests
             async () =>
             {
                 using var stop = new CancellationTokenSource();
-                var running = finder.RunAsync(all => found.Add(NatObservation.Of(all, [], null)?.Address), stop.Token);
+                var running = finder.RunAsync(all => found.Add(NatObservation.FromReports(all, [], null)?.Address), stop.Token);
                 await ExpectAsync([atHome]);
                 answers = [elsewhere];
                 finder.OnNetworkChanged();
@@ -54,7 +54,7 @@ public sealed class AddressFinderTests
     [InlineData("203.0.113.1:5, 192.168.1.1:5 by 203.0.113.1", "203.0.113.1:5 EndpointIndependent")] // by a hairpin
     public void Observed_addresses_reveal_the_NAT_behavior(string answers, string? expected)
     {
-        var view = NatObservation.Of(
+        var view = NatObservation.FromReports(
             [.. answers.Split(", ").Select(static a => a.Split(" by ")).Select(static a => (IPEndPoint.Parse(a[0]), a.Length > 1 ? IPAddress.Parse(a[1]) : null))],
             [IPEndPoint.Parse("192.168.1.2:5")],
             IPEndPoint.Parse("203.0.113.1:9"));

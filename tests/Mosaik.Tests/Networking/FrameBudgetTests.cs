@@ -28,7 +28,7 @@ public sealed class FrameBudgetTests : IDisposable
         first.Dispose();
         (await large).Dispose();
         (await small).Dispose();
-        Assert.Equal(100, budget.Available);
+        Assert.Equal(100, budget.AvailableBytes);
     });
 
     [Fact]
@@ -42,7 +42,7 @@ public sealed class FrameBudgetTests : IDisposable
         first.Dispose();
         (await second).Dispose();
         other.Dispose();
-        Assert.Equal(100, budget.Available);
+        Assert.Equal(100, budget.AvailableBytes);
     });
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class FrameBudgetTests : IDisposable
         await Assert.ThrowsAsync<OperationCanceledException>(() => large);
         (await small).Dispose();
         first.Dispose();
-        Assert.Equal(100, budget.Available);
+        Assert.Equal(100, budget.AvailableBytes);
     });
 
     [Fact]
@@ -65,7 +65,7 @@ public sealed class FrameBudgetTests : IDisposable
     {
         const int Claim = 3 * 1024 * 1024;
         var (client, server) = await _world.OpenAsync(WireProtocol.Sync);
-        var budget = _world.ServerContext.BudgetOf(WireProtocol.Sync)!;
+        var budget = _world.ServerContext.GetFrameBudget(WireProtocol.Sync)!;
         var blocker = await budget.AcquireAsync(Peers[4], budget.Capacity, default);
         var sending = client.SendRawAsync(new byte[Claim]).AsTask();
         var receiving = server.ReceiveAsync().AsTask();
@@ -75,10 +75,10 @@ public sealed class FrameBudgetTests : IDisposable
         blocker.Dispose();
         Assert.Equal(Claim, (await receiving).Length);
         await sending;
-        Assert.Equal(budget.Capacity - Claim, budget.Available);
+        Assert.Equal(budget.Capacity - Claim, budget.AvailableBytes);
         await client.SendRawAsync(new byte[1]);
         await server.ReceiveAsync();
-        Assert.Equal(budget.Capacity, budget.Available); // the next receive releases the permit
+        Assert.Equal(budget.Capacity, budget.AvailableBytes); // the next receive releases the permit
     });
 
     [Fact]
@@ -95,8 +95,8 @@ public sealed class FrameBudgetTests : IDisposable
         var closed = await client.Connection.WaitClosedAsync();
         Assert.Equal((TransportCloseKind.Application, CloseCode.Cancelled), (closed.Kind, closed.Code));
         await server.DisposeAsync();
-        var budget = _world.ServerContext.BudgetOf(WireProtocol.Streams)!;
-        Assert.Equal(budget.Capacity, budget.Available);
+        var budget = _world.ServerContext.GetFrameBudget(WireProtocol.Streams)!;
+        Assert.Equal(budget.Capacity, budget.AvailableBytes);
     });
 
     private async Task Delay(double seconds) => await Task.Delay(TimeSpan.FromSeconds(seconds), _world.Scheduler.TimeProvider);

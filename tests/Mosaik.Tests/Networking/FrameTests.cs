@@ -16,17 +16,17 @@ public sealed class FrameTests
     {
         var vector = VectorFile.Load("wire.json")[name];
         using var writer = new FrameWriter();
-        writer.Begin();
+        writer.BeginFrame();
         writer.Write(vector.Bytes("payload"));
-        Assert.True(writer.TryEnd(int.MaxValue, out var length));
+        Assert.True(writer.TryEndFrame(int.MaxValue, out var length));
         Assert.Equal(vector.Bytes("payload").Length, length);
-        Assert.Equal(vector.Expected, writer.Written.ToArray());
+        Assert.Equal(vector.Expected, writer.WrittenMemory.ToArray());
 
         using var buffer = new FrameBuffer();
         Feed(buffer, vector.Expected);
         Assert.Equal(FrameStatus.Complete, buffer.TryRead(int.MaxValue, out var payload));
         Assert.Equal(vector.Bytes("payload"), payload.ToArray());
-        Assert.Equal(0, buffer.Buffered);
+        Assert.Equal(0, buffer.BufferedBytes);
     }
 
     [Fact]
@@ -123,12 +123,12 @@ public sealed class FrameTests
             using var writer = new FrameWriter(pool);
             for (var i = 0; i < 5; i++)
             {
-                writer.Begin();
+                writer.BeginFrame();
                 writer.Write(new byte[random.NextBelow(200_000)]);
-                Assert.True(writer.TryEnd(int.MaxValue, out _));
+                Assert.True(writer.TryEndFrame(int.MaxValue, out _));
             }
 
-            Feed(buffer, writer.Written.Span[..^random.NextBelow(4)]);
+            Feed(buffer, writer.WrittenMemory.Span[..^random.NextBelow(4)]);
             while (buffer.TryRead(int.MaxValue, out _) == FrameStatus.Complete)
             {
             }
@@ -143,14 +143,14 @@ public sealed class FrameTests
     public void A_frame_above_the_limit_of_the_sender_leaves_no_trace()
     {
         using var writer = new FrameWriter();
-        writer.Begin();
+        writer.BeginFrame();
         writer.Write<byte>([1]);
-        Assert.True(writer.TryEnd(10, out _));
-        writer.Begin();
+        Assert.True(writer.TryEndFrame(10, out _));
+        writer.BeginFrame();
         writer.Write(new byte[11]);
-        Assert.False(writer.TryEnd(10, out var length));
+        Assert.False(writer.TryEndFrame(10, out var length));
         Assert.Equal(11, length);
-        Assert.Equal([0, 0, 0, 1, 1], writer.Written.ToArray());
+        Assert.Equal([0, 0, 0, 1, 1], writer.WrittenMemory.ToArray());
     }
 
     [Fact]
@@ -160,12 +160,12 @@ public sealed class FrameTests
             using var writer = new FrameWriter();
             foreach (var payload in payloads)
             {
-                writer.Begin();
+                writer.BeginFrame();
                 writer.Write(payload);
-                Assert.True(writer.TryEnd(300, out _));
+                Assert.True(writer.TryEndFrame(300, out _));
             }
 
-            var bytes = writer.Written.Span;
+            var bytes = writer.WrittenMemory.Span;
             using var buffer = new FrameBuffer();
             var found = new List<byte[]>();
             for (var at = 0; at < bytes.Length; at += cut)
@@ -186,13 +186,13 @@ public sealed class FrameTests
         using var writer = new FrameWriter();
         foreach (var size in new[] { 0, 1, 5, 64, 300, 900 })
         {
-            writer.Begin();
+            writer.BeginFrame();
             for (var i = 0; i < size; i++)
                 writer.Write<byte>([(byte)random.NextBelow(256)]);
-            Assert.True(writer.TryEnd(Limit, out _));
+            Assert.True(writer.TryEndFrame(Limit, out _));
         }
 
-        var image = writer.Written.ToArray();
+        var image = writer.WrittenMemory.ToArray();
         var outcomes = new int[3];
         var n = 0;
         foreach (var stream in Mutator.Mutate(image, 120_000, 3))

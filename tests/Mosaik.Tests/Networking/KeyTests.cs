@@ -131,16 +131,16 @@ public sealed class KeyTests : IDisposable
     {
         var key = new NetworkKey(Key, null);
         var (a, b, c) = (SecretKey.FromText("a").PeerId, SecretKey.FromText("b").PeerId, SecretKey.FromText("c").PeerId);
-        var (exported, another) = (new byte[NetworkKey.ExportedLength], Enumerable.Repeat((byte)1, NetworkKey.ExportedLength).ToArray());
+        var (exported, another) = (new byte[NetworkKey.KeyingMaterialLength], Enumerable.Repeat((byte)1, NetworkKey.KeyingMaterialLength).ToArray());
         var binding = NetworkKey.CreateBinding(exported, a, b);
         var offer = key.CreateOffer(binding);
-        var answer = key.CreateAnswer(binding, offer);
+        var answer = key.CreateResponse(binding, offer);
 
         Assert.NotNull(answer);
-        Assert.True(key.VerifyAnswer(binding, answer));
+        Assert.True(key.VerifyResponse(binding, answer));
         Assert.All(
             [NetworkKey.CreateBinding(another, a, b), NetworkKey.CreateBinding(exported, c, b), NetworkKey.CreateBinding(exported, a, c), NetworkKey.CreateBinding(exported, b, a)],
-            wrong => Assert.False(key.CreateAnswer(wrong, offer) is not null || key.VerifyAnswer(wrong, answer)));
+            wrong => Assert.False(key.CreateResponse(wrong, offer) is not null || key.VerifyResponse(wrong, answer)));
     }
 
     [Fact]
@@ -149,14 +149,14 @@ public sealed class KeyTests : IDisposable
         var (a, b) = (await StartAsync(Key), await StartAsync(Key));
         await using var idler = CreateRawTransport();
         var idle = new List<ITransportConnection>();
-        while (idle.Count < KeyedTransport.MaxUnauthenticated + 64)
+        while (idle.Count < KeyedTransport.MaxUnauthenticatedConnections + 64)
         {
             idle.AddRange(await Task.WhenAll(Enumerable.Range(0, 32).Select(
                 _ => idler.ConnectAsync(a.Local.Id, a.Local.Address.Addresses, WireProtocol.Ping.Alpn).AsTask())));
         }
 
         await _world.DelayAsync(TimeSpan.FromSeconds(1));
-        Assert.Equal(KeyedTransport.MaxUnauthenticated, idle.Count(static c => c.CloseInfo is null));
+        Assert.Equal(KeyedTransport.MaxUnauthenticatedConnections, idle.Count(static c => c.CloseInfo is null));
         await b.SyncWithAsync(a.Local.Address);
         await _world.DelayAsync(TimeSpan.FromSeconds(11));
         Assert.DoesNotContain(idle, static c => c.CloseInfo is null);

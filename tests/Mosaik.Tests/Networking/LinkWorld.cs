@@ -87,7 +87,7 @@ internal sealed class LinkWorld : IDisposable
             stall is { } s ? TimeSpan.FromSeconds(s) : null,
             caller)
         {
-            Code = code,
+            TimeoutCloseCode = code,
         };
 
     public void Run(Func<Task> body, double seconds = 60) => Scheduler.Run(body, TimeSpan.FromSeconds(seconds));

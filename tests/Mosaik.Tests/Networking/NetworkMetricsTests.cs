@@ -89,8 +89,8 @@ public sealed class NetworkMetricsTests : IDisposable
     [Fact]
     public void The_meter_and_the_activity_source_have_their_name()
     {
-        Assert.Equal("Mosaik", MosaikDiagnostics.MeterOf(null).Name);
-        Assert.Same(MosaikDiagnostics.MeterOf(null), MosaikDiagnostics.MeterOf(null));
+        Assert.Equal("Mosaik", MosaikDiagnostics.GetMeter(null).Name);
+        Assert.Same(MosaikDiagnostics.GetMeter(null), MosaikDiagnostics.GetMeter(null));
         Assert.Equal("Mosaik", MosaikDiagnostics.ActivitySource.Name);
     }
 }

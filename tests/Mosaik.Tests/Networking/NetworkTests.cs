@@ -188,7 +188,7 @@ public sealed class NetworkTests : IDisposable
         await link.SendRawAsync("hello"u8.ToArray());
         Assert.Equal("hello"u8.ToArray(), (await link.ReceiveAsync()).ToArray());
         await link.CloseAsync(CloseCode.Success);
-        Assert.Equal(server.Local.Address.Addresses, client.Local.ResolveKnown(server.Local.Id));
+        Assert.Equal(server.Local.Address.Addresses, client.Local.GetKnownAddresses(server.Local.Id));
         // The server has learnt where the client is, and the bare id is enough now.
         var back = await Assert.ThrowsAsync<LinkException>(async () =>
             await server.Local.ConnectAsync(WireProtocol.Announce, client.Local.Id, default));

@@ -129,7 +129,7 @@ public sealed class QuicNodeTests
         var before = world.Scheduler.Now;
         await using var link = await client.Local.OpenLinkAsync(WireProtocol.Ping, address, default, default);
         Assert.InRange((world.Scheduler.Now - before).TotalSeconds, 0, 0.6);
-        Assert.Equal([real], client.Local.ResolveKnown(server.Local.Id));
+        Assert.Equal([real], client.Local.GetKnownAddresses(server.Local.Id));
     });
 
     [Fact]

@@ -116,7 +116,7 @@ public sealed class RouterTests : IDisposable
         for (var i = 0; i < 6; i++)
         {
             entered.Add((await _world.ConnectAsync(WireProtocol.Announce)).Server);
-            Assert.True(await slots.EnterAsync(entered[i], default));
+            Assert.True(await slots.TryAcquireAsync(entered[i], default));
         }
 
         Assert.Equal(4, entered.Count(static c => c.CloseInfo is null));
@@ -126,12 +126,12 @@ public sealed class RouterTests : IDisposable
     public void A_new_peer_is_rejected_when_all_slots_are_in_use() => _world.Run(async () =>
     {
         Start(WireProtocol.Traces);
-        for (var i = 0; i < WireProtocol.Traces.ConnectionsInTotal; i++)
+        for (var i = 0; i < WireProtocol.Traces.MaxTotalConnections; i++)
             await DialAsync(WireProtocol.Traces.Alpn, _world.Net.CreateTransport(_world.Options(3 + i)));
         var newcomer = await DialAsync(WireProtocol.Traces.Alpn);
         Assert.Equal(WireProtocol.Traces.RefusalCode, (await newcomer.WaitClosedAsync()).RemoteCode);
         Assert.DoesNotContain(_world.Log.Lines, l => l.Level == LogLevel.Error);
-        Assert.Equal(WireProtocol.Traces.ConnectionsInTotal, _handler.Served.Count);
+        Assert.Equal(WireProtocol.Traces.MaxTotalConnections, _handler.Served.Count);
     });
 
     [Fact]
@@ -172,7 +172,7 @@ public sealed class RouterTests : IDisposable
         await Assert.ThrowsAsync<TransportException>(() => DialAsync(WireProtocol.Ping.Alpn));
         _world.Termination.Cancel();
         await _router.DisposeAsync();
-        Assert.Equal(0, _router.ActiveConnections);
+        Assert.Equal(0, _router.ActiveConnectionCount);
         Assert.Equal(_opened, _closed);
         foreach (var connection in connections)
             Assert.Equal(CloseCode.Cancelled, (await connection.WaitClosedAsync()).RemoteCode);

@@ -73,7 +73,7 @@ public sealed class WireConstantsTests
         Assert.Equal(4 * 1024 * 1024, WireProtocol.Groups.MaxInboundPayload);
         Assert.Equal(4096, WireProtocol.Announce.MaxInboundPayload);
         Assert.Equal([10, 5, 5, 2], new[] { WireProtocol.Sync, WireProtocol.Ping, WireProtocol.Streams, WireProtocol.Groups }
-            .Select(p => p.FirstMessageDeadline.TotalSeconds));
+            .Select(p => p.FirstMessageTimeout.TotalSeconds));
         Assert.Equal(CloseCode.InvalidHandshake, WireProtocol.Groups.ViolationCode);
         Assert.Equal(CloseCode.Timeout, WireProtocol.Groups.TimeoutCode);
         Assert.All(

@@ -7,7 +7,7 @@ public sealed class ConditionTests
     [Fact]
     public async Task The_first_wait_completes_at_once_when_met()
     {
-        var source = new ConditionSource(met: true);
+        var source = new ConditionSource(isMet: true);
         var condition = source.Condition;
         Assert.True(condition.IsMet);
         Assert.True(condition.WaitAsync().IsCompletedSuccessfully);
@@ -83,7 +83,7 @@ public sealed class ConditionTests
     [Fact]
     public async Task A_negated_condition_waits_for_the_change_to_false()
     {
-        var source = new ConditionSource(met: true);
+        var source = new ConditionSource(isMet: true);
         var gone = source.Condition.Not();
         var wait = gone.WaitAsync();
         Assert.False(wait.IsCompleted);

@@ -39,7 +39,7 @@ public sealed class EndpointAddressTests
             Ip("[fe80::1]:1"), Ip("0.0.0.0:1"), Ip("[::]:1"), Ip("8.8.8.8:0"), Ip("127.0.0.1:1"), Ip("[::1]:1"),
             Ip("[::ffff:8.8.8.8]:53"), Ip("8.8.8.8:53"), Ip("192.168.1.2:1"),
         ];
-        var published = EndpointAddress.Publishable(Id, candidates, keepLoopback: false);
+        var published = EndpointAddress.CreatePublishable(Id, candidates, keepLoopback: false);
         Assert.Equal(
             [new TransportAddress.Relay("https://home.example/"), Ip("8.8.8.8:53"), Ip("192.168.1.2:1")], published.Addresses);
     }
@@ -47,9 +47,9 @@ public sealed class EndpointAddressTests
     [Fact]
     public void Loopback_is_published_when_bound_to_it_or_when_nothing_else_is_there()
     {
-        Assert.Equal([Ip("127.0.0.1:1")], EndpointAddress.Publishable(Id, [Ip("127.0.0.1:1")], false).Addresses);
-        Assert.Equal(2, EndpointAddress.Publishable(Id, [Ip("127.0.0.1:1"), Ip("10.0.0.1:1")], true).Addresses.Length);
-        Assert.Equal([Ip("10.0.0.1:1")], EndpointAddress.Publishable(Id, [Ip("127.0.0.1:1"), Ip("10.0.0.1:1")], false).Addresses);
+        Assert.Equal([Ip("127.0.0.1:1")], EndpointAddress.CreatePublishable(Id, [Ip("127.0.0.1:1")], false).Addresses);
+        Assert.Equal(2, EndpointAddress.CreatePublishable(Id, [Ip("127.0.0.1:1"), Ip("10.0.0.1:1")], true).Addresses.Length);
+        Assert.Equal([Ip("10.0.0.1:1")], EndpointAddress.CreatePublishable(Id, [Ip("127.0.0.1:1"), Ip("10.0.0.1:1")], false).Addresses);
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class EndpointAddressTests
     {
         IEnumerable<TransportAddress> candidates = Enumerable.Range(1, 15).Select(i => Ip($"10.0.0.{i}:1"))
             .Concat(Enumerable.Range(1, 5).Select(i => Ip($"9.9.9.{i}:1")));
-        var published = EndpointAddress.Publishable(Id, candidates, false);
+        var published = EndpointAddress.CreatePublishable(Id, candidates, false);
         Assert.Equal(16, published.Addresses.Length);
         Assert.Equal(5, published.EndPoints.Count(e => e.Address.ToString().StartsWith("9.", StringComparison.Ordinal)));
     }
@@ -71,7 +71,7 @@ public sealed class EndpointAddressTests
         // Added to 16 public candidates, a private address is published and a 17th public address is not.
         IEnumerable<TransportAddress> others = Enumerable.Range(1, 16).Select(static i => Ip($"9.9.9.{i}:1"));
         var own = new TransportAddress.Ip(IPAddress.Parse(address), 1);
-        var published = EndpointAddress.Publishable(Id, others.Append(own), false);
+        var published = EndpointAddress.CreatePublishable(Id, others.Append(own), false);
         Assert.Equal(isPrivate, published.Addresses.Contains(own));
         Assert.Equal(16, published.Addresses.Length);
     }
@@ -81,7 +81,7 @@ public sealed class EndpointAddressTests
     {
         IEnumerable<TransportAddress> candidates = Enumerable.Range(1, 20).Select(static i => Ip($"172.{16 + (i % 16)}.{i}.1:1"));
         TransportAddress lan = Ip("192.168.1.5:1"); // last in wire order
-        Assert.Contains(lan, EndpointAddress.Publishable(Id, candidates.Prepend(lan), false).Addresses);
+        Assert.Contains(lan, EndpointAddress.CreatePublishable(Id, candidates.Prepend(lan), false).Addresses);
     }
 
     [Fact]

@@ -14,8 +14,8 @@ public sealed class WireNameTests
     [InlineData(typeof(Acme.Box<char>), "Box<char>", "Acme::Box<char>")]
     public void Messages_use_CSharp_type_names(Type type, string fromType, string fromWireName)
     {
-        Assert.Equal(fromType, Postcard.TypeNames.DisplayName(type));
-        Assert.Equal($"set of {fromWireName}", WireNames.ForDisplay($"set of {WireNames.Of(type)}"));
+        Assert.Equal(fromType, Postcard.TypeNames.GetDisplayName(type));
+        Assert.Equal($"set of {fromWireName}", WireNames.FormatForDisplay($"set of {WireNames.Of(type)}"));
     }
 
     [Theory]

@@ -62,7 +62,7 @@ public sealed class LinkLayoutTests
     public void A_client_without_layouts_sends_plain_frames_under_the_name_of_the_protocol() => Run(async w =>
     {
         await using var listener = w.Server.Protocols.Listen(Echo, EchoAsync);
-        await using var link = await w.Client.Local.OpenLinkAsync(WireProtocol.Custom(Name, 32), w.Server.Local.Address, default, default);
+        await using var link = await w.Client.Local.OpenLinkAsync(WireProtocol.CreateCustom(Name, 32), w.Server.Local.Address, default, default);
         byte[] ann = [3, .. "Ann"u8, 1, 0xE8, 7, 14];
 
         await link.SendRawAsync(ann);
@@ -144,12 +144,12 @@ public sealed class LinkLayoutTests
         async () => await w.Client.Protocols.DialAsync(new ProtocolDefinition<TRequest, TResponse>(Name), w.Server.Local.Id));
 
     private static ValueTask<Mosaik.Networking.Driver.Link> OpenCheckedAsync(ProtocolWorld w) =>
-        w.Client.Local.OpenLinkAsync(WireProtocol.Custom(CheckedName, 4096), w.Server.Local.Address, default, default);
+        w.Client.Local.OpenLinkAsync(WireProtocol.CreateCustom(CheckedName, 4096), w.Server.Local.Address, default, default);
 
     /// <summary>A Postcard codec without a layout, like those of Rust nodes and earlier versions.</summary>
     internal sealed class CodecWithoutLayout<T> : IDatumCodec<T>
     {
-        private readonly IDatumCodec<T> _postcard = DatumCodec.Default<T>();
+        private readonly IDatumCodec<T> _postcard = DatumCodec.CreateDefault<T>();
 
         public void Encode(T datum, IBufferWriter<byte> writer) => _postcard.Encode(datum, writer);
 

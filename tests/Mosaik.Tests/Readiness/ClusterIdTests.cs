@@ -192,7 +192,7 @@ public sealed class ClusterIdTests : IDisposable
         Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Empty(DefinitionCodec.DecodeCluster(bytes.AsSpan(0, length))));
 
         var core = new ClusterCore(ids[^1]);
-        core.OnPeers([ids]);
+        core.MergePeerIds([ids]);
         Assert.Equal([.. ids[..(ClusterCore.MaxIds - 1)], ids[^1]], core.Ids);
     }
 
@@ -201,7 +201,7 @@ public sealed class ClusterIdTests : IDisposable
     {
         var (own, other) = (ClusterCore.NewId(DateTimeOffset.UnixEpoch, 4), ClusterCore.NewId(DateTimeOffset.UnixEpoch, 8));
         var core = new ClusterCore(own);
-        core.OnPeers([[own], [other], [own, other]]);
+        core.MergePeerIds([[own], [other], [own, other]]);
         Assert.Equal([own], core.Ids);
     }
 

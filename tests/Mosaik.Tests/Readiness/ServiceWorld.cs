@@ -63,7 +63,7 @@ internal sealed class ServiceWorld : IDisposable
             HostLookup = (_, _) => IsDnsDown
                 ? Task.FromException<IPAddress[]>(new SocketException((int)SocketError.TryAgain))
                 : Task.FromResult<IPAddress[]>([.. _running.Keys.Append(pod).Select(AddressOf)]),
-            PortProbe = (at, _) => Task.FromResult(World.Transports.Links.IsBlocked(AddressOf(pod), at.Address) ? Rejects : World.Transports.Find(at) is null),
+            PortProbe = (at, _) => Task.FromResult(World.Transports.Links.IsBlocked(AddressOf(pod), at.Address) ? Rejects : World.Transports.FindTransport(at) is null),
         }));
 
     /// <summary>Starts pods that open maps.</summary>

@@ -29,7 +29,7 @@ public sealed class StoredReadinessTests : IDisposable
     [InlineData(StorageProblem.Damaged, false), InlineData(StorageProblem.OldCopy, false), InlineData(StorageProblem.NewerFormat, false)]
     public void Only_a_fault_that_a_restart_can_fix_fails_liveness(StorageProblem problem, bool needsRestart)
     {
-        var facts = new GroupFacts(new RaftStatus { State = RaftState.Terminated }, TimeSpan.Zero)
+        var facts = new GroupReadinessInputs(new RaftStatus { State = RaftState.Terminated }, TimeSpan.Zero)
         {
             Failure = new StorageException("/secret/path", problem, new IOException("/secret/path")),
         };
@@ -90,11 +90,11 @@ public sealed class StoredReadinessTests : IDisposable
             Log = new LogCursor(new Term(1), new LogIndex(5)),
             QuorumStatus = new QuorumStatus(3, 2, 2, 0, true),
         };
-        var facts = new GroupFacts(core, TimeSpan.FromSeconds(seconds))
+        var facts = new GroupReadinessInputs(core, TimeSpan.FromSeconds(seconds))
         {
             RequiresQuorum = true,
             AbsentVotersAreRunning = absentVotersAreRunning,
-            LeaderlessFor = TimeSpan.FromSeconds(leaderlessSeconds),
+            TimeWithoutLeader = TimeSpan.FromSeconds(leaderlessSeconds),
         };
         var verdict = ReadinessRule.Evaluate(facts, new ReadinessContext(PeerCoverage.Complete, facts.Age) { HasQuorum = true });
         Assert.Equal(isReady ? ComponentState.AwaitingReplicas : ComponentState.NotReady, verdict.State);
@@ -104,7 +104,7 @@ public sealed class StoredReadinessTests : IDisposable
     [InlineData(30, true, true), InlineData(29, true, false), InlineData(300, false, false)]
     public void A_killed_member_in_the_catalog_delays_a_rollback_by_a_bounded_time(int seconds, bool hasQuorum, bool isReady)
     {
-        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromSeconds(seconds)) { RequiresQuorum = true, IsClosedOnPeer = true, HasUnreachedMembers = true };
+        var facts = new GroupReadinessInputs(WithoutVoters, TimeSpan.FromSeconds(seconds)) { RequiresQuorum = true, IsClosedOnPeer = true, HasUnreachedMembers = true };
         var verdict = ReadinessRule.Evaluate(facts, new ReadinessContext(PeerCoverage.Complete, facts.Age) { HasQuorum = hasQuorum });
         Assert.Equal(isReady ? ComponentState.AwaitingReplicas : ComponentState.NotReady, verdict.State);
     }
@@ -113,11 +113,11 @@ public sealed class StoredReadinessTests : IDisposable
     [InlineData(true), InlineData(false)]
     public void A_replica_that_awaits_closed_voters_stays_ready_while_they_restart(bool wasAwaitingVoters)
     {
-        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromMinutes(1)) { RequiresQuorum = true };
+        var facts = new GroupReadinessInputs(WithoutVoters, TimeSpan.FromMinutes(1)) { RequiresQuorum = true };
         var node = new ReadinessContext(PeerCoverage.Complete, facts.Age);
         var previous = ReadinessRule.Evaluate(facts with { IsClosedOnPeer = wasAwaitingVoters, IsNew = !wasAwaitingVoters }, node);
         Assert.Equal(ComponentState.AwaitingReplicas, previous.State);
-        var verdict = ReadinessRule.Evaluate(facts with { Previous = previous }, node);
+        var verdict = ReadinessRule.Evaluate(facts with { PreviousResult = previous }, node);
         Assert.Equal(wasAwaitingVoters ? ComponentState.AwaitingReplicas : ComponentState.NotReady, verdict.State);
     }
 

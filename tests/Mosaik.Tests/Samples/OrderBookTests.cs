@@ -133,7 +133,7 @@ public sealed class OrderBookTests
         IStateMachine<BookCommand, BookQuery, BookAnswer> machine = _book;
         Assert.Equal(Vectors["identity/orderbook-signature"].Expected, machine.Signature.ToByteArray());
         Assert.Equal(Vectors["identity/logreplay-orderbook"].Expected, machine.StateSync.Signature.ToByteArray());
-        var id = GroupIdentity.IdOf(
+        var id = GroupIdentity.ComputeId(
             GroupKey.FromSecret("group1secret"), new(), machine.Signature, machine.StateSync.Signature, [], Safety.Available);
         Assert.Equal(Vectors["identity/groupid-orderbook"].Expected, id.ToByteArray());
     }

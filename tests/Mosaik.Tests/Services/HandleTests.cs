@@ -26,12 +26,12 @@ public sealed class HandleTests : IDisposable
         }
 
         await _world.DelayAsync(TimeSpan.FromSeconds(15));
-        var table = replicas.First(static replica => !replica.Table.Shared.Group.IsLeader).Table;
+        var table = replicas.First(static replica => !replica.Table.SharedInstance.Group.IsLeader).Table;
         var earlier = table.SetAsync(1, 1).AsTask();
         if (losesLeader)
         {
             await earlier;
-            _world.Isolate(replicas.Single(static replica => replica.Table.Shared.Group.IsLeader).Node);
+            _world.Isolate(replicas.Single(static replica => replica.Table.SharedInstance.Group.IsLeader).Node);
         }
 
         using var stop = new CancellationTokenSource(TimeSpan.FromMilliseconds(100), _world.Time);

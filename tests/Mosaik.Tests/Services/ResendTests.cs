@@ -47,7 +47,7 @@ public sealed class ResendTests : IDisposable
         {
             case "table":
                 var table = node.Collections.Table<int, int>("numbers");
-                return new(node, table.Shared.Group.When, (n, token) => table.SetAsync(n, n, cancellationToken: token).AsTask(), () => table.Sum(static row => row.Value));
+                return new(node, table.SharedInstance.Group.When, (n, token) => table.SetAsync(n, n, cancellationToken: token).AsTask(), () => table.Sum(static row => row.Value));
             case "queue":
                 var (queue, sum) = (node.Jobs.WorkQueue<int>("numbers"), 0);
                 _ = queue.ProcessAsync((job, _) => Task.FromResult(sum += job.Value), new() { ConsumerGroup = $"{node.Local.Id:S}" });
@@ -56,7 +56,7 @@ public sealed class ResendTests : IDisposable
                 var map = node.Collections.Map<int, int>("numbers");
                 return new(
                     node,
-                    map.Shared.Group.When,
+                    map.SharedInstance.Group.When,
                     (n, token) => kind == "map" ? map.SetAsync(n, n, token).AsTask() : map.UpdateAsync(0, old => old + n, token).AsTask(),
                     () => map.Values.Sum());
         }

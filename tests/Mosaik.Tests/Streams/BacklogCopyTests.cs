@@ -14,9 +14,9 @@ public sealed class BacklogCopyTests
             var (random, frames, backlog) = (new Random(seed), new FramePool(), new Backlog(100_000, new Owner()));
             List<byte> published = [], written = [];
             var count = 0L;
-            for (var round = 0; round < 20 || backlog.Waiting > 0; round++)
+            for (var round = 0; round < 20 || backlog.WaitingCount > 0; round++)
             {
-                var taken = backlog.Take(random.Next(1, 20_000));
+                var taken = backlog.TakeBatch(random.Next(1, 20_000));
                 for (var left = round < 20 ? random.Next(maxBurst) : 0; left > 0; left--)
                 {
                     var (frame, length) = (frames.RentCached(), random.Next(maxPayload));
@@ -45,6 +45,6 @@ public sealed class BacklogCopyTests
 
         public void WriteInline() => throw new NotSupportedException();
 
-        public void DropLagging() => throw new NotSupportedException();
+        public void DisconnectLagging() => throw new NotSupportedException();
     }
 }

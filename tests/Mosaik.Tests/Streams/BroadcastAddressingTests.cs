@@ -12,7 +12,7 @@ public sealed class BroadcastAddressingTests : IDisposable
 {
     private const int Gap = -1;
 
-    private static readonly Topic Room = Topic.Of(1, "room");
+    private static readonly Topic Room = Topic.FromName(1, "room");
 
     private readonly SimulatedWorld _world = new();
 

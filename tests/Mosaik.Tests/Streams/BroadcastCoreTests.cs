@@ -12,14 +12,14 @@ public sealed class BroadcastCoreTests
     public void Messages_are_written_as_the_protocol_page_says()
     {
         var sender = new BroadcastSenderCore(session: 0x1122334455667788);
-        byte[] first = [.. new byte[BroadcastHeader.DatumLength], 0xAA], second = [.. new byte[BroadcastHeader.DatumLength], 0xBB];
+        byte[] first = [.. new byte[BroadcastHeader.MessageHeaderLength], 0xAA], second = [.. new byte[BroadcastHeader.MessageHeaderLength], 0xBB];
         sender.Append(first, TimeSpan.Zero);
         sender.Append(second, TimeSpan.FromSeconds(40));
         Assert.Equal("000200000000000000BB", Convert.ToHexString(second));
         Assert.Equal(
             ["010100000000000000" + "28A00000" + "8877665544332211", "020200000000000000" + "E8030000" + "BB"],
-            sender.Open(TimeSpan.FromSeconds(41)).Select(Convert.ToHexString));
-        Assert.Equal("030200000000000000", Convert.ToHexString(sender.Close()));
+            sender.CreatePreamble(TimeSpan.FromSeconds(41)).Select(Convert.ToHexString));
+        Assert.Equal("030200000000000000", Convert.ToHexString(sender.CreateDepartureFrame()));
     }
 
     [Fact]
@@ -36,7 +36,7 @@ public sealed class BroadcastCoreTests
                 continue;
             read++;
             Assert.Equal(bytes, header.Encode(rest));
-            if (listener.OnMessage(SenderId, header, predatesListener: false) == ListenerOutput.Datum)
+            if (listener.OnMessage(SenderId, header, predatesListener: false) == ListenerOutput.Message)
                 Assert.Equal(ListenerOutput.Nothing, listener.OnMessage(SenderId, header, predatesListener: false));
         }
 
@@ -49,9 +49,9 @@ public sealed class BroadcastCoreTests
         var sender = new BroadcastSenderCore(1);
         for (var i = 0; i < 10; i++)
             sender.Append(new byte[300_000], TimeSpan.Zero);
-        Assert.Equal(1 + 3, sender.Open(TimeSpan.Zero).Count);
+        Assert.Equal(1 + 3, sender.CreatePreamble(TimeSpan.Zero).Count);
         sender.Append(new byte[2_000_000], TimeSpan.Zero);
-        Assert.Single(sender.Open(TimeSpan.Zero));
+        Assert.Single(sender.CreatePreamble(TimeSpan.Zero));
     }
 
     [Theory, InlineData(1, false), InlineData(2, true)]
@@ -59,9 +59,9 @@ public sealed class BroadcastCoreTests
     {
         var listener = new ListenerCore();
         listener.OnMessage(SenderId, new BroadcastHeader(BroadcastFrameKind.Opening, 5, default, 1), predatesListener: true);
-        listener.OnEnded(SenderId);
+        listener.OnDisconnected(SenderId);
         listener.OnMessage(SenderId, new BroadcastHeader(BroadcastFrameKind.Opening, 0, default, session), predatesListener: false);
-        Assert.Equal(isDelivered ? ListenerOutput.Datum : ListenerOutput.Nothing, listener.OnMessage(SenderId, new BroadcastHeader(BroadcastFrameKind.Replay, 1), predatesListener: false));
+        Assert.Equal(isDelivered ? ListenerOutput.Message : ListenerOutput.Nothing, listener.OnMessage(SenderId, new BroadcastHeader(BroadcastFrameKind.Replay, 1), predatesListener: false));
     }
 
     [Theory, InlineData(5, false), InlineData(6, true)]
@@ -73,14 +73,14 @@ public sealed class BroadcastCoreTests
     }
 
     [Theory]
-    [InlineData(ListenerCore.MaxDisconnected - 1, false), InlineData(ListenerCore.MaxDisconnected, true)]
+    [InlineData(ListenerCore.MaxDisconnectedSenders - 1, false), InlineData(ListenerCore.MaxDisconnectedSenders, true)]
     public void The_oldest_disconnected_sender_is_evicted_and_then_causes_a_gap(int others, bool isGap)
     {
         var (listener, opening) = (new ListenerCore(), new BroadcastHeader(BroadcastFrameKind.Opening, 5));
         foreach (var peer in Enumerable.Range(0, others).Select(static i => SecretKey.FromText($"{i}").PeerId).Prepend(SenderId))
         {
             listener.OnMessage(peer, opening, predatesListener: true);
-            Assert.Equal(ListenerOutput.Gap, listener.OnEnded(peer));
+            Assert.Equal(ListenerOutput.Gap, listener.OnDisconnected(peer));
         }
 
         Assert.Equal(isGap ? ListenerOutput.Gap : ListenerOutput.Nothing, listener.OnMessage(SenderId, opening, predatesListener: false));

@@ -155,7 +155,7 @@ public sealed class ChannelConditionTests
                 _ = (begun = _when.Subscribed().AtLeast(2)).WaitAsync().AsTask();
             return true;
         });
-        _set.Observe(owner.NewTally(), () => { });
+        _set.Observe(owner.CreateCounter(), () => { });
         Connect();
         Assert.NotNull(begun);
         Assert.False(begun.IsMet);

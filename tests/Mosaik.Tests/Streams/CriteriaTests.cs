@@ -76,7 +76,7 @@ public sealed class CriteriaTests
     {
         Assert.Equal(
             CriteriaOutcome.Unsupported,
-            CriteriaMatcher<Odd>.TryPrepare(Criteria.Default.WhereEqual(member, 1), out _, out var problem));
+            CriteriaMatcher<Odd>.TryCompile(Criteria.Default.WhereEqual(member, 1), out _, out var problem));
         Assert.Contains(member, problem, StringComparison.Ordinal);
     }
 
@@ -85,11 +85,11 @@ public sealed class CriteriaTests
     {
         var text = Criteria.Default.WhereEqual("City", "x"); // valid; the criteria below encode a value of the wrong type
         Assert.True(CriteriaCodec.TryDecode(Criteria.Default.WhereEqual("City", 77UL).Encoded.Span, out var wrong));
-        Assert.Equal(CriteriaOutcome.Malformed, CriteriaMatcher<Reading>.TryPrepare(wrong, out _, out _));
-        Assert.Equal(CriteriaOutcome.Prepared, CriteriaMatcher<Reading>.TryPrepare(text, out _, out _));
+        Assert.Equal(CriteriaOutcome.Malformed, CriteriaMatcher<Reading>.TryCompile(wrong, out _, out _));
+        Assert.Equal(CriteriaOutcome.Compiled, CriteriaMatcher<Reading>.TryCompile(text, out _, out _));
         Assert.Equal( // here the type is known to be wrong
             CriteriaOutcome.Unsupported,
-            CriteriaMatcher<Reading>.TryPrepare(Criteria.Default.WhereEqual("Id", 5), out _, out var problem));
+            CriteriaMatcher<Reading>.TryCompile(Criteria.Default.WhereEqual("Id", 5), out _, out var problem));
         Assert.Contains("ulong", problem, StringComparison.Ordinal);
     }
 
@@ -121,7 +121,7 @@ public sealed class CriteriaTests
         }
 
         var valid = Criteria.Default.WhereEqual("Id", 5UL).Encoded.ToArray();
-        for (var length = CriteriaCodec.Mark.Length; length < valid.Length; length++)
+        for (var length = CriteriaCodec.Marker.Length; length < valid.Length; length++)
             Assert.False(CriteriaCodec.TryDecode(valid.AsSpan(0, length), out _));
         Assert.True(CriteriaCodec.TryDecode([.. valid, 1, 2, 3], out _)); // trailing bytes are reserved for later versions
         Assert.False(CriteriaCodec.TryDecode([.. "crit"u8, 1, 0], out _)); // no conditions
@@ -144,7 +144,7 @@ public sealed class CriteriaTests
             accepted++;
             Assert.True(CriteriaCodec.TryDecode(criteria.Encoded.Span, out var again));
             Assert.Equal(criteria, again);
-            if (CriteriaMatcher<Reading>.TryPrepare(criteria, out var matcher, out _) == CriteriaOutcome.Prepared)
+            if (CriteriaMatcher<Reading>.TryCompile(criteria, out var matcher, out _) == CriteriaOutcome.Compiled)
                 matcher!.Matches(new Reading(5, 2, "a", Kind.Warm, default, null, default));
         }
 
@@ -181,9 +181,9 @@ public sealed class CriteriaTests
     {
         // Through the wire, as the producer sees them.
         Assert.True(CriteriaCodec.TryDecode(criteria.Encoded.Span, out var received));
-        Assert.Equal(CriteriaOutcome.Prepared, CriteriaMatcher<T>.TryPrepare(criteria, out _, out var problem));
+        Assert.Equal(CriteriaOutcome.Compiled, CriteriaMatcher<T>.TryCompile(criteria, out _, out var problem));
         Assert.Equal("", problem);
-        Assert.Equal(CriteriaOutcome.Prepared, CriteriaMatcher<T>.TryPrepare(received, out var matcher, out _));
+        Assert.Equal(CriteriaOutcome.Compiled, CriteriaMatcher<T>.TryCompile(received, out var matcher, out _));
         return matcher!;
     }
 

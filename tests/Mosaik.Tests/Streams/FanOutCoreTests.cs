@@ -58,7 +58,7 @@ public sealed class FanOutCoreTests
     {
         var core = new FanOutCore(4, NoByteLimit, LagPolicy.Disconnect, TimeSpan.FromSeconds(5));
         var (everything, selective) = (new Owner(), new Owner());
-        core.Add(selective, filter: 0);
+        core.Add(selective, filterIndex: 0);
         core.Add(everything);
         for (var i = 0; i < 4; i++)
         {
@@ -111,7 +111,7 @@ public sealed class FanOutCoreTests
         Assert.True(slowOwner.Dropped);
         Assert.Equal(1, core.ActiveCount);
         Assert.Equal(4, core.Remove(slow));
-        Assert.Equal(1, slow.Dropped);
+        Assert.Equal(1, slow.DroppedCount);
     }
 
     [Fact]
@@ -126,7 +126,7 @@ public sealed class FanOutCoreTests
             core.OnBatchWritten(fast, TimeSpan.Zero);
         }
 
-        Assert.Equal(2, slow.Dropped);
+        Assert.Equal(2, slow.DroppedCount);
         Assert.Equal("ab", Take(core, slow));
     }
 
@@ -195,7 +195,7 @@ public sealed class FanOutCoreTests
         var newcomer = core.Add(new Owner());
         Publish(core, "b");
         Assert.Equal("b", Take(core, newcomer));
-        Assert.Equal((1, 1), (stalled.Count, stalled.Dropped));
+        Assert.Equal((1, 1), (stalled.Count, stalled.DroppedCount));
     }
 
     [Fact]
@@ -248,7 +248,7 @@ public sealed class FanOutCoreTests
         Check(core, TimeSpan.FromSeconds(5));
         Assert.True(core.HasCapacity);
         Publish(core, "b");
-        Assert.Equal(1, subscription.Dropped);
+        Assert.Equal(1, subscription.DroppedCount);
         Assert.Equal("a", Take(core, subscription));
         core.OnBatchWritten(subscription, TimeSpan.Zero);
         Publish(core, "c");
@@ -259,7 +259,7 @@ public sealed class FanOutCoreTests
     public void A_selective_subscription_does_not_clear_the_stall_of_others()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Skip, TimeSpan.FromSeconds(5));
-        var (selective, stalled) = (core.Add(new Owner(), filter: 0), core.Add(new Owner()));
+        var (selective, stalled) = (core.Add(new Owner(), filterIndex: 0), core.Add(new Owner()));
         Publish(core, "a", true);
         Take(core, selective);
         core.OnBatchWritten(selective, TimeSpan.Zero);
@@ -366,10 +366,10 @@ public sealed class FanOutCoreTests
             for (var i = 0; i < subscriptions.Length; i++)
             {
                 received[i] += Take(core, subscriptions[i]);
-                if (received[i].Length + subscriptions[i].Dropped != published)
+                if (received[i].Length + subscriptions[i].DroppedCount != published)
                     return false;
                 var all = string.Concat(Enumerable.Range(0, published).Select(n => (char)('A' + n % 26)));
-                if (subscriptions[i].Dropped == 0 && received[i] != all)
+                if (subscriptions[i].DroppedCount == 0 && received[i] != all)
                     return false;
             }
 
@@ -436,7 +436,7 @@ public sealed class FanOutCoreTests
         frame.Seal();
         PublishEffects effects = default;
         var matched = core.Publish(frame, matches, ref effects);
-        effects.Run();
+        effects.Apply();
         frame.Release();
         return (matched, effects);
     }
@@ -444,7 +444,7 @@ public sealed class FanOutCoreTests
     private static string Take(FanOutCore _, Backlog backlog, int maxBytes = int.MaxValue)
     {
         var text = "";
-        var count = backlog.Take(maxBytes);
+        var count = backlog.TakeBatch(maxBytes);
         for (var rest = backlog.Batch.Join().Span; count > 0; count--)
         {
             var length = BinaryPrimitives.ReadInt32BigEndian(rest);
@@ -460,7 +460,7 @@ public sealed class FanOutCoreTests
     {
         PublishEffects effects = default;
         core.OnStallCheck(now, ref effects);
-        effects.Run();
+        effects.Apply();
     }
 
     private sealed class Owner : IBacklogOwner
@@ -473,6 +473,6 @@ public sealed class FanOutCoreTests
 
         public void WriteInline() => Assert.Fail("no sender stands in");
 
-        public void DropLagging() => Dropped = true;
+        public void DisconnectLagging() => Dropped = true;
     }
 }

@@ -95,9 +95,9 @@ public sealed class FanOutInlineWriteTests
     {
         Publish();
         Assert.Equal(1, BeginInlineWrite(Later));
-        Assert.False(_backlog.TryRetire());
+        Assert.False(_backlog.TryStopWriter());
         _core.OnBatchWritten(_backlog, Later);
-        Assert.True(_backlog.TryRetire());
+        Assert.True(_backlog.TryStopWriter());
         Publish();
         Assert.Equal(0, BeginInlineWrite(Later * 2));
     }
@@ -113,7 +113,7 @@ public sealed class FanOutInlineWriteTests
 
     private int BeginInlineWrite(TimeSpan now) => Release(_backlog.TryBeginInlineWrite(now) ? _backlog.Batch.Count : 0);
 
-    private int Take() => Release(_backlog.Take(int.MaxValue));
+    private int Take() => Release(_backlog.TakeBatch(int.MaxValue));
 
     private int Release(int count)
     {
@@ -131,7 +131,7 @@ public sealed class FanOutInlineWriteTests
         Assert.Equal(1, _core.Publish(frame, ref effects));
         if (inlineAt is { } now)
             effects.PreferInlineWrite(now);
-        effects.Run();
+        effects.Apply();
         frame.Release();
     }
 
@@ -145,6 +145,6 @@ public sealed class FanOutInlineWriteTests
 
         public void WriteInline() => InlineWrites++;
 
-        public void DropLagging() => Assert.Fail("nobody lags");
+        public void DisconnectLagging() => Assert.Fail("nobody lags");
     }
 }

@@ -28,12 +28,12 @@ public sealed class PublishAllocationTests
         void Round()
         {
             foreach (var backlog in backlogs)
-                backlog.Take(64 * 1024); // empty: every writer is idle and has to be woken
+                backlog.TakeBatch(64 * 1024); // empty: every writer is idle and has to be woken
             for (var i = 0; i < 20; i++)
                 Publish();
             foreach (var backlog in backlogs)
             {
-                while (backlog.Take(64 * 1024) > 0)
+                while (backlog.TakeBatch(64 * 1024) > 0)
                 {
                     backlog.Batch.Release();
                     core.OnBatchWritten(backlog, TimeSpan.Zero);
@@ -49,7 +49,7 @@ public sealed class PublishAllocationTests
             frame.Seal();
             PublishEffects effects = default;
             core.Publish(frame, ref effects);
-            effects.Run();
+            effects.Apply();
             frame.Release();
         }
     }
@@ -95,6 +95,6 @@ public sealed class PublishAllocationTests
         {
         }
 
-        public void DropLagging() => Assert.Fail("nobody lags");
+        public void DisconnectLagging() => Assert.Fail("nobody lags");
     }
 }

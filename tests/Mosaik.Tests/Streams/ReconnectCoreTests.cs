@@ -17,16 +17,16 @@ public sealed class ReconnectCoreTests
     [Fact]
     public void A_lost_connection_uses_the_normal_backoff()
     {
-        Assert.Equal(new NextAttempt(TimeSpan.FromSeconds(1), false, false), End(AttemptEnd.Lost));
-        Assert.Equal(new NextAttempt(TimeSpan.FromSeconds(2), false, false), End(AttemptEnd.Lost));
+        Assert.Equal(new NextAttempt(TimeSpan.FromSeconds(1), false, false), End(SubscriptionEndReason.Lost));
+        Assert.Equal(new NextAttempt(TimeSpan.FromSeconds(2), false, false), End(SubscriptionEndReason.Lost));
     }
 
     [Fact]
     public void A_healthy_connection_starts_the_backoff_over()
     {
-        End(AttemptEnd.Lost);
-        End(AttemptEnd.Lost);
-        Assert.Equal(TimeSpan.FromSeconds(1), End(AttemptEnd.Lost, healthy: true).Delay);
+        End(SubscriptionEndReason.Lost);
+        End(SubscriptionEndReason.Lost);
+        Assert.Equal(TimeSpan.FromSeconds(1), End(SubscriptionEndReason.Lost, healthy: true).Delay);
     }
 
     [Fact]
@@ -34,8 +34,8 @@ public sealed class ReconnectCoreTests
     {
         Assert.Equal(new NextAttempt(TimeSpan.Zero, false, true), Closed(CloseCode.UnknownPeer));
         Assert.Equal(new NextAttempt(TimeSpan.FromSeconds(1), false, false), Closed(CloseCode.UnknownPeer));
-        End(AttemptEnd.Lost);
-        Assert.True(Closed(CloseCode.UnknownPeer).SyncFirst);
+        End(SubscriptionEndReason.Lost);
+        Assert.True(Closed(CloseCode.UnknownPeer).NeedsCatalogSync);
     }
 
     [Fact]
@@ -58,13 +58,13 @@ public sealed class ReconnectCoreTests
     }
 
     [Fact]
-    public void A_local_rejection_is_terminal_too() => Assert.True(End(AttemptEnd.Refused).Terminated);
+    public void A_local_rejection_is_terminal_too() => Assert.True(End(SubscriptionEndReason.Refused).TerminatesChannel);
 
     [Fact]
     public void An_exhausted_backoff_is_terminal()
     {
         _backoff.Exhausted = true;
-        Assert.True(End(AttemptEnd.Lost).Terminated);
+        Assert.True(End(SubscriptionEndReason.Lost).TerminatesChannel);
     }
 
     [Theory]
@@ -95,10 +95,10 @@ public sealed class ReconnectCoreTests
         Assert.Equal(5, Closed(CloseCode.NotAllowed).Delay.TotalSeconds, 3);
     }
 
-    private NextAttempt End(AttemptEnd end, bool healthy = false) => _core.OnEnded(_now, end, null, healthy);
+    private NextAttempt End(SubscriptionEndReason end, bool healthy = false) => _core.OnAttemptEnded(_now, end, null, healthy);
 
     private NextAttempt Closed(CloseCode code, bool healthy = false) =>
-        _core.OnEnded(_now, AttemptEnd.ClosedByPeer, code, healthy);
+        _core.OnAttemptEnded(_now, SubscriptionEndReason.ClosedByPeer, code, healthy);
 
     private sealed class TestBackoff : IBackoff
     {

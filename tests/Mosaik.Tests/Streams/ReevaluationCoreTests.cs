@@ -10,10 +10,10 @@ public sealed class ReevaluationCoreTests
     [Fact]
     public void Nothing_is_due_for_a_peer_that_was_never_evaluated()
     {
-        _core.Mark("a");
+        _core.MarkDue("a");
         _core.OnRttChanged("a");
-        _core.MarkAll();
-        Assert.Null(_core.NextDue);
+        _core.MarkAllDue();
+        Assert.Null(_core.NextDueAt);
         Assert.False(_core.TryTakeDue(Seconds(1000), out _));
     }
 
@@ -21,15 +21,15 @@ public sealed class ReevaluationCoreTests
     public void A_marked_peer_is_due_immediately_and_only_once()
     {
         _core.OnEvaluated("a", Seconds(5), dependsOnRtt: false, expiresAt: null);
-        Assert.Null(_core.NextDue);
-        _core.Mark("a");
-        _core.Mark("a");
+        Assert.Null(_core.NextDueAt);
+        _core.MarkDue("a");
+        _core.MarkDue("a");
         Assert.Equal(["a"], Due(5));
         Assert.Empty(Due(5));
-        _core.Mark("a");
+        _core.MarkDue("a");
         _core.OnEvaluated("a", Seconds(6), false, null); // an evaluation for another reason clears the mark
         Assert.Empty(Due(6));
-        _core.Mark("a");
+        _core.MarkDue("a");
         Assert.Equal(["a"], Due(6));
     }
 
@@ -41,13 +41,13 @@ public sealed class ReevaluationCoreTests
         _core.OnRttChanged("a");
         _core.OnRttChanged("a");
         _core.OnRttChanged("b");
-        Assert.Equal(Seconds(6), _core.NextDue);
+        Assert.Equal(Seconds(6), _core.NextDueAt);
         Assert.Empty(Due(5.9));
         Assert.Equal(["a"], Due(6));
-        Assert.Null(_core.NextDue);
+        Assert.Null(_core.NextDueAt);
         _core.OnEvaluated("a", Seconds(100), true, null);
         _core.OnRttChanged("a");
-        Assert.Equal(Seconds(101), _core.NextDue);
+        Assert.Equal(Seconds(101), _core.NextDueAt);
     }
 
     [Fact]
@@ -56,7 +56,7 @@ public sealed class ReevaluationCoreTests
         _core.OnEvaluated("a", Seconds(0), false, Seconds(60));
         _core.OnEvaluated("b", Seconds(0), true, Seconds(30));
         _core.OnRttChanged("b"); // comes first
-        Assert.Equal(Seconds(1), _core.NextDue);
+        Assert.Equal(Seconds(1), _core.NextDueAt);
         Assert.Equal(["b"], Due(1));
         _core.OnEvaluated("b", Seconds(1), true, Seconds(30));
         _core.OnEvaluated("a", Seconds(2), false, Seconds(90));
@@ -64,7 +64,7 @@ public sealed class ReevaluationCoreTests
         Assert.Equal(["a"], Due(90));
         _core.OnEvaluated("a", Seconds(90), false, Seconds(95));
         _core.Remove("a");
-        Assert.Null(_core.NextDue);
+        Assert.Null(_core.NextDueAt);
         Assert.Empty(Due(100));
     }
 
@@ -73,7 +73,7 @@ public sealed class ReevaluationCoreTests
     {
         foreach (var key in (string[])["a", "b", "c"])
             _core.OnEvaluated(key, Seconds(0), false, null);
-        _core.MarkAll();
+        _core.MarkAllDue();
         _core.Remove("b");
         Assert.Equal(["a", "c"], Due(0).Order());
     }

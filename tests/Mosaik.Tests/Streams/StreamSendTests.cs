@@ -272,10 +272,10 @@ public sealed class StreamSendTests : IDisposable
     public void Flushes_of_the_same_message_share_one_waiter_that_completes_when_it_is_written()
     {
         var line = new FlushWaiters(TaskScheduler.Default);
-        var third = line.WaitFor(3);
+        var third = line.GetOrAddWaiter(3);
         for (var i = 0; i < 1000; i++)
-            Assert.Same(third, line.WaitFor(3));
-        var fifth = line.WaitFor(5);
+            Assert.Same(third, line.GetOrAddWaiter(3));
+        var fifth = line.GetOrAddWaiter(5);
         Assert.Equal(2, line.Count);
         line.OnWritten(2);
         Assert.False(third.IsCompleted);
@@ -284,7 +284,7 @@ public sealed class StreamSendTests : IDisposable
         Assert.False(fifth.IsCompleted);
         line.CompleteAll();
         Assert.True(fifth.IsCompleted);
-        Assert.NotSame(fifth, line.WaitFor(5)); // a completed wait is not reused
+        Assert.NotSame(fifth, line.GetOrAddWaiter(5)); // a completed wait is not reused
     }
 
     [Fact]

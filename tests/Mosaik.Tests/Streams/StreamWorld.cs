@@ -152,7 +152,7 @@ internal sealed class RawStreamPeer
     {
         _startedAtMs ??= _world.Discovery.NowMs;
         var version = new PeerVersion(_startedAtMs.Value, _world.Discovery.NowMs);
-        var entry = (EmulatesRust ? PeerEntry.Create(_world.Id, _peer.Address, version) : PeerEntry.CreateOwn(_world.Id, _peer.Address, version))
+        var entry = (EmulatesRust ? PeerEntry.Create(_world.Id, _peer.Address, version) : PeerEntry.CreateLocal(_world.Id, _peer.Address, version))
             .AddStreams(default, streams).WithVersion(version);
         Assert.True(await node.Discovery.InsertAsync(entry));
     }

@@ -17,7 +17,7 @@ public sealed class MessageCountTests : IDisposable
     [Fact]
     public void Followers_skip_the_response_to_a_commit_but_confirm_a_read_at_once() => _world.Run(async () =>
     {
-        var leader = (await OpenAsync(tableCount: 1)).Single(static table => table.Shared.Group.IsLeader);
+        var leader = (await OpenAsync(tableCount: 1)).Single(static table => table.SharedInstance.Group.IsLeader);
         var messages = await CountAsync(async () =>
         {
             for (var i = 0; i < 100; i++)
@@ -39,7 +39,7 @@ public sealed class MessageCountTests : IDisposable
     {
         var tables = await OpenAsync(tableCount: 10);
         var minute = TimeSpan.FromMinutes(1);
-        var pulses = (long)(6 * (minute / tables[0].Shared.Group.Options.Consensus.HeartbeatInterval));
+        var pulses = (long)(6 * (minute / tables[0].SharedInstance.Group.Options.Consensus.HeartbeatInterval));
 
         // Shared probes need 48 messages, and probes per table would need 480. Each table also carries about 24 peer entry announcements.
         Assert.InRange(await CountAsync(async () => await _world.DelayAsync(minute)) - pulses, 48, 350);
@@ -71,7 +71,7 @@ public sealed class MessageCountTests : IDisposable
         }
 
         foreach (var table in tables)
-            await table.Shared.Group.When.RosterComplete();
+            await table.SharedInstance.Group.When.RosterComplete();
         await _world.DelayAsync(TimeSpan.FromSeconds(20));
         return tables;
     }

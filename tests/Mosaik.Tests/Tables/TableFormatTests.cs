@@ -23,7 +23,7 @@ public sealed class TableFormatTests
     [
         new TableCommand.Copy(Set(9)),
         new TableCommand.Clear(),
-        Batch(7, [ReadCondition.OfKey([1], 0), new([1], [5], 0, 2)], Set(1), Set(2, LifetimeKind.Duration), Set(3, LifetimeKind.Process), Set(4, LifetimeKind.Until)),
+        Batch(7, [ReadCondition.FromKey([1], 0), new([1], [5], 0, 2)], Set(1), Set(2, LifetimeKind.Duration), Set(3, LifetimeKind.Process), Set(4, LifetimeKind.Until)),
         Batch(8, [], Set(5, LifetimeKind.Process), new(WriteKind.Touch, [2], [], LifetimeKind.Unchanged), new(WriteKind.Remove, [1], [])),
         new TableCommand.Expire(),
         new TableCommand.Revoke(8, 1),
@@ -78,13 +78,13 @@ public sealed class TableFormatTests
         Assert.Equal((false, true), (Resets(restored, early), Resets(restored, late)));
         Assert.True(Resets(Replay(Log, time: 1001), early));
 
-        static bool Resets(TableCore table, TableCheckpoint after) => table.Freeze().ChangesAfter(after, null).Any(static change => change.Row is null);
+        static bool Resets(TableCore table, TableCheckpoint after) => table.Freeze().GetChangesAfter(after, null).Any(static change => change.Row is null);
     }
 
     [Theory, InlineData(1), InlineData(7), InlineData(7, true)]
     public void A_paged_feed_gets_through_a_large_transaction_behind_the_horizon(int page, bool isRestored = false)
     {
-        var table = new TableCore(TableLimits.Default with { Tombstones = 5 });
+        var table = new TableCore(TableLimits.Default with { MaxTombstones = 5 });
         if (isRestored)
             table.SkipNumbers(new(default, 1_800_000_000_000));
         table.Apply(Batch(1, [], [.. Enumerable.Range(0, 100).Select(static key => Set((byte)key))]).Encode(), term: 1, time: 1000);
@@ -93,10 +93,10 @@ public sealed class TableFormatTests
         var (copy, checkpoint, resets) = (new SortedSet<byte>(), default(TableCheckpoint), 0);
         for (var call = 0; call < 110 / page; call++)
         {
-            foreach (var (row, next) in table.Freeze().ChangesAfter(TableCheckpoint.Parse(checkpoint.Token), null).Take(page))
+            foreach (var (row, next) in table.Freeze().GetChangesAfter(TableCheckpoint.Parse(checkpoint.Token), null).Take(page))
             {
                 (checkpoint, resets) = (next, resets + (row is null ? 1 : 0));
-                _ = row is not null && (row.Kind == TableChangeKind.Set ? copy.Add(row.Saved.SortKey[0]) : copy.Remove(row.Saved.SortKey[0]));
+                _ = row is not null && (row.Kind == TableChangeKind.Set ? copy.Add(row.SnapshotRow.SortKey[0]) : copy.Remove(row.SnapshotRow.SortKey[0]));
             }
 
             if (call is 3 or 5)
@@ -105,9 +105,9 @@ public sealed class TableFormatTests
 
         Assert.Equal((1, table.Freeze().Checkpoint), (resets, checkpoint));
         Assert.Equal(Enumerable.Range(1, 88).Select(static key => (byte)key), copy);
-        Assert.Equal(9UL, TableCheckpoint.Parse(new TableCheckpoint(1, 16_000_000, 5, scanStart: 9, remaining: 9999).Token).ScanStart);
-        var wide = TableCheckpoint.Parse(new TableCheckpoint(ulong.MaxValue, (1UL << 52) + 16_000_000, 5, scanStart: 1UL << 52, remaining: 9999).Token);
-        Assert.Equal((1UL << 52, 5UL, 9999, true), (wide.ScanStart, wide.Delivered, wide.Remaining, wide.IsFromEpoch(ulong.MaxValue)));
+        Assert.Equal(9UL, TableCheckpoint.Parse(new TableCheckpoint(1, 16_000_000, 5, scanStart: 9, remainingCount: 9999).Token).ScanStart);
+        var wide = TableCheckpoint.Parse(new TableCheckpoint(ulong.MaxValue, (1UL << 52) + 16_000_000, 5, scanStart: 1UL << 52, remainingCount: 9999).Token);
+        Assert.Equal((1UL << 52, 5UL, 9999, true), (wide.ScanStart, wide.DeliveredRevision, wide.RemainingCount, wide.IsFromEpoch(ulong.MaxValue)));
 
         void Remove(byte key) => table.Apply(Batch(key + 2UL, [], new RowWrite(WriteKind.Remove, [key], [], default, 0)).Encode(), term: 1, time: 1000);
     }
@@ -129,11 +129,11 @@ public sealed class TableFormatTests
     private static void Ascend<T>(params T[] keys) =>
         Assert.All(keys.Zip(keys.Skip(1)), static pair => Assert.True(SortKey(pair.First).AsSpan().SequenceCompareTo(SortKey(pair.Second)) < 0));
 
-    private static byte[] SortKey<T>(T key) => KeyOrder.Of<T>().SortKeyOf(ValueForm<T>.Instance.Encode(key));
+    private static byte[] SortKey<T>(T key) => TableKeyEncoder.Create<T>().EncodeSortKey(CanonicalCodec<T>.Instance.Encode(key));
 
     private static string Hex(IEnumerable<ReadOnlyMemory<byte>> pieces) => string.Join(' ', pieces.Select(static piece => Convert.ToHexString(piece.Span)));
 
-    private static RowWrite Set(byte key, LifetimeKind lifetime = default) => new(WriteKind.Set, [key], TableItem.ContentOf([key], [42]), lifetime, 500);
+    private static RowWrite Set(byte key, LifetimeKind lifetime = default) => new(WriteKind.Set, [key], TableItem.EncodeContent([key], [42]), lifetime, 500);
 
     private static TableCommand.Batch Batch(ulong session, ReadCondition[] conditions, params RowWrite[] writes) =>
         new(new CommandNumber(session, 1, 0), [new Proposal(conditions, writes)]);

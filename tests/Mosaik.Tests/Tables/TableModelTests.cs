@@ -56,12 +56,12 @@ public sealed class TableModelTests
             }
 
             List<Mosaik.Collections.Protocol.StoredItem> items = [.. _core.Freeze().Items];
-            Assert.True(_revision == _core.Revision && _rows.SequenceEqual(items.Cast<TableItem>().Select(static row => KeyValuePair.Create(Text(row.Saved.SortKey), RowOf(row)))), where);
+            Assert.True(_revision == _core.Revision && _rows.SequenceEqual(items.Cast<TableItem>().Select(static row => KeyValuePair.Create(Text(row.SnapshotRow.SortKey), RowOf(row)))), where);
         }
 
         private static string Text(byte[] key) => Encoding.ASCII.GetString(key);
 
-        private static Row RowOf(TableItem row) => (row.Part(1)[0], row.Revision, row.ExpiresAt, row.Owner);
+        private static Row RowOf(TableItem row) => (row.GetPart(1)[0], row.Revision, row.ExpiresAt, row.Owner);
 
         private static bool Covers(ReadCondition read, string key) =>
             read.To is null ? key == Text(read.From) : string.CompareOrdinal(key, Text(read.From)) >= 0 && string.CompareOrdinal(key, Text(read.To)) < 0;
@@ -97,12 +97,12 @@ public sealed class TableModelTests
         {
             var (range, error) = (new ReadCondition(Key(), Key(), 0, _revision - Math.Min(_revision, (ulong)random.Next(3))), random.Next(8) == 0 ? 1u : 0u);
             return random.Next(2) == 0
-                ? ReadCondition.OfKey(range.From, _rows.GetValueOrDefault(Text(range.From)).Revision + error)
+                ? ReadCondition.FromKey(range.From, _rows.GetValueOrDefault(Text(range.From)).Revision + error)
                 : range with { Count = (uint)_rows.Keys.Count(key => Covers(range, key)) + error };
         }
 
         private RowWrite Write() => (WriteKind)Math.Max(0, random.Next(-2, 3)) is var kind && kind == WriteKind.Set
-            ? new(kind, Key(), TableItem.ContentOf([], [(byte)random.Next(256)]), (LifetimeKind)random.Next(5), random.Next(1, 200))
+            ? new(kind, Key(), TableItem.EncodeContent([], [(byte)random.Next(256)]), (LifetimeKind)random.Next(5), random.Next(1, 200))
             : new(kind, Key(), [], (LifetimeKind)random.Next(5), random.Next(1, 20));
 
         private void Transact(ulong session)
@@ -118,7 +118,7 @@ public sealed class TableModelTests
                 ? _rows.GetValueOrDefault(Text(read.From)).Revision == read.Revision
                 : _rows.Where(row => Covers(read, row.Key)).ToList() is var rows && rows.Count == read.Count && rows.TrueForAll(row => row.Value.Revision <= read.Revision));
             ulong? expected = !holds ? null : proposal.Writes.Aggregate(false, (changed, write) => Change(write, session) || changed) ? ++_revision : 0;
-            Assert.Equal(expected, TableCore.OutcomeOf(_core.Sessions.ReplyTo(batch.Number)!, 0)); // it was applied
+            Assert.Equal(expected, TableCore.ReadOutcome(_core.Sessions.FindReply(batch.Number)!, 0)); // it was applied
         }
 
         private bool Change(RowWrite write, ulong session)
@@ -141,14 +141,14 @@ public sealed class TableModelTests
 
         private void Follow(int changes, string where)
         {
-            foreach (var (row, checkpoint) in _core.Freeze().ChangesAfter(_checkpoint, null).Take(changes))
+            foreach (var (row, checkpoint) in _core.Freeze().GetChangesAfter(_checkpoint, null).Take(changes))
             {
                 if (row is null)
                     Assert.Equal(default, _checkpoint);
                 else if (row.Kind == TableChangeKind.Set)
-                    _copy[Text(row.Saved.SortKey)] = RowOf(row);
+                    _copy[Text(row.SnapshotRow.SortKey)] = RowOf(row);
                 else
-                    _copy.Remove(Text(row.Saved.SortKey));
+                    _copy.Remove(Text(row.SnapshotRow.SortKey));
                 _checkpoint = checkpoint;
             }
 

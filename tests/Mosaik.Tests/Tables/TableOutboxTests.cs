@@ -25,7 +25,7 @@ public sealed class TableOutboxTests : IDisposable
             t.Enqueue(mails, "never");
             throw new IOException();
         }));
-        Assert.True(orders.Shared.Group.When.Status.Current.Core.ActiveLevel <= 1);
+        Assert.True(orders.SharedInstance.Group.When.Status.Current.Core.ActiveLevel <= 1);
         await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => orders.TransactAsync(t =>
         {
             Assert.True(t.TryGetValue(0, out var count));
@@ -34,7 +34,7 @@ public sealed class TableOutboxTests : IDisposable
         }).AsTask()));
         await WaitAsync(0.5);
         Assert.Equal(["0", "1", "2", "3"], _handled);
-        Assert.True(orders.Shared.Group.When.Status.Current.Core.ActiveLevel == 3);
+        Assert.True(orders.SharedInstance.Group.When.Status.Current.Core.ActiveLevel == 3);
         var foreign = (await _world.StartAsync("other", new() { Replicas = 1 })).Jobs.WorkQueue<string>("mails");
         await Assert.ThrowsAsync<ArgumentException>(async () => await orders.TransactAsync(t => t.Enqueue(foreign, "")));
     });
@@ -99,7 +99,7 @@ public sealed class TableOutboxTests : IDisposable
         await other.DisposeAsync();
         await orders.TransactAsync(t => Enumerable.Range(0, 300).ToList().ForEach(_ => t.Enqueue(mails, "discarded")));
         await WaitAsync(40);
-        var address = node.Local.Findings.Read().Single(static finding => finding.Code == "outbox-stuck").Summary.Split(' ')[^1].TrimEnd('.');
+        var address = node.Local.Findings.GetFindings().Single(static finding => finding.Code == "outbox-stuck").Summary.Split(' ')[^1].TrimEnd('.');
         await orders.TransactAsync(t => t.Enqueue(other, "kept"));
         await Assert.ThrowsAsync<ArgumentException>(async () => await orders.DiscardOutboxJobsAsync("mails"));
         Assert.True(await orders.DiscardOutboxJobsAsync(address));
@@ -165,7 +165,7 @@ public sealed class TableOutboxTests : IDisposable
     }
 
     private static IEnumerable<string> GetCauses(Network node) =>
-        node.Local.Findings.Read().Where(static finding => finding.Code == "outbox-stuck").Select(static finding => finding.Cause);
+        node.Local.Findings.GetFindings().Where(static finding => finding.Code == "outbox-stuck").Select(static finding => finding.Cause);
 
     private void Run(Func<Network, Table<int, int>, Task> test) => _world.Run(async () =>
     {

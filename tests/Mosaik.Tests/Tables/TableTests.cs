@@ -39,7 +39,7 @@ public sealed class TableTests : IDisposable
     public void Negative_enums_sort_by_value_under_their_unsigned_sort_keys() => _world.Run(async () =>
     {
         var (table, random) = ((await OpenAsync<(Rank, int, Rank?), int>(1))[0], new Random(1));
-        Assert.Equal("88FFFFFFFFFFFFFFFF8080", Convert.ToHexString(table.Codec.SortKeyOf((Rank.Low, 0, null))));
+        Assert.Equal("88FFFFFFFFFFFFFFFF8080", Convert.ToHexString(table.Codec.EncodeSortKey((Rank.Low, 0, null))));
         var ranks = Enum.GetValues<Rank>();
         var all = (from a in ranks from b in Enumerable.Range(-1, 3) from c in ranks.Cast<Rank?>().Append(null) select (a, b, c)).Order().ToArray();
         int[] present = [.. Enumerable.Range(0, all.Length).Where(_ => random.Next(3) > 0)];
@@ -54,10 +54,10 @@ public sealed class TableTests : IDisposable
             Assert.Equal(present.Where(i => i > from), Values(table.Snapshot().After(all[from])));
             Assert.Equal(present.Where(i => all[i].a == all[from].a), Values(table.StartingWith(all[from].a)));
 
-            var transaction = new TableTransaction<(Rank, int, Rank?), int>(TableState.Of(table.State), table.Codec, int.MaxValue, null!); // it enqueues no job
+            var transaction = new TableTransaction<(Rank, int, Rank?), int>(TableState.FromPublishedState(table.State), table.Codec, int.MaxValue, null!); // it enqueues no job
             Assert.Equal(inside, Values(transaction.Range(all[from], all[to])));
             var reads = transaction.Close(0, hasFailed: false).Conditions;
-            Assert.Equal(all.Take(from..to), all.Where(key => Array.Exists(reads, read => read.Covers(table.Codec.SortKeyOf(key)))));
+            Assert.Equal(all.Take(from..to), all.Where(key => Array.Exists(reads, read => read.Covers(table.Codec.EncodeSortKey(key)))));
         }
 
         static IEnumerable<int> Values(IEnumerable<TableRow<(Rank, int, Rank?), int>> rows) => rows.Select(static row => row.Value);
@@ -164,7 +164,7 @@ public sealed class TableTests : IDisposable
     public void A_function_that_throws_writes_nothing_and_is_not_blamed_for_stale_data() => _world.Run(async () =>
     {
         var tables = await OpenAsync<string, int[]>(3);
-        var (leader, stale) = (Array.FindIndex(tables, static t => t.Shared.Group.IsLeader), Array.FindIndex(tables, static t => !t.Shared.Group.IsLeader));
+        var (leader, stale) = (Array.FindIndex(tables, static t => t.SharedInstance.Group.IsLeader), Array.FindIndex(tables, static t => !t.SharedInstance.Group.IsLeader));
         _world.Isolate(_nodes[stale]);
         await tables[leader].SetAsync("a", [1]);
         var read = tables[stale].TransactAsync(static t => t.Find("a")?.Value[0] ?? throw new KeyNotFoundException());

@@ -23,7 +23,7 @@ public sealed class TransactionChainTests : IDisposable
         var history = new SortedDictionary<ulong, Attempt>();
         var callers = Task.WhenAll(Enumerable.Range(0, 30).Select(caller => CallAsync(tables[caller % 3], isBlind: caller < 2)));
         await _world.DelayAsync(TimeSpan.FromMilliseconds(random.Next(100, 300)));
-        _world.Isolate(_nodes[Array.FindIndex(tables, static table => table.Shared.Group.IsLeader)]);
+        _world.Isolate(_nodes[Array.FindIndex(tables, static table => table.SharedInstance.Group.IsLeader)]);
         await _world.DelayAsync(TimeSpan.FromSeconds(3));
         _world.Heal();
         await callers;
@@ -71,14 +71,14 @@ public sealed class TransactionChainTests : IDisposable
     {
         var (table, caller) = ((await OpenAsync())[0], new AsyncLocal<int>());
         await table.SetAsync(HotKey, 0, TimeSpan.FromHours(1));
-        var (expiresAt, index) = (table.Find(HotKey)?.ExpiresAt, table.Shared.Group.LogPosition.Index.Value);
+        var (expiresAt, index) = (table.Find(HotKey)?.ExpiresAt, table.SharedInstance.Group.LogPosition.Index.Value);
         await Task.WhenAll(Enumerable.Range(0, 300).Select(async i =>
         {
             caller.Value = i;
             Assert.Equal(i, await table.TransactAsync(t => (Increment(t), caller.Value).Value));
         }));
         Assert.Equal((300, expiresAt), (table.Find(HotKey)?.Value, table.Find(HotKey)?.ExpiresAt));
-        Assert.InRange(table.Shared.Group.LogPosition.Index.Value - index, 1UL, 8UL);
+        Assert.InRange(table.SharedInstance.Group.LogPosition.Index.Value - index, 1UL, 8UL);
     });
 
     [Fact]
@@ -110,7 +110,7 @@ public sealed class TransactionChainTests : IDisposable
     public void A_chain_is_not_resent_with_a_canceled_transaction() => _world.Run(async () =>
     {
         var tables = await OpenAsync();
-        var leader = Array.FindIndex(tables, static table => table.Shared.Group.IsLeader);
+        var leader = Array.FindIndex(tables, static table => table.SharedInstance.Group.IsLeader);
         var table = tables[(leader + 1) % 3];
         await table.SetAsync(HotKey, 0);
         using var stop = new CancellationTokenSource();
@@ -195,7 +195,7 @@ public sealed class TransactionChainTests : IDisposable
             _nodes.Add(await _world.StartAsync("tables", new NetworkOptions { Replicas = 3 }));
         Table<int, int>[] tables = [.. _nodes.Select(static node => node.Collections.Table<int, int>("t"))];
         foreach (var table in tables)
-            await table.Shared.Group.When.RosterComplete();
+            await table.SharedInstance.Group.When.RosterComplete();
         return tables;
     }
 

@@ -105,7 +105,7 @@ public sealed class SimulationSchedulerTests
         timer.Change(TimeSpan.FromDays(1), Timeout.InfiniteTimeSpan);
         for (var i = 0; i < 1_000_000; i++)
             timer.Change(TimeSpan.FromDays(1), Timeout.InfiniteTimeSpan);
-        Assert.InRange(_world.QueuedTimers, 1, 2_000);
+        Assert.InRange(_world.QueuedTimerCount, 1, 2_000);
         Assert.Equal(1, _world.PendingTimers);
     }
 

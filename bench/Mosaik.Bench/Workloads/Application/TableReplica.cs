@@ -12,14 +12,14 @@ internal sealed class TableReplica : ApplicationReplica
     private Table<int, Row>[] _tables = [];
     private Table<int, long> _counters = null!; // StartAsync sets the field
 
-    protected override bool IsLeader => _tables[0].Shared.Group.IsLeader;
+    protected override bool IsLeader => _tables[0].SharedInstance.Group.IsLeader;
 
     public override async Task<NodeReady> StartAsync(NodeStart start)
     {
         var network = _network = await Network.StartAsync("bench", ColdStartNode.CreateOptions(start, _folder));
         _tables = [.. Enumerable.Range(0, TableCount).Select(i => network.Collections.Table<int, Row>($"t{i}"))];
         _counters = network.Collections.Table<int, long>("counters");
-        foreach (var group in _tables.Select(static table => table.Shared.Group).Append(_counters.Shared.Group))
+        foreach (var group in _tables.Select(static table => table.SharedInstance.Group).Append(_counters.SharedInstance.Group))
             await group.When.RosterComplete();
         return new NodeReady(start.Address, "");
     }

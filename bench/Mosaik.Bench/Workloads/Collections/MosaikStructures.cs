@@ -10,31 +10,31 @@ internal static class MosaikStructures
 {
     public static Action<int> Prepare(string operation, int entries) => operation switch
     {
-        "insert" => Write(Map(entries), static i => MapCommands<ulong, ulong>.SetOne(new(Keys.At(i), i))),
-        "insert-alone" => Write(Map(entries), static i => MapCommands<ulong, ulong>.SetOne(new(Keys.At(i), i)), writesPerSnapshot: 1),
+        "insert" => Write(Map(entries), static i => MapCommands<ulong, ulong>.EncodeSet(new(Keys.At(i), i))),
+        "insert-alone" => Write(Map(entries), static i => MapCommands<ulong, ulong>.EncodeSet(new(Keys.At(i), i)), writesPerSnapshot: 1),
         "extend" => Extend(Map(entries)),
         "get" => Get(Map(entries), entries),
-        "vec-push" => Write(Vec(entries), static i => VecCommands<ulong>.Append(i)),
+        "vec-push" => Write(Vec(entries), static i => VecCommands<ulong>.EncodePushBack(i)),
         "vec-get" => VecGet(Vec(entries), entries),
-        "set-add" => Write(Set(entries), static i => SetCommands<ulong>.AddOne(Keys.At(i))),
-        "queue-set" => Write(Queue(entries), static i => QueueCommands<ulong, ulong, ulong>.SetOne(new(i % 1000, Keys.At(i), i))),
+        "set-add" => Write(Set(entries), static i => SetCommands<ulong>.EncodeAdd(Keys.At(i))),
+        "queue-set" => Write(Queue(entries), static i => QueueCommands<ulong, ulong, ulong>.EncodeSet(new(i % 1000, Keys.At(i), i))),
         "register-exchange" => Exchange(),
         _ => throw new ArgumentOutOfRangeException(nameof(operation), operation, "unknown operation"),
     };
 
     private static MapCore Map(int entries) => Fill(
-        new MapCore(ValueForm<ulong>.Instance, null), entries,
-        static i => MapCommands<ulong, ulong>.SetOne(new(Keys.At(i), i)));
+        new MapCore(CanonicalCodec<ulong>.Instance, null), entries,
+        static i => MapCommands<ulong, ulong>.EncodeSet(new(Keys.At(i), i)));
 
     private static VecCore Vec(int entries) =>
-        Fill(new VecCore(), entries, static i => VecCommands<ulong>.Append(i));
+        Fill(new VecCore(), entries, static i => VecCommands<ulong>.EncodePushBack(i));
 
     private static SetCore Set(int entries) =>
-        Fill(new SetCore(ValueForm<ulong>.Instance), entries, static i => SetCommands<ulong>.AddOne(Keys.At(i)));
+        Fill(new SetCore(CanonicalCodec<ulong>.Instance), entries, static i => SetCommands<ulong>.EncodeAdd(Keys.At(i)));
 
     private static QueueCore Queue(int entries) => Fill(
-        new QueueCore(PriorityForm<ulong>.Instance, ValueForm<ulong>.Instance, null, ulong.MaxValue), entries,
-        static i => QueueCommands<ulong, ulong, ulong>.SetOne(new(i % 1000, Keys.At(i), i)));
+        new QueueCore(PriorityOrdering<ulong>.Instance, CanonicalCodec<ulong>.Instance, null, ulong.MaxValue), entries,
+        static i => QueueCommands<ulong, ulong, ulong>.EncodeSet(new(i % 1000, Keys.At(i), i)));
 
     private static TCore Fill<TCore>(TCore core, int entries, Func<ulong, byte[]> command)
         where TCore : CollectionCore
@@ -66,7 +66,7 @@ internal static class MosaikStructures
         {
             for (var i = 0; i < times; i += Keys.BatchSize)
             {
-                core.Apply(MapCommands<ulong, ulong>.SetAll(Keys.Next(ref next)));
+                core.Apply(MapCommands<ulong, ulong>.EncodeSetMany(Keys.Next(ref next)));
                 StructureSide.KeepAlive(core.Freeze(next));
             }
         };
@@ -103,12 +103,12 @@ internal static class MosaikStructures
     {
         var core = new RegisterCore(null);
         var next = 1UL;
-        core.Apply(RegisterCommands<ulong>.Put(0));
+        core.Apply(RegisterCommands<ulong>.EncodeWrite(0));
         return times =>
         {
             for (var i = 0; i < times; i++, next++)
-                core.Apply(RegisterCommands<ulong>.Exchange(ValueForm<ulong>.Instance.Encode(next - 1), ValueForm<ulong>.Instance.Encode(next)));
-            if (core.Freeze(0).Items[0].Part(0).IsEmpty)
+                core.Apply(RegisterCommands<ulong>.EncodeCompareExchange(CanonicalCodec<ulong>.Instance.Encode(next - 1), CanonicalCodec<ulong>.Instance.Encode(next)));
+            if (core.Freeze(0).Items[0].GetPart(0).IsEmpty)
                 throw new InvalidDataException("nothing was exchanged");
         };
     }

@@ -22,7 +22,7 @@ internal sealed class StoredMapMember : ConsensusMember
     private int _next;
 
     protected override IReadOnlyDictionary<string, double> Details =>
-        new Dictionary<string, double>(StringComparer.Ordinal) { [Term] = Map.Shared.Group.LogPosition.Term.Value };
+        new Dictionary<string, double>(StringComparer.Ordinal) { [Term] = Map.SharedInstance.Group.LogPosition.Term.Value };
 
     private Map<string, byte[]> Map => _map ?? throw new InvalidOperationException("The map has not been opened.");
 
@@ -35,7 +35,7 @@ internal sealed class StoredMapMember : ConsensusMember
     }
 
     protected override Task WaitForLeadershipAsync(CancellationToken cancellationToken) =>
-        Map.Shared.Group.When.IsLeader().WaitAsync(cancellationToken).AsTask();
+        Map.SharedInstance.Group.When.IsLeader().WaitAsync(cancellationToken).AsTask();
 
     protected override async ValueTask ExecuteAsync(ReadOnlyMemory<byte> command) =>
         await Map.SetAsync(_keys[Interlocked.Increment(ref _next) & (Keys - 1)], _value ??= command.ToArray());

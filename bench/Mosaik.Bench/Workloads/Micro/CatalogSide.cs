@@ -57,8 +57,8 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
             "iterate" => Time(plan, peers, static () => { }, () => Iterate(state)),
             "keep-alive" => Time(plan, KeepAlivesPerBatch, () => Prepare(KeepAlivesPerBatch, _ => _entries.KeepAlive(0)), Offer),
             "upsert" => Time(plan, peers, () => Prepare(peers, i => _entries.Changed(_order[i])), Offer),
-            "sync-send" => Time(plan, peers, () => encode[0] = CatalogSnapshot.Of([.. state.Signed.Values]), () => Write(encode[0])),
-            "sync-known" => Time(plan, peers, () => Write(CatalogSnapshot.Of([.. state.Signed.Values])), ScanKnown),
+            "sync-send" => Time(plan, peers, () => encode[0] = CatalogSnapshot.FromSorted([.. state.SignedEntries.Values]), () => Write(encode[0])),
+            "sync-known" => Time(plan, peers, () => Write(CatalogSnapshot.FromSorted([.. state.SignedEntries.Values])), ScanKnown),
             "sync-merge" => Time(plan, peers, PrepareMerge, MergeAll),
             _ => throw new ArgumentOutOfRangeException(nameof(plan), plan.Variant, "unknown variant"),
         });
@@ -75,7 +75,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
 
     private void Offer(SignedPeerEntry entry)
     {
-        var results = _core.Offer([entry], EntrySource.OutboundSync(0), _now);
+        var results = _core.Offer([entry], EntrySource.FromOutboundSync(0), _now);
         if (results[0] is not (UpsertResult.New or UpsertResult.Updated))
             throw new InvalidDataException($"an entry was {results[0]}");
         AfterInput();
@@ -83,11 +83,11 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
 
     private void AfterInput()
     {
-        LastResult = _core.State.PeersCountAt(_now.WallMs);
+        LastResult = _core.State.CountPeers(_now.WallMs);
         _core.Effects.Clear();
         _core.HandleTimeout(_now);
         _core.Effects.Clear();
-        LastResult = _core.NextTimeout(_now);
+        LastResult = _core.GetNextTimeout(_now);
     }
 
     private void Lookup(CatalogState state)
@@ -99,7 +99,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
     private void Iterate(CatalogState state)
     {
         var count = 0;
-        foreach (var entry in state.Signed.Values)
+        foreach (var entry in state.SignedEntries.Values)
             count += state.IsFresh(entry, _now.WallMs) ? 1 : 0;
         if (count != peers)
             throw new InvalidDataException("a peer is missing");
@@ -114,7 +114,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
     private void ScanKnown()
     {
         if (!SnapshotScan.TryScan(_snapshot.WrittenMemory, _core.State, static _ => true, Self, _now.WallMs, out var scan, out _)
-            || scan.Known != peers)
+            || scan.UnchangedCount != peers)
             throw new InvalidDataException("a peer is missing");
     }
 
@@ -127,9 +127,9 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
     // Models a joining node, which receives all entries in one batch.
     private void MergeAll()
     {
-        _core.Offer(_offered, EntrySource.OutboundSync(0), _now);
+        _core.Offer(_offered, EntrySource.FromOutboundSync(0), _now);
         AfterInput();
-        if (_core.State.Signed.Count != peers)
+        if (_core.State.SignedEntries.Count != peers)
             throw new InvalidDataException("a peer is missing");
     }
 
@@ -153,8 +153,8 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
         var core = CreateOnlineCore();
         for (var i = 0; i < peers; i++)
         {
-            core.Offer([_entries.KeepAlive(i)], EntrySource.Feed, _now);
-            core.OnInboundSync(_entries.IdOf(i), completed: true, _now);
+            core.Offer([_entries.KeepAlive(i)], EntrySource.Application, _now);
+            core.OnInboundSyncFinished(_entries.IdOf(i), isCompleted: true, _now);
             core.Effects.Clear();
         }
 

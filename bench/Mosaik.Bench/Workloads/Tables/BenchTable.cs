@@ -23,9 +23,9 @@ internal sealed record BenchTable(DiskFolder Folder, Network Network, Table<stri
         var network = await BenchGroup.StartNodeAsync(localEndPoint, Path.Combine(folder.Path, "data"), backsUp ? new Uri(Path.Combine(folder.Path, "backup")).AbsoluteUri : null);
         var table = network.Collections.Table<string, string>("bench", new CollectionOptions { Safety = Safety.Majority(all.Length) });
         await BenchGroup.SyncWithPeersAsync(network, all.Where(other => !other.Equals(localEndPoint)));
-        await table.Shared.Group.When.RosterComplete();
+        await table.SharedInstance.Group.When.RosterComplete();
         if (hasCallers)
-            await table.Shared.Group.StepDownAsync();
+            await table.SharedInstance.Group.StepDownAsync();
         return new BenchTable(folder, network, table, hasCallers);
     }
 

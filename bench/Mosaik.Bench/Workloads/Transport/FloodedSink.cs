@@ -14,7 +14,7 @@ internal sealed class FloodedSink : QuicSink
     private readonly HandshakeCounter _handshakes = new();
 
     protected override QuicOptions Configure(QuicOptions options) =>
-        options with { AdjustConnections = s => s with { Trace = _handshakes.Trace } };
+        options with { ConfigureConnectionSettings = s => s with { TraceFactory = _handshakes.Trace } };
 
     protected override async Task StartLoopsAsync(NodeStart start)
     {

@@ -19,11 +19,11 @@ internal sealed class HandshakeCounter
     {
         private bool _isFinished;
 
-        public override void Started(TimeSpan now, bool isClient, in PathAddress path) =>
+        public override void OnStarted(TimeSpan now, bool isClient, in PathAddress path) =>
             Volatile.Write(ref counter._peak, Math.Max(counter._peak, ++counter._active));
 
         // The first state change means that the handshake has succeeded or failed.
-        public override void StateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close)
+        public override void OnStateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close)
         {
             if (_isFinished)
                 return;

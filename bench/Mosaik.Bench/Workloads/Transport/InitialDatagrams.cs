@@ -25,7 +25,7 @@ internal sealed class InitialDatagrams
     {
         var options = new QuicOptions { IdentitySeed = RandomNumberGenerator.GetBytes(QuicOptions.KeyLength) };
         using var identity = Ed25519SigningKey.FromSeed(options.IdentitySeed.Span);
-        var client = new QuicEndpointCore(EndpointSettings.From(options, identity, keyLog: null));
+        var client = new QuicEndpointCore(EndpointSettings.FromOptions(options, identity, keyLog: null));
         var buffer = new byte[64 * 1024];
         if (client.Connect(TimeSpan.Zero, new PathAddress(server), serverKey, serverName: null, alpn) is null
             || !client.PollTransmit(TimeSpan.Zero, buffer, out var transmit) || transmit.Length != Size

@@ -26,15 +26,15 @@ internal readonly record struct CallerScheduler(TaskScheduler Scheduler, Synchro
         if (!needsScheduler && (Context is null || Context == SynchronizationContext.Current))
             return await factory().ConfigureAwait(false);
 
-        var (started, starts, delay) = (new Completion<Task<T>>(), 0, needsScheduler ? MaxSchedulerDelay : MaxContextDelay);
+        var (factoryStarted, startCount, delay) = (new Completion<Task<T>>(), 0, needsScheduler ? MaxSchedulerDelay : MaxContextDelay);
 #pragma warning disable VSTHRD001 // the timer prevents the deadlock that this rule is about
         if (needsScheduler)
             _ = Task.Factory.StartNew(StartOnce, false, CancellationToken.None, TaskCreationOptions.DenyChildAttach, Scheduler);
         else
             Context?.Post(StartOnce, false);
 #pragma warning restore VSTHRD001
-        await using var fallback = TimeProvider.System.CreateTimer(StartOnce, true, delay, Timeout.InfiniteTimeSpan).ConfigureAwait(false);
-        return await (await started.WaitAsync().ConfigureAwait(false)).ConfigureAwait(false);
+        await using var fallbackTimer = TimeProvider.System.CreateTimer(StartOnce, true, delay, Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+        return await (await factoryStarted.WaitAsync().ConfigureAwait(false)).ConfigureAwait(false);
 
         async Task<T> InvokeAsync(object? isBlocked)
         {
@@ -45,8 +45,8 @@ internal readonly record struct CallerScheduler(TaskScheduler Scheduler, Synchro
 
         void StartOnce(object? isBlocked)
         {
-            if (Interlocked.Increment(ref starts) == 1)
-                started.TrySetResult(InvokeAsync(isBlocked));
+            if (Interlocked.Increment(ref startCount) == 1)
+                factoryStarted.TrySetResult(InvokeAsync(isBlocked));
         }
     }
 }

@@ -16,12 +16,12 @@ internal readonly record struct EntrySettings(HybridCacheEntryFlags Flags, TimeS
     public static EntrySettings Resolve(HybridCacheEntryOptions? options, HybridCacheEntryOptions? defaults) => new(
         options?.Flags ?? defaults?.Flags ?? HybridCacheEntryFlags.None,
         Min(options?.Expiration ?? defaults?.Expiration ?? DefaultExpiration, MaxExpiration),
-        Min(LocalExpirationOf(options) ?? LocalExpirationOf(defaults) ?? DefaultExpiration, MaxExpiration));
+        Min(GetLocalExpiration(options) ?? GetLocalExpiration(defaults) ?? DefaultExpiration, MaxExpiration));
 
     public static TimeSpan Min(TimeSpan first, TimeSpan second) => first < second ? first : second;
 
-    public bool Allows(HybridCacheEntryFlags disableFlag) => (Flags & disableFlag) == HybridCacheEntryFlags.None;
+    public bool IsFlagClear(HybridCacheEntryFlags disableFlag) => (Flags & disableFlag) == HybridCacheEntryFlags.None;
 
-    private static TimeSpan? LocalExpirationOf(HybridCacheEntryOptions? options) =>
-        options?.LocalCacheExpiration is { } local ? Min(local, options.Expiration ?? local) : options?.Expiration;
+    private static TimeSpan? GetLocalExpiration(HybridCacheEntryOptions? options) =>
+        options?.LocalCacheExpiration is { } localExpiration ? Min(localExpiration, options.Expiration ?? localExpiration) : options?.Expiration;
 }

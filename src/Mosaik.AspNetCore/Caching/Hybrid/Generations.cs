@@ -35,21 +35,21 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     private static readonly TimeSpan MinIdleLifetime = TimeSpan.FromHours(1);
 
-    private ulong _count;
+    private ulong _allocatedCount;
 
-    public static ulong WildcardId { get; } = TagId(Wildcard);
+    public static ulong WildcardId { get; } = GetTagId(Wildcard);
 
     private IEnumerable<KeyValuePair<ulong, ulong>> FinalEntries => cache.GetFinalEntries();
 
-    public static ulong KeyId(string key) => CacheText.Digest(key) << 2;
+    public static ulong GetKeyId(string key) => CacheText.ComputeDigest(key) << 2;
 
-    public static ulong TagId(string tag) => (CacheText.Digest(tag) << 2) | 1;
+    public static ulong GetTagId(string tag) => (CacheText.ComputeDigest(tag) << 2) | 1;
 
     /// <summary>
     /// Returns the id of a key's copy in the L2 cache. Only values that were read from L2 depend on this id, so invalidating it does not
     /// discard a value that a factory is computing.
     /// </summary>
-    public static ulong L2CopyId(ulong key) => key | 2;
+    public static ulong GetL2CopyId(ulong key) => key | 2;
 
     /// <summary>Whether a peer runs a release that shares the generations.</summary>
     public bool AreSharedWith(PeerId peer) => cache.IsOpenOn(peer);
@@ -60,7 +60,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Returns false while this server is joining, because its copy of the cache is still incomplete.</summary>
     public bool IsKnownAbsent(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
 
-    public bool IsOwn(Dependency dependency) => (dependency.Generation - (seed << 1)) >> 1 <= Volatile.Read(ref _count);
+    public bool IsCreatedLocally(Dependency dependency) => (dependency.Generation - (seed << 1)) >> 1 <= Volatile.Read(ref _allocatedCount);
 
     public bool IsCurrent(Dependency dependency) => cache.TryGet(dependency.Id, out var generation) && generation == dependency.Generation;
 
@@ -79,13 +79,13 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <param name="ids">The keys and tags.</param>
     /// <param name="lifetime">How long the value will be cached.</param>
     public Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime) =>
-        Task.WhenAll(ids.Select(async id => new Dependency(id, await GetOrAddAsync(id, Next(), null, IdleLifetime(lifetime)).ConfigureAwait(false))));
+        Task.WhenAll(ids.Select(async id => new Dependency(id, await GetOrAddAsync(id, AllocateGeneration(), null, GetIdleLifetime(lifetime)).ConfigureAwait(false))));
 
-    public Dependency Create(ulong id, bool hasValue) => new(id, Next() | (hasValue ? 1UL : 0));
+    public Dependency Create(ulong id, bool hasValue) => new(id, AllocateGeneration() | (hasValue ? 1UL : 0));
 
     /// <summary>Replaces a generation on this server immediately. The task completes when all servers have the new one.</summary>
-    public async Task ReplaceAsync(Dependency next, TimeSpan lifetime) =>
-        await cache.SetAsync(next.Id, next.Generation, null, IdleLifetime(lifetime), CancellationToken.None).ConfigureAwait(false);
+    public async Task ReplaceAsync(Dependency newGeneration, TimeSpan lifetime) =>
+        await cache.SetAsync(newGeneration.Id, newGeneration.Generation, null, GetIdleLifetime(lifetime), CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>
     /// Agrees with the other servers on a time at which the tag's generation already existed. This time is later than all previous removals
@@ -103,7 +103,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         await cache.SetAsync(tag | 3, (ulong)now, RaceWindow, null, CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>Returns the time recorded by <see cref="RecordRemovalAsync"/>, or 0 if there is no record.</summary>
-    public long RecentRemovalOf(ulong tag) => (long)Find(tag | 3).Generation;
+    public long GetRecentRemovalTime(ulong tag) => (long)Find(tag | 3).Generation;
 
     /// <summary>Removes a generation on this server immediately. The task completes when all servers have removed it.</summary>
     public async Task InvalidateAsync(ulong id) => await cache.RemoveAsync(id, CancellationToken.None).ConfigureAwait(false);
@@ -112,7 +112,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     public void Invalidate(ulong id) => cache.Remove(id);
 
     /// <summary>Copies the generations that another instance held when it was disposed.</summary>
-    public void Adopt(Generations previous)
+    public void CopyFrom(Generations previous)
     {
         foreach (var (id, generation) in previous.FinalEntries)
             cache.Set(id, generation, null, MinIdleLifetime);
@@ -133,7 +133,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         }
     }
 
-    private static TimeSpan IdleLifetime(TimeSpan lifetime) => lifetime > MinIdleLifetime ? lifetime : MinIdleLifetime;
+    private static TimeSpan GetIdleLifetime(TimeSpan lifetime) => lifetime > MinIdleLifetime ? lifetime : MinIdleLifetime;
 
-    private ulong Next() => (seed + Interlocked.Increment(ref _count)) << 1;
+    private ulong AllocateGeneration() => (seed + Interlocked.Increment(ref _allocatedCount)) << 1;
 }

@@ -14,43 +14,43 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// </summary>
 internal static class HybridRegistration
 {
-    private const string Method = "AddHybridCache().AddMosaik";
+    private const string MethodName = "AddHybridCache().AddMosaik";
 
     public static void Replace(IServiceCollection services, string name)
     {
-        var replaced = services.Select(static s => s.IsKeyedService ? null : s.ImplementationInstance).OfType<Unkeyed>().LastOrDefault();
+        var earlierReplacement = services.Select(static s => s.IsKeyedService ? null : s.ImplementationInstance).OfType<UnkeyedReplacement>().LastOrDefault();
         var candidates = services
-            .Where(s => s.ServiceType == typeof(HybridCache) && (s.IsKeyedService ? IsBuiltIn(s) : replaced is not { IsCertain: true })).ToList();
-        if (candidates is not [.., var last])
-            throw new InvalidOperationException($"{Method} was called twice. Call it once, directly after AddHybridCache or AddKeyedHybridCache.");
-        if (last is { IsKeyedService: true, KeyedImplementationFactory: { } original })
+            .Where(s => s.ServiceType == typeof(HybridCache) && (s.IsKeyedService ? IsBuiltIn(s) : earlierReplacement is not { IsUnambiguous: true })).ToList();
+        if (candidates is not [.., var lastRegistration])
+            throw new InvalidOperationException($"{MethodName} was called twice. Call it once, directly after AddHybridCache or AddKeyedHybridCache.");
+        if (lastRegistration is { IsKeyedService: true, KeyedImplementationFactory: { } originalFactory })
         {
-            candidates.FindAll(s => Equals(s.ServiceKey, last.ServiceKey)).ForEach(s => services.Remove(s));
-            services.AddKeyedSingleton<HybridCache>(last.ServiceKey, (provider, key) => new MosaikHybridCache(
-                provider, OptionsProbe.Run(provider, probe => original(probe, key)), provider.RequireNode(Method), FormattableString.Invariant($"{name}/{key}"), isKeyed: true));
-            if (last.ServiceKey != KeyedService.AnyKey)
-                services.AddSingleton<IHostedService>(provider => new EagerActivator<HybridCache>(provider, last.ServiceKey));
+            candidates.FindAll(s => Equals(s.ServiceKey, lastRegistration.ServiceKey)).ForEach(s => services.Remove(s));
+            services.AddKeyedSingleton<HybridCache>(lastRegistration.ServiceKey, (provider, key) => new MosaikHybridCache(
+                provider, OptionsProbe.Run(provider, probe => originalFactory(probe, key)), provider.RequireNode(MethodName), FormattableString.Invariant($"{name}/{key}"), isKeyed: true));
+            if (lastRegistration.ServiceKey != KeyedService.AnyKey)
+                services.AddSingleton<IHostedService>(provider => new EagerActivator<HybridCache>(provider, lastRegistration.ServiceKey));
 
             // The builder could also belong to an unkeyed cache that was registered earlier. Replace that cache too, because it would
             // otherwise serve stale values.
-            if (replaced is not null || candidates.TrueForAll(static s => s.IsKeyedService))
+            if (earlierReplacement is not null || candidates.TrueForAll(static s => s.IsKeyedService))
                 return;
         }
 
-        services.AddSingleton(new Unkeyed(IsCertain: !last.IsKeyedService));
+        services.AddSingleton(new UnkeyedReplacement(IsUnambiguous: !lastRegistration.IsKeyedService));
         services.RemoveAll<HybridCache>().AddSingleton<HybridCache>(provider =>
         {
-            if (last.IsKeyedService)
-                HybridLog.ReplacedBoth(provider.Logger, last.ServiceKey);
-            return new MosaikHybridCache(provider, provider.GetRequiredService<IOptions<HybridCacheOptions>>().Value, provider.RequireNode(Method), name);
+            if (lastRegistration.IsKeyedService)
+                HybridLog.ReplacedBoth(provider.Logger, lastRegistration.ServiceKey);
+            return new MosaikHybridCache(provider, provider.GetRequiredService<IOptions<HybridCacheOptions>>().Value, provider.RequireNode(MethodName), name);
         });
         services.AddSingleton<IHostedService>(static provider => new EagerActivator<HybridCache>(provider));
     }
 
-    private static bool IsBuiltIn(ServiceDescriptor keyed) => keyed.KeyedImplementationFactory?.Target?.GetType().Assembly == typeof(HybridCacheOptions).Assembly;
+    private static bool IsBuiltIn(ServiceDescriptor descriptor) => descriptor.KeyedImplementationFactory?.Target?.GetType().Assembly == typeof(HybridCacheOptions).Assembly;
 
     /// <summary>Records that the unkeyed cache was replaced, and whether the call unambiguously referred to that cache.</summary>
-    private sealed record Unkeyed(bool IsCertain);
+    private sealed record UnkeyedReplacement(bool IsUnambiguous);
 
     /// <summary>
     /// Finds the named options of a keyed cache. Only the cache's service factory knows the options name, so the probe runs that factory

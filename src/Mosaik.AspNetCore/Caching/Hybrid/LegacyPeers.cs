@@ -15,47 +15,47 @@ internal sealed class LegacyPeers : IAsyncDisposable
     private const int MaxNameLength = 16 * 1024;
 
     /// <summary>A message that legacy servers do not understand, which makes them clear their caches.</summary>
-    private const string Unknown = "?";
+    private const string ClearAllMessage = "?";
 
-    private readonly Broadcast<string> _channel;
+    private readonly Broadcast<string> _broadcast;
     private readonly Generations _generations;
-    private readonly Task _receiving;
+    private readonly Task _receiveLoop;
 
     /// <summary>Starts the receive loop.</summary>
-    /// <param name="channel">The broadcast that legacy servers use.</param>
+    /// <param name="broadcast">The broadcast that legacy servers use.</param>
     /// <param name="generations">
     /// Used to recognize servers that share generations. Their broadcast messages are redundant and are ignored.
     /// </param>
     /// <param name="invalidate">Applies an invalidation. It must not block.</param>
-    /// <param name="missed">Called when invalidations from a server may have been lost.</param>
-    public LegacyPeers(Broadcast<string> channel, Generations generations, Action<InvalidationKind, string> invalidate, Action<PeerId> missed)
+    /// <param name="onMessagesLost">Called when invalidations from a server may have been lost.</param>
+    public LegacyPeers(Broadcast<string> broadcast, Generations generations, Action<InvalidationKind, string> invalidate, Action<PeerId> onMessagesLost)
     {
-        (_channel, _generations) = (channel, generations);
-        _receiving = TaskScheduler.Default.StartApplicationCode(() => ReceiveAsync(invalidate, missed));
+        (_broadcast, _generations) = (broadcast, generations);
+        _receiveLoop = TaskScheduler.Default.StartApplicationCode(() => ReceiveAsync(invalidate, onMessagesLost));
     }
 
     /// <summary>Sends even if no legacy server is known yet, because the broadcast replays recent messages to joining servers.</summary>
-    public async Task SendAsync(InvalidationKind kind, string name) => await _channel
-        .SendAsync(name.Length <= MaxNameLength && CacheText.IsWellFormed(name) ? (char)kind + name : Unknown, CancellationToken.None).ConfigureAwait(false);
+    public async Task SendAsync(InvalidationKind kind, string name) => await _broadcast
+        .SendAsync(name.Length <= MaxNameLength && CacheText.IsWellFormed(name) ? (char)kind + name : ClearAllMessage, CancellationToken.None).ConfigureAwait(false);
 
     public async ValueTask DisposeAsync()
     {
-        await _channel.DisposeAsync().ConfigureAwait(false);
-        await _receiving.ConfigureAwait(false);
+        await _broadcast.DisposeAsync().ConfigureAwait(false);
+        await _receiveLoop.ConfigureAwait(false);
     }
 
-    private async Task ReceiveAsync(Action<InvalidationKind, string> invalidate, Action<PeerId> missed)
+    private async Task ReceiveAsync(Action<InvalidationKind, string> invalidate, Action<PeerId> onMessagesLost)
     {
         try
         {
-            await foreach (var message in _channel.WithCancellation(CancellationToken.None).ConfigureAwait(false))
+            await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
             {
-                if (_generations.AreSharedWith(message.From) || message.Datum == Unknown)
+                if (_generations.AreSharedWith(message.From) || message.Datum == ClearAllMessage)
                     continue;
                 if (!message.IsGap && message.Datum is [var kind, .. var name] && Enum.IsDefined((InvalidationKind)kind))
                     invalidate((InvalidationKind)kind, name);
                 else
-                    missed(message.From);
+                    onMessagesLost(message.From);
             }
         }
         catch (Exception e) when (e is ChannelClosedException or NetworkClosedException)

@@ -12,7 +12,7 @@ internal sealed class MemoryHandover
 {
     private static readonly ConditionalWeakTable<IMemoryCache, SharedState> SharedStates = [];
 
-    private readonly SharedState _shared;
+    private readonly SharedState _sharedState;
     private readonly Generations _generations;
     private readonly Func<bool> _isStandalone;
     private volatile bool _isClosed;
@@ -23,15 +23,15 @@ internal sealed class MemoryHandover
     /// <param name="isStandalone">Whether only this provider can invalidate its entries. Once false, it must stay false.</param>
     public MemoryHandover(IMemoryCache memory, Generations generations, Func<bool> isStandalone)
     {
-        (_shared, _generations, _isStandalone) = (SharedStates.GetOrAdd(memory, static _ => new SharedState()), generations, isStandalone);
-        lock (_shared.Lock)
+        (_sharedState, _generations, _isStandalone) = (SharedStates.GetOrAdd(memory, static _ => new SharedState()), generations, isStandalone);
+        lock (_sharedState.Lock)
         {
-            if (_shared.Last is { } previous)
+            if (_sharedState.LatestHandover is { } previous)
             {
                 if (previous._isClosed && previous.IsReuseSafe && IsReuseSafe)
                 {
-                    _shared.Epoch++;
-                    generations.Adopt(previous._generations);
+                    _sharedState.Epoch++;
+                    generations.CopyFrom(previous._generations);
                 }
                 else
                 {
@@ -39,20 +39,20 @@ internal sealed class MemoryHandover
                 }
             }
 
-            (Epoch, _shared.Last) = (_shared.Epoch, this);
+            (Epoch, _sharedState.LatestHandover) = (_sharedState.Epoch, this);
         }
     }
 
     /// <summary>The number of handovers so far. A cache entry with a lower epoch was adopted from an earlier provider.</summary>
     public int Epoch { get; }
 
-    private bool IsReuseSafe => !_shared.IsRevoked && _isStandalone();
+    private bool IsReuseSafe => !_sharedState.IsRevoked && _isStandalone();
 
     /// <summary>Whether an entry may be served, provided that its generations are current.</summary>
-    public bool Trusts(int epoch) => epoch == Epoch || IsReuseSafe;
+    public bool CanServe(int epoch) => epoch == Epoch || IsReuseSafe;
 
     /// <summary>Invalidates the adopted entries and prevents further handovers, because an invalidation may have been missed.</summary>
-    public void Revoke() => _shared.IsRevoked = true;
+    public void Revoke() => _sharedState.IsRevoked = true;
 
     /// <summary>Records that the generations no longer change.</summary>
     public void Close() => _isClosed = true;
@@ -64,7 +64,7 @@ internal sealed class MemoryHandover
 
         public Lock Lock { get; } = new();
 
-        public MemoryHandover? Last { get; set; }
+        public MemoryHandover? LatestHandover { get; set; }
 
         public int Epoch { get; set; }
     }

@@ -21,7 +21,7 @@ internal sealed partial class MosaikHybridCache
 
     private void WarnCallerBlocked(TimeSpan delay)
     {
-        if (_logLimiter.TryPass(nameof(HybridLog.CallerBlocked), out var suppressed))
+        if (_logLimiter.ShouldLog(nameof(HybridLog.CallerBlocked), out var suppressed))
             HybridLog.CallerBlocked(_logger, delay, suppressed);
     }
 
@@ -34,10 +34,10 @@ internal sealed partial class MosaikHybridCache
         var id = (request.Key, request.Settings.Flags, typeof(T));
         while (true)
         {
-            if (_loads.TryGetValue(id, out var found) && found is SharedLoad<T> running && _generations.AreCurrent(running.Dependencies) && running.TryJoin())
-                return running;
+            if (_loads.TryGetValue(id, out var existing) && existing is SharedLoad<T> runningLoad && _generations.AreCurrent(runningLoad.Dependencies) && runningLoad.TryJoin())
+                return runningLoad;
             var load = new SharedLoad<T>();
-            if (found is null ? !_loads.TryAdd(id, load) : !_loads.TryUpdate(id, load, found))
+            if (existing is null ? !_loads.TryAdd(id, load) : !_loads.TryUpdate(id, load, existing))
                 continue;
             _ = RunAsync(load);
             return load;
@@ -62,43 +62,43 @@ internal sealed partial class MosaikHybridCache
 
     private async Task<Payload<T>> LoadAsync<T>(SharedLoad<T> load, Request request, Func<CancellationToken, ValueTask<T>> factory)
     {
-        var (settings, attempts) = (request.Settings, 0);
-        if (request.ReadableL2 is null && !settings.Allows(DisableUnderlyingData) && _generations.IsKnownAbsent(request.Id))
+        var (settings, attemptCount) = (request.Settings, 0);
+        if (request.ReadableL2 is null && !settings.IsFlagClear(DisableUnderlyingData) && _generations.IsKnownAbsent(request.Id))
             return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
         ulong[] ids = [request.Id, .. request.TagIds];
         do
         {
             load.Dependencies = await _generations
-                .AcquireAsync(request.ReadableL2 is null ? ids : ids.Append(Generations.L2CopyId(request.Id)), settings.LocalExpiration).ConfigureAwait(false);
+                .AcquireAsync(request.ReadableL2 is null ? ids : ids.Append(Generations.GetL2CopyId(request.Id)), settings.LocalExpiration).ConfigureAwait(false);
 
             // SetAsync or another load may have stored a value since the caller's lookup.
             await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
-            if ((FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(load, request).ConfigureAwait(false)) is { } found)
-                return found;
+            if ((FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(load, request).ConfigureAwait(false)) is { } existing)
+                return existing;
         }
-        while (++attempts < MaxAttempts && _generations.Find(request.Id) is { MayHaveValue: true } current && current != load.Dependencies[0]);
+        while (++attemptCount < MaxAttempts && _generations.Find(request.Id) is { MayHaveValue: true } currentGeneration && currentGeneration != load.Dependencies[0]);
 
-        if (!settings.Allows(DisableUnderlyingData))
+        if (!settings.IsFlagClear(DisableUnderlyingData))
             return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
         var dependencies = load.Dependencies = load.Dependencies[..ids.Length];
         if (request.WritableL2 is not null)
             _ = await StartRestoringMarksAsync(request.WritableL2, request, dependencies[1..]).ConfigureAwait(false);
-        var createdAt = NextTime();
+        var createdAt = GetNextTimestamp();
         var value = await factory(load.Token).ConfigureAwait(false);
-        if (Payload<T>.IsImmutable && request.WritableL2 is null && !settings.Allows(DisableLocalCacheWrite))
+        if (Payload<T>.IsImmutable && request.WritableL2 is null && !settings.IsFlagClear(DisableLocalCacheWrite))
             return new Payload<T>(value);
         var payload = Serialize(value, out var bytes);
         StoreLocal(request, new LocalEntry<T>(payload, dependencies), bytes, settings.LocalExpiration);
         if (request.WritableL2 is { } secondLevel && FitsSecondLevel(bytes) && _generations.AreCurrent(dependencies))
         {
-            var entry = new StoredEntry(createdAt, Now + settings.Expiration.Ticks, request.Tags, bytes);
-            _ = RunBoundedAsync(() => WriteSecondLevelAsync(secondLevel, request.Key, entry, dependencies[0], isReplacement: false));
+            var entry = new StoredEntry(createdAt, NowTicks + settings.Expiration.Ticks, request.Tags, bytes);
+            _ = RunBackgroundWriteAsync(() => WriteSecondLevelAsync(secondLevel, request.Key, entry, dependencies[0], isReplacement: false));
         }
 
         // This call skipped the cache read to force a refresh. Remove the value that an earlier SetAsync replicated, or it would be served
         // again after the refreshed value expires.
-        if (!request.ReadsShared && settings.Allows(request.L2 is null ? DisableLocalCacheWrite : DisableDistributedCacheWrite))
-            await SendAsync(_values.RemoveAsync(dependencies[0])).ConfigureAwait(false);
+        if (!request.CanReadSharedValues && settings.IsFlagClear(request.L2 is null ? DisableLocalCacheWrite : DisableDistributedCacheWrite))
+            await AwaitSendAsync(_sharedValues.RemoveAsync(dependencies[0])).ConfigureAwait(false);
         return payload;
     }
 
@@ -113,15 +113,15 @@ internal sealed partial class MosaikHybridCache
         try
         {
             // Skip replicated values that this server set itself: once its memory cache has evicted such a value, the lookup must miss.
-            if (request.ReadsShared && !_generations.IsOwn(generation) && await _values.FindAsync(generation, request.Key).ConfigureAwait(false) is { } shared
-                && !(entry?.CreatedAt >= shared.Entry.CreatedAt) && shared.Type == SharedValue.TypeOf<T>())
+            if (request.CanReadSharedValues && !_generations.IsCreatedLocally(generation) && await _sharedValues.FindAsync(generation, request.Key).ConfigureAwait(false) is { } sharedValue
+                && !(entry?.CreatedAt >= sharedValue.Entry.CreatedAt) && sharedValue.TypeDigest == SharedValue.GetTypeDigest<T>())
             {
-                if (!_generations.AreCurrent(shared.Tags))
+                if (!_generations.AreCurrent(sharedValue.TagGenerations))
                     return null;
-                (entry, load.Dependencies) = (shared.Entry, [.. load.Dependencies, .. shared.Tags]);
+                (entry, load.Dependencies) = (sharedValue.Entry, [.. load.Dependencies, .. sharedValue.TagGenerations]);
             }
 
-            if (entry is null || entry.ExpiresAt <= Now)
+            if (entry is null || entry.ExpiresAt <= NowTicks)
                 return null;
             var payload = Deserialize<T>(entry.Value);
 
@@ -131,10 +131,10 @@ internal sealed partial class MosaikHybridCache
             {
                 Serialize(payload.Read(), out var bytes);
                 if (!bytes.AsSpan().SequenceEqual(entry.Value))
-                    throw new InvalidDataException($"The value changes when it is deserialized as {typeof(T).DisplayName()}.");
+                    throw new InvalidDataException($"The value changes when it is deserialized as {typeof(T).GetDisplayName()}.");
             }
 
-            var lifetime = TimeSpan.FromTicks(entry.ExpiresAt - Now);
+            var lifetime = TimeSpan.FromTicks(entry.ExpiresAt - NowTicks);
             StoreLocal(request, new LocalEntry<T>(payload, load.Dependencies), entry.Value, EntrySettings.Min(request.Settings.LocalExpiration, lifetime));
             return payload;
         }

@@ -18,14 +18,14 @@ internal sealed partial class MosaikHybridCache
     private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<string, bool> _delayedRepairs = new(StringComparer.Ordinal);
-    private int _backgroundWrites;
+    private int _backgroundWriteCount;
 
     /// <summary>Reads a valid entry from the L2 cache. A failure is treated as a miss.</summary>
-    private async Task<StoredEntry?> ReadSecondLevelAsync<T>(SecondLevel secondLevel, SharedLoad<T> load, Request request)
+    private async Task<StoredEntry?> ReadSecondLevelAsync<T>(SecondLevelCache secondLevel, SharedLoad<T> load, Request request)
     {
         try
         {
-            if (await secondLevel.ReadAsync(request.Key, load.Token).ConfigureAwait(false) is not { } entry || entry.ExpiresAt <= Now
+            if (await secondLevel.ReadAsync(request.Key, load.Token).ConfigureAwait(false) is not { } entry || entry.ExpiresAt <= NowTicks
                 || entry.Value?.Length > _options.MaximumPayloadBytes)
             {
                 return null;
@@ -33,12 +33,12 @@ internal sealed partial class MosaikHybridCache
 
             // Acquire the tags' generations before reading their marks. A concurrent tag removal that has not written its mark yet then
             // still invalidates this copy through the generation.
-            var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.TagId);
+            var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.GetTagId);
             load.Dependencies = [.. load.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
-            var valid = await Task.WhenAll(entry.Tags.Append(Generations.Wildcard).Select(async tag =>
+            var tagValidity = await Task.WhenAll(entry.Tags.Append(Generations.Wildcard).Select(async tag =>
                 await secondLevel.ReadMarkAsync(tag, load.Token).ConfigureAwait(false) is { } mark
-                && entry.CreatedAt > Math.Max(mark, _generations.RecentRemovalOf(Generations.TagId(tag))))).ConfigureAwait(false);
-            return Array.TrueForAll(valid, static isValid => isValid) ? entry : null;
+                && entry.CreatedAt > Math.Max(mark, _generations.GetRecentRemovalTime(Generations.GetTagId(tag))))).ConfigureAwait(false);
+            return Array.TrueForAll(tagValidity, static isValid => isValid) ? entry : null;
         }
         catch (Exception e) when (!load.Token.IsCancellationRequested)
         {
@@ -51,15 +51,15 @@ internal sealed partial class MosaikHybridCache
     /// Starts to write the tag marks that are missing from the L2 cache. The caller must await the outer task before choosing an entry's
     /// creation time, so that the entry is newer than the marks. The inner task completes when the writes have finished.
     /// </summary>
-    private async Task<Task> StartRestoringMarksAsync(SecondLevel secondLevel, Request request, Dependency[] generations)
+    private async Task<Task> StartRestoringMarksAsync(SecondLevelCache secondLevel, Request request, Dependency[] generations)
     {
-        var times = await Task.WhenAll(generations.Select(tag => _generations.AgreeOnTimeAsync(tag, NextTime()))).ConfigureAwait(false);
-        var now = NextTime(); // another server's clock may be ahead
-        return RunBoundedAsync(() => Task.WhenAll(request.Tags.Append(Generations.Wildcard).Select(async (tag, i) =>
+        var times = await Task.WhenAll(generations.Select(tag => _generations.AgreeOnTimeAsync(tag, GetNextTimestamp()))).ConfigureAwait(false);
+        var now = GetNextTimestamp(); // another server's clock may be ahead
+        return RunBackgroundWriteAsync(() => Task.WhenAll(request.Tags.Append(Generations.Wildcard).Select(async (tag, i) =>
         {
             if (await secondLevel.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false) is not null || !_generations.IsCurrent(generations[i]))
                 return;
-            await LogFailureAsync(secondLevel.RestoreMarkAsync(tag, Math.Min(times[i], now), request.Settings.Expiration)).ConfigureAwait(false);
+            await AwaitAndLogFailureAsync(secondLevel.RestoreMarkAsync(tag, Math.Min(times[i], now), request.Settings.Expiration)).ConfigureAwait(false);
 
             // The write may have overwritten the mark of a concurrent removal.
             if (!_generations.IsCurrent(generations[i]))
@@ -67,15 +67,15 @@ internal sealed partial class MosaikHybridCache
         })));
     }
 
-    private async Task MarkRemovedAsync(SecondLevel secondLevel, string tag)
+    private async Task MarkRemovedAsync(SecondLevelCache secondLevel, string tag)
     {
         try
         {
-            await secondLevel.RemoveTagAsync(tag, NextTime()).ConfigureAwait(false);
+            await secondLevel.RecordTagRemovalAsync(tag, GetNextTimestamp()).ConfigureAwait(false);
         }
         finally
         {
-            await SendAsync(_generations.InvalidateAsync(Generations.TagId(tag))).ConfigureAwait(false);
+            await AwaitSendAsync(_generations.InvalidateAsync(Generations.GetTagId(tag))).ConfigureAwait(false);
         }
     }
 
@@ -84,49 +84,49 @@ internal sealed partial class MosaikHybridCache
     /// overwritten a newer value. The method then writes the current generation's value, or removes the key if that generation has no
     /// value. Tag removals need no such repair, because a mark also invalidates an older entry that is written late.
     /// </summary>
-    private async Task WriteSecondLevelAsync(SecondLevel secondLevel, string key, StoredEntry? entry, Dependency generation, bool isReplacement)
+    private async Task WriteSecondLevelAsync(SecondLevelCache secondLevel, string key, StoredEntry? entry, Dependency generation, bool isReplacement)
     {
         for (var attempt = 1; ; attempt++)
         {
             // Check the generation even if the write fails, because the L2 cache may still have applied it.
-            await LogFailureAsync(secondLevel.WriteAsync(key, entry?.Value?.Length > _options.MaximumPayloadBytes ? null : entry, Now)).ConfigureAwait(false);
-            if (entry is not null && _memory.TryGetValue(LocalKey(key), out var found) && found is LocalEntry local)
-                local.WrittenAt = _time.GetTimestamp();
-            var current = _generations.Find(generation.Id);
+            await AwaitAndLogFailureAsync(secondLevel.WriteAsync(key, entry?.Value?.Length > _options.MaximumPayloadBytes ? null : entry, NowTicks)).ConfigureAwait(false);
+            if (entry is not null && _memory.TryGetValue(GetLocalKey(key), out var cacheItem) && cacheItem is LocalEntry localEntry)
+                localEntry.WrittenToL2At = _time.GetTimestamp();
+            var currentGeneration = _generations.Find(generation.Id);
             if (attempt == MaxAttempts)
-                _ = RunBoundedAsync(() => RepairLaterAsync(secondLevel, key));
-            if (current == generation || attempt == MaxAttempts || (entry is null && !current.MayHaveValue))
+                _ = RunBackgroundWriteAsync(() => RepairLaterAsync(secondLevel, key));
+            if (currentGeneration == generation || attempt == MaxAttempts || (entry is null && !currentGeneration.MayHaveValue))
                 break;
-            (generation, entry, isReplacement) = (current, null, true);
+            (generation, entry, isReplacement) = (currentGeneration, null, true);
             if (attempt + 1 < MaxAttempts)
-                await LogFailureAsync(FindCurrentAsync()).ConfigureAwait(false);
+                await AwaitAndLogFailureAsync(FindCurrentAsync()).ConfigureAwait(false);
         }
 
         // A replacement overwrites an entry that other servers may have read, so invalidate their copies. This is unnecessary for a value
         // that a factory computed after a miss.
         if (isReplacement)
-            await PublishAsync(_generations.InvalidateAsync(Generations.L2CopyId(generation.Id)), InvalidationKind.Replaced, key).ConfigureAwait(false);
+            await PublishAsync(_generations.InvalidateAsync(Generations.GetL2CopyId(generation.Id)), InvalidationKind.Replaced, key).ConfigureAwait(false);
 
-        async Task FindCurrentAsync() => entry = (await _values.FindAsync(generation, key).ConfigureAwait(false))?.Entry;
+        async Task FindCurrentAsync() => entry = (await _sharedValues.FindAsync(generation, key).ConfigureAwait(false))?.Entry;
     }
 
     /// <summary>
     /// Writes the latest value from <see cref="SharedValues"/> to the L2 cache after a delay. Called when a writer has used up its attempts
     /// because of concurrent sets, and has removed the key instead.
     /// </summary>
-    private async Task RepairLaterAsync(SecondLevel secondLevel, string key)
+    private async Task RepairLaterAsync(SecondLevelCache secondLevel, string key)
     {
         if (!_delayedRepairs.TryAdd(key, true))
             return;
         await new Signal().WaitAsync(RepairDelay).ConfigureAwait(false);
         _delayedRepairs.TryRemove(key, out _);
-        var current = _generations.Find(Generations.KeyId(key));
-        if (await _values.FindAsync(current, key).ConfigureAwait(false) is { } value)
-            await WriteSecondLevelAsync(secondLevel, key, value.Entry, current, isReplacement: true).ConfigureAwait(false);
+        var currentGeneration = _generations.Find(Generations.GetKeyId(key));
+        if (await _sharedValues.FindAsync(currentGeneration, key).ConfigureAwait(false) is { } value)
+            await WriteSecondLevelAsync(secondLevel, key, value.Entry, currentGeneration, isReplacement: true).ConfigureAwait(false);
     }
 
     /// <summary>Also invalidates copies that were read from L2, even after a failure: the removal may have been applied.</summary>
-    private async Task RemoveSecondLevelAsync(SecondLevel secondLevel, string key, InvalidationKind legacyKind)
+    private async Task RemoveSecondLevelAsync(SecondLevelCache secondLevel, string key, InvalidationKind legacyKind)
     {
         try
         {
@@ -134,18 +134,18 @@ internal sealed partial class MosaikHybridCache
         }
         finally
         {
-            await PublishAsync(_generations.InvalidateAsync(Generations.L2CopyId(Generations.KeyId(key))), legacyKind, key).ConfigureAwait(false);
+            await PublishAsync(_generations.InvalidateAsync(Generations.GetL2CopyId(Generations.GetKeyId(key))), legacyKind, key).ConfigureAwait(false);
         }
     }
 
     private void OnLegacyInvalidation(InvalidationKind kind, string name)
     {
-        _generations.Invalidate(kind == InvalidationKind.Tag ? Generations.TagId(name) : Generations.KeyId(name));
-        if (kind == InvalidationKind.Key && _secondLevel is { } secondLevel && _memory.TryGetValue(LocalKey(name), out var found)
-            && found is LocalEntry { WrittenAt: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay)
+        _generations.Invalidate(kind == InvalidationKind.Tag ? Generations.GetTagId(name) : Generations.GetKeyId(name));
+        if (kind == InvalidationKind.Key && _secondLevel is { } secondLevel && _memory.TryGetValue(GetLocalKey(name), out var cacheItem)
+            && cacheItem is LocalEntry { WrittenToL2At: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay)
         {
-            _memory.Remove(LocalKey(name));
-            _ = RunBoundedAsync(() => RemoveSecondLevelAsync(secondLevel, name, InvalidationKind.Replaced));
+            _memory.Remove(GetLocalKey(name));
+            _ = RunBackgroundWriteAsync(() => RemoveSecondLevelAsync(secondLevel, name, InvalidationKind.Replaced));
         }
     }
 
@@ -158,20 +158,20 @@ internal sealed partial class MosaikHybridCache
     }
 
     /// <summary>Runs a background write and logs its failure. Skips the write if too many are pending.</summary>
-    private async Task RunBoundedAsync(Func<Task> write)
+    private async Task RunBackgroundWriteAsync(Func<Task> write)
     {
-        if (Interlocked.Increment(ref _backgroundWrites) > MaxBackgroundWrites)
+        if (Interlocked.Increment(ref _backgroundWriteCount) > MaxBackgroundWrites)
             WarnNotCached("too many writes to the L2 cache are pending. The entry is only in this server's memory");
         else
-            await LogFailureAsync(write()).ConfigureAwait(false);
-        Interlocked.Decrement(ref _backgroundWrites);
+            await AwaitAndLogFailureAsync(write()).ConfigureAwait(false);
+        Interlocked.Decrement(ref _backgroundWriteCount);
     }
 
-    private async Task LogFailureAsync(Task access)
+    private async Task AwaitAndLogFailureAsync(Task operation)
     {
         try
         {
-            await access.ConfigureAwait(false);
+            await operation.ConfigureAwait(false);
         }
         catch (Exception e)
         {
@@ -181,7 +181,7 @@ internal sealed partial class MosaikHybridCache
 
     private void WarnSecondLevelFailed(Exception error)
     {
-        if (_logLimiter.TryPass(nameof(HybridLog.SecondLevelFailed), out var suppressed))
+        if (_logLimiter.ShouldLog(nameof(HybridLog.SecondLevelFailed), out var suppressed))
             HybridLog.SecondLevelFailed(_logger, error, suppressed);
     }
 }

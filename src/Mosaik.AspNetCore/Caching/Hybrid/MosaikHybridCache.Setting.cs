@@ -23,7 +23,7 @@ internal sealed partial class MosaikHybridCache
         ArgumentNullException.ThrowIfNull(key);
         if (!IsCacheable(key))
             return;
-        var request = RequestOf(key, EntrySettings.Resolve(options, _options.DefaultEntryOptions), tags);
+        var request = CreateRequest(key, EntrySettings.Resolve(options, _options.DefaultEntryOptions), tags);
         Payload<T>? payload = null;
         byte[]? bytes = null;
         try
@@ -35,59 +35,59 @@ internal sealed partial class MosaikHybridCache
             WarnNotCached("its value cannot be serialized", e);
         }
 
-        if (request.IsShareable && !_values.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
+        if (request.IsShareable && !_sharedValues.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
             HybridLog.OpenNetwork(_logger);
         var isShareable = payload is not null && request.IsShareable;
         var isInL2 = isShareable && request.L2 is not null && FitsSecondLevel(bytes);
-        var isShared = isInL2 || (isShareable && _values.IsEnabled && SurvivesSerialization(value, bytes));
-        var (pending, generation) = (new Completion(), _generations.Create(request.Id, isShared));
-        Task publishing, restoring = Task.CompletedTask;
-        ValueTask earlier;
+        var isShared = isInL2 || (isShareable && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
+        var (pendingSet, generation) = (new Completion(), _generations.Create(request.Id, isShared));
+        Task publishTask, restoreTask = Task.CompletedTask;
+        ValueTask previousSet;
         StoredEntry entry;
         lock (_lock)
         {
-            earlier = WaitForPendingSetAsync(key);
-            _pendingSets[key] = pending;
+            previousSet = WaitForPendingSetAsync(key);
+            _pendingSets[key] = pendingSet;
         }
 
         try
         {
-            await earlier.ConfigureAwait(false);
+            await previousSet.ConfigureAwait(false);
             var tagGenerations = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
             if (request.WritableL2 is not null)
-                restoring = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
+                restoreTask = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
             var lifetime = isInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
-            entry = new StoredEntry(NextTime(), Now + lifetime.Ticks, request.Tags, bytes);
-            var sharing = isShared
-                ? _values.AddAsync(generation, key, new(SharedValue.TypeOf<T>(), tagGenerations, entry), isInL2 ? Generations.RaceWindow : lifetime)
+            entry = new StoredEntry(GetNextTimestamp(), NowTicks + lifetime.Ticks, request.Tags, bytes);
+            var shareTask = isShared
+                ? _sharedValues.AddAsync(generation, key, new(SharedValue.GetTypeDigest<T>(), tagGenerations, entry), isInL2 ? Generations.RaceWindow : lifetime)
                 : Task.CompletedTask;
-            publishing = ChangeKeyAsync(key, InvalidationKind.Replaced, () => Task.WhenAll(sharing, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
+            publishTask = ChangeGenerationAsync(key, InvalidationKind.Replaced, () => Task.WhenAll(shareTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
             if (payload is not null)
                 StoreLocal(request, new LocalEntry<T>(payload, [generation, .. tagGenerations]), bytes, request.Settings.LocalExpiration);
         }
         finally
         {
-            _pendingSets.TryRemove(new(key, pending));
-            pending.TrySetResult();
+            _pendingSets.TryRemove(new(key, pendingSet));
+            pendingSet.TrySetResult();
         }
 
-        await publishing.ConfigureAwait(false);
+        await publishTask.ConfigureAwait(false);
         if (request.WritableL2 is not { } secondLevel)
             return;
-        var writing = LogFailureAsync(WriteSecondLevelAsync(secondLevel, key, isShared ? entry : null, generation, isReplacement: true));
+        var writeTask = AwaitAndLogFailureAsync(WriteSecondLevelAsync(secondLevel, key, isShared ? entry : null, generation, isReplacement: true));
 
         // Both tasks log their failures, so only the cancellation is suppressed.
-        await Task.WhenAll(restoring, writing).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(restoreTask, writeTask).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private ValueTask WaitForPendingSetAsync(string key) => _pendingSets.TryGetValue(key, out var pending) ? pending.WaitAsync(CancellationToken.None) : default;
+    private ValueTask WaitForPendingSetAsync(string key) => _pendingSets.TryGetValue(key, out var pendingSet) ? pendingSet.WaitAsync(CancellationToken.None) : default;
 
     /// <summary>Changes the generation of a key on all servers, and then removes the replicated value of the previous generation.</summary>
-    private async Task ChangeKeyAsync(string key, InvalidationKind legacyKind, Func<Task> change)
+    private async Task ChangeGenerationAsync(string key, InvalidationKind legacyKind, Func<Task> change)
     {
-        var previous = _generations.Find(Generations.KeyId(key));
+        var previousGeneration = _generations.Find(Generations.GetKeyId(key));
         await PublishAsync(change(), legacyKind, key).ConfigureAwait(false);
-        _ = SendAsync(_values.RemoveAsync(previous));
+        _ = AwaitSendAsync(_sharedValues.RemoveAsync(previousGeneration));
     }
 
     /// <summary>

@@ -33,35 +33,35 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly Lock _lock = new();
     private readonly HybridCacheOptions _options;
     private readonly IMemoryCache _memory;
-    private readonly SecondLevel? _secondLevel;
-    private readonly Serializers _serializers;
+    private readonly SecondLevelCache? _secondLevel;
+    private readonly SerializerResolver _serializers;
     private readonly Generations _generations;
     private readonly MemoryHandover? _handover;
-    private readonly SharedValues _values;
+    private readonly SharedValues _sharedValues;
     private readonly LegacyPeers _legacyPeers;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly LogLimiter _logLimiter;
     private readonly ConcurrentDictionary<(string Key, HybridCacheEntryFlags Flags, Type Type), object> _loads = new();
-    private long _lastTime;
+    private long _lastTimestamp;
     private bool _hasWarnedOfOpenNetwork;
 
     public MosaikHybridCache(IServiceProvider services, HybridCacheOptions options, Network node, string name, bool isKeyed = false)
     {
         (_options, IsKeyed) = (options, isKeyed);
-        (_memory, _serializers) = (services.GetRequiredService<IMemoryCache>(), new Serializers(services));
+        (_memory, _serializers) = (services.GetRequiredService<IMemoryCache>(), new SerializerResolver(services));
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         _logger = services.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
         _logLimiter = new LogLimiter(_time, TimeSpan.FromMinutes(1));
-        var distributed = _options.DistributedCacheServiceKey is { } serviceKey
+        var distributedCache = _options.DistributedCacheServiceKey is { } serviceKey
             ? services.GetRequiredKeyedService<IDistributedCache>(serviceKey)
             : services.GetService<IDistributedCache>();
 
         // MemoryDistributedCache is not shared, so another server could not remove an entry from it.
-        _secondLevel = distributed is null || distributed.GetType() == typeof(MemoryDistributedCache) ? null : new SecondLevel(distributed);
+        _secondLevel = distributedCache is null || distributedCache.GetType() == typeof(MemoryDistributedCache) ? null : new SecondLevelCache(distributedCache);
         _generations = new Generations(
             node.Collections.Cache<ulong, ulong>($"hybrid-cache/{name}", new CacheOptions { Format = DatumFormat.Postcard }),
-            CacheText.Digest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
+            CacheText.ComputeDigest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
 
         // With an L2 cache, entries left by a previous service provider cannot be reused, because processes unknown to this node can change
         // the L2 cache.
@@ -69,10 +69,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
         // Replicate values only on a private network. Otherwise an unauthorized node could read and forge values that the application
         // assumes are confined to its memory and its L2 cache.
-        var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } own
-            ? !NodeStarter.AcceptsUnknownPeers(own)
+        var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } nodeOptions
+            ? !NodeStarter.AcceptsUnknownPeers(nodeOptions)
             : node.Local.AuthenticatedTransport is KeyedTransport;
-        _values = new SharedValues(!isPrivate ? null : node.Collections.Cache<ulong, byte[]>(
+        _sharedValues = new SharedValues(!isPrivate ? null : node.Collections.Cache<ulong, byte[]>(
             $"hybrid-cache-values/{name}", new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false }));
         var channel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard });
         _legacyPeers = new LegacyPeers(channel, _generations, OnLegacyInvalidation, OnLegacyGap);
@@ -81,7 +81,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     /// <summary>Whether this is a keyed cache, which shares the <see cref="IMemoryCache"/> with other caches.</summary>
     public bool IsKeyed { get; }
 
-    private long Now => _time.GetUtcNow().UtcTicks;
+    private long NowTicks => _time.GetUtcNow().UtcTicks;
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key,
@@ -95,10 +95,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         cancellationToken.ThrowIfCancellationRequested();
         var settings = EntrySettings.Resolve(options, _options.DefaultEntryOptions);
         if (!IsCacheable(key))
-            return settings.Allows(DisableUnderlyingData) ? factory(state, cancellationToken) : default;
+            return settings.IsFlagClear(DisableUnderlyingData) ? factory(state, cancellationToken) : default;
         return !_pendingSets.ContainsKey(key) && FindLocal<T>(key, settings) is { } payload
             ? new(payload.Read())
-            : GetAfterMissAsync(RequestOf(key, settings, tags), state, factory, cancellationToken);
+            : GetAfterMissAsync(CreateRequest(key, settings, tags), state, factory, cancellationToken);
     }
 
     public override async ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default)
@@ -106,13 +106,13 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         ArgumentNullException.ThrowIfNull(key);
         if (key.Length > _options.MaximumKeyLength)
             return;
-        var secondLevel = SecondLevel.AcceptsKey(key) ? _secondLevel : null;
+        var secondLevel = SecondLevelCache.AcceptsKey(key) ? _secondLevel : null;
         await WaitForPendingSetAsync(key).ConfigureAwait(false);
-        _memory.Remove(LocalKey(key));
+        _memory.Remove(GetLocalKey(key));
 
         // Invalidate before removing the key from the L2 cache. If another server writes an old value to the L2 cache after the removal,
         // that server has already received the invalidation and undoes its write.
-        await ChangeKeyAsync(key, secondLevel is null ? InvalidationKind.Key : InvalidationKind.Replaced, () => _generations.InvalidateAsync(Generations.KeyId(key))).ConfigureAwait(false);
+        await ChangeGenerationAsync(key, secondLevel is null ? InvalidationKind.Key : InvalidationKind.Replaced, () => _generations.InvalidateAsync(Generations.GetKeyId(key))).ConfigureAwait(false);
         if (secondLevel is not null)
             await RemoveSecondLevelAsync(secondLevel, key, InvalidationKind.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -121,12 +121,12 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     {
         if (string.IsNullOrWhiteSpace(tag))
             return;
-        var (id, secondLevel) = (Generations.TagId(tag), SecondLevel.AcceptsTag(tag) ? _secondLevel : null);
-        var recording = secondLevel is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, NextTime());
+        var (id, secondLevel) = (Generations.GetTagId(tag), SecondLevelCache.AcceptsTag(tag) ? _secondLevel : null);
+        var recordTask = secondLevel is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, GetNextTimestamp());
 
         // Invalidate before writing the tag's removal time to the L2 cache, so that a server that concurrently overwrites this time detects
         // the conflict.
-        await PublishAsync(Task.WhenAll(recording, _generations.InvalidateAsync(id)), InvalidationKind.Tag, tag).ConfigureAwait(false);
+        await PublishAsync(Task.WhenAll(recordTask, _generations.InvalidateAsync(id)), InvalidationKind.Tag, tag).ConfigureAwait(false);
         if (secondLevel is not null)
             await MarkRemovedAsync(secondLevel, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -142,7 +142,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     public async ValueTask DisposeAsync()
     {
         await _legacyPeers.DisposeAsync().ConfigureAwait(false);
-        await Task.WhenAll(_values.DisposeAsync().AsTask(), _generations.DisposeAsync().AsTask()).ConfigureAwait(false);
+        await Task.WhenAll(_sharedValues.DisposeAsync().AsTask(), _generations.DisposeAsync().AsTask()).ConfigureAwait(false);
         _handover?.Close();
     }
 
@@ -150,8 +150,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
     private static async ValueTask RemoveAllAsync(IEnumerable<string>? names, Func<string, ValueTask> remove)
     {
-        const int MaxConcurrent = 256;
-        foreach (var batch in (names ?? []).Chunk(MaxConcurrent))
+        const int MaxConcurrency = 256;
+        foreach (var batch in (names ?? []).Chunk(MaxConcurrency))
             await Task.WhenAll(batch.Select(name => remove(name).AsTask())).ConfigureAwait(false);
     }
 
@@ -163,18 +163,18 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         return false;
     }
 
-    private Request RequestOf(string key, EntrySettings settings, IEnumerable<string>? tags)
+    private Request CreateRequest(string key, EntrySettings settings, IEnumerable<string>? tags)
     {
-        string[] all = [.. (tags ?? []).Distinct(StringComparer.Ordinal)];
-        if (all.Any(static tag => string.IsNullOrWhiteSpace(tag) || tag == Generations.Wildcard))
+        string[] distinctTags = [.. (tags ?? []).Distinct(StringComparer.Ordinal)];
+        if (distinctTags.Any(static tag => string.IsNullOrWhiteSpace(tag) || tag == Generations.Wildcard))
             throw new ArgumentOutOfRangeException(nameof(tags), "A tag must not be empty, and must not be \"*\", which stands for all entries.");
-        var isEncodable = SecondLevel.AcceptsKey(key) && all.All(SecondLevel.AcceptsTag);
-        return new Request(key, Generations.KeyId(key), all, settings, isEncodable, isEncodable ? _secondLevel : null);
+        var isEncodable = SecondLevelCache.AcceptsKey(key) && distinctTags.All(SecondLevelCache.AcceptsTag);
+        return new Request(key, Generations.GetKeyId(key), distinctTags, settings, isEncodable, isEncodable ? _secondLevel : null);
     }
 
     // Keyed caches share the memory cache but have separate generations. Qualify the key with the cache instance, or their entries for the
     // same key would keep overwriting each other.
-    private object LocalKey(string key)
+    private object GetLocalKey(string key)
     {
         if (IsKeyed)
             return Tuple.Create(this, key);
@@ -182,8 +182,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     }
 
     private Payload<T>? FindLocal<T>(string key, EntrySettings settings) =>
-        settings.Allows(DisableLocalCacheRead) && _memory.TryGetValue(LocalKey(key), out var found) && found is LocalEntry<T> entry
-            && _generations.AreCurrent(entry.Dependencies) && _handover?.Trusts(entry.Epoch) != false
+        settings.IsFlagClear(DisableLocalCacheRead) && _memory.TryGetValue(GetLocalKey(key), out var cacheItem) && cacheItem is LocalEntry<T> entry
+            && _generations.AreCurrent(entry.Dependencies) && _handover?.CanServe(entry.Epoch) != false
             ? entry.Payload
             : null;
 
@@ -194,8 +194,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         // Check and store under the lock. Otherwise an entry that is invalidated just after the check could overwrite a newer entry.
         lock (_lock)
         {
-            if (request.Settings.Allows(DisableLocalCacheWrite) && lifetime > TimeSpan.Zero && _generations.AreCurrent(entry.Dependencies))
-                _memory.Set(LocalKey(request.Key), entry, new MemoryCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime, Size = bytes?.Length ?? 0 });
+            if (request.Settings.IsFlagClear(DisableLocalCacheWrite) && lifetime > TimeSpan.Zero && _generations.AreCurrent(entry.Dependencies))
+                _memory.Set(GetLocalKey(request.Key), entry, new MemoryCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime, Size = bytes?.Length ?? 0 });
         }
     }
 
@@ -215,28 +215,28 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         : new Payload<T>(_serializers.Get<T>().Deserialize(new ReadOnlySequence<byte>(bytes)), bytes, _serializers.Get<T>());
 
     /// <summary>Strictly increases, to order this server's entries and tag removals even if the clock is coarse or stopped.</summary>
-    private long NextTime()
+    private long GetNextTimestamp()
     {
         lock (_lock)
-            return _lastTime = Math.Max(_lastTime + 1, Now);
+            return _lastTimestamp = Math.Max(_lastTimestamp + 1, NowTicks);
     }
 
-    private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) => SendAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
+    private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) => AwaitSendAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
 
     /// <summary>
     /// Awaits a send. If the node has stopped, logs a warning instead of throwing, so that a request that outlives the node still updates
     /// the L2 cache.
     /// </summary>
-    private async Task SendAsync(Task sending)
+    private async Task AwaitSendAsync(Task sendTask)
     {
         try
         {
-            await sending.ConfigureAwait(false);
+            await sendTask.ConfigureAwait(false);
         }
         catch (Exception e) when (e is NetworkClosedException or ChannelClosedException or ObjectDisposedException)
         {
             _handover?.Revoke();
-            if (_logLimiter.TryPass(nameof(HybridLog.NotSent), out var suppressed))
+            if (_logLimiter.ShouldLog(nameof(HybridLog.NotSent), out var suppressed))
                 HybridLog.NotSent(_logger, suppressed);
         }
     }
@@ -249,7 +249,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
     private void WarnNotCached(string reason, Exception? error = null)
     {
-        if (_logLimiter.TryPass(reason, out var suppressed))
+        if (_logLimiter.ShouldLog(reason, out var suppressed))
             HybridLog.NotCached(_logger, error, reason, suppressed);
     }
 
@@ -260,21 +260,21 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     /// <param name="Settings">The options.</param>
     /// <param name="IsEncodable">Whether the key and the tags can be stored outside this process.</param>
     /// <param name="L2">The L2 cache, or null if there is none or it cannot store this key and these tags.</param>
-    private sealed record Request(string Key, ulong Id, string[] Tags, EntrySettings Settings, bool IsEncodable, SecondLevel? L2)
+    private sealed record Request(string Key, ulong Id, string[] Tags, EntrySettings Settings, bool IsEncodable, SecondLevelCache? L2)
     {
-        public IEnumerable<ulong> TagIds => Tags.Select(Generations.TagId).Append(Generations.WildcardId);
+        public IEnumerable<ulong> TagIds => Tags.Select(Generations.GetTagId).Append(Generations.WildcardId);
 
-        public SecondLevel? ReadableL2 => Settings.Allows(DisableDistributedCacheRead) ? L2 : null;
+        public SecondLevelCache? ReadableL2 => Settings.IsFlagClear(DisableDistributedCacheRead) ? L2 : null;
 
-        public SecondLevel? WritableL2 => Settings.Allows(DisableDistributedCacheWrite) ? L2 : null;
+        public SecondLevelCache? WritableL2 => Settings.IsFlagClear(DisableDistributedCacheWrite) ? L2 : null;
 
         /// <summary>
         /// Whether the call may read <see cref="SharedValues"/>. The flag for L2 reads decides this if there is an L2 cache, and the flag
         /// for local reads otherwise.
         /// </summary>
-        public bool ReadsShared => Settings.Allows(L2 is null ? DisableLocalCacheRead : DisableDistributedCacheRead);
+        public bool CanReadSharedValues => Settings.IsFlagClear(L2 is null ? DisableLocalCacheRead : DisableDistributedCacheRead);
 
-        public bool IsShareable => IsEncodable && Settings.Allows(DisableDistributedCacheWrite) && (L2 is not null || Settings.Allows(DisableLocalCacheWrite));
+        public bool IsShareable => IsEncodable && Settings.IsFlagClear(DisableDistributedCacheWrite) && (L2 is not null || Settings.IsFlagClear(DisableLocalCacheWrite));
     }
 
     /// <summary>An entry of the memory cache.</summary>
@@ -286,7 +286,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         public int Epoch { get; set; }
 
         /// <summary>The timestamp at which this server finished writing the value to the L2 cache, or 0.</summary>
-        public long WrittenAt { get; set; }
+        public long WrittenToL2At { get; set; }
     }
 
     private sealed class LocalEntry<T>(Payload<T> payload, Dependency[] dependencies) : LocalEntry(dependencies)

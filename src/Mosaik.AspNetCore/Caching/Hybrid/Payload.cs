@@ -15,29 +15,29 @@ internal sealed class Payload<T>
         || ((Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T)) is { IsSealed: true } type
             && Attribute.GetCustomAttribute(type, typeof(ImmutableObjectAttribute)) is ImmutableObjectAttribute { Immutable: true });
 
-    private readonly T _shared = default!; // only read if there is no serializer
+    private readonly T _sharedValue = default!; // only read if there is no serializer
     private readonly byte[]? _bytes;
     private readonly IHybridCacheSerializer<T>? _serializer;
 
     /// <summary>Creates a payload whose callers share one object.</summary>
-    public Payload(T value) => _shared = value;
+    public Payload(T value) => _sharedValue = value;
 
     public Payload(T value, byte[] bytes, IHybridCacheSerializer<T> serializer)
     {
         // Null is not serialized: the serializers of strings and byte arrays reject it.
         if (IsImmutable || value is null)
-            _shared = value;
+            _sharedValue = value;
         else
             (_bytes, _serializer) = (bytes, serializer);
     }
 
-    public T Read() => _serializer is null ? _shared : _serializer.Deserialize(new ReadOnlySequence<byte>(_bytes!)); // _bytes is set whenever _serializer is
+    public T Read() => _serializer is null ? _sharedValue : _serializer.Deserialize(new ReadOnlySequence<byte>(_bytes!)); // _bytes is set whenever _serializer is
 }
 
 /// <summary>
 /// Finds the serializer for a type. The last registration wins, as documented for <c>AddSerializer</c> and <c>AddSerializerFactory</c>.
 /// </summary>
-internal sealed class Serializers(IServiceProvider services)
+internal sealed class SerializerResolver(IServiceProvider services)
 {
     private readonly IHybridCacheSerializerFactory[] _factories = [.. services.GetServices<IHybridCacheSerializerFactory>().Reverse()];
     private readonly ConcurrentDictionary<Type, object> _byType = new();
@@ -46,14 +46,14 @@ internal sealed class Serializers(IServiceProvider services)
 
     private IHybridCacheSerializer<T> Create<T>()
     {
-        if (services.GetService<IHybridCacheSerializer<T>>() is { } registered)
-            return registered;
+        if (services.GetService<IHybridCacheSerializer<T>>() is { } registeredSerializer)
+            return registeredSerializer;
         foreach (var factory in _factories)
         {
             if (factory.TryCreateSerializer<T>(out var serializer))
                 return serializer;
         }
 
-        throw new InvalidOperationException($"HybridCache has no serializer for {typeof(T).DisplayName()}. Register one with AddSerializer.");
+        throw new InvalidOperationException($"HybridCache has no serializer for {typeof(T).GetDisplayName()}. Register one with AddSerializer.");
     }
 }

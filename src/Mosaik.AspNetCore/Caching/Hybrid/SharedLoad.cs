@@ -7,13 +7,13 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 [SuppressMessage("Design", "CA1001", Justification = "the token source has no timer, and the value factory may outlive the callers")]
 internal sealed class SharedLoad<T>
 {
-    private readonly CancellationTokenSource _abandoned = new();
+    private readonly CancellationTokenSource _cancellation = new();
     private volatile Dependency[] _dependencies = [];
-    private int _callers = 1;
+    private int _callerCount = 1;
 
     public Completion<Payload<T>> Result { get; } = new();
 
-    public CancellationToken Token => _abandoned.Token;
+    public CancellationToken Token => _cancellation.Token;
 
     /// <summary>The generations that the value depends on. No caller joins this load after one of them is invalidated.</summary>
     public Dependency[] Dependencies { get => _dependencies; set => _dependencies = value; }
@@ -21,9 +21,9 @@ internal sealed class SharedLoad<T>
     /// <summary>Adds a caller, unless all earlier callers have cancelled.</summary>
     public bool TryJoin()
     {
-        for (int callers; (callers = Volatile.Read(ref _callers)) > 0;)
+        for (int callerCount; (callerCount = Volatile.Read(ref _callerCount)) > 0;)
         {
-            if (Interlocked.CompareExchange(ref _callers, callers + 1, callers) == callers)
+            if (Interlocked.CompareExchange(ref _callerCount, callerCount + 1, callerCount) == callerCount)
                 return true;
         }
 
@@ -38,8 +38,8 @@ internal sealed class SharedLoad<T>
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            if (Interlocked.Decrement(ref _callers) == 0)
-                _abandoned.Cancel();
+            if (Interlocked.Decrement(ref _callerCount) == 0)
+                _cancellation.Cancel();
             throw;
         }
     }

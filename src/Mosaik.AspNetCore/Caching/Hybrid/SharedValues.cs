@@ -4,12 +4,12 @@ using Mosaik.Networking;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>A value that was passed to <c>SetAsync</c>.</summary>
-/// <param name="Type">The digest of its type's name.</param>
-/// <param name="Tags">The generations of its tags.</param>
+/// <param name="TypeDigest">The digest of its type's name.</param>
+/// <param name="TagGenerations">The generations of its tags.</param>
 /// <param name="Entry">The value, as the L2 cache would store it.</param>
-internal sealed record SharedValue(ulong Type, Dependency[] Tags, StoredEntry Entry)
+internal sealed record SharedValue(ulong TypeDigest, Dependency[] TagGenerations, StoredEntry Entry)
 {
-    public static ulong TypeOf<T>() => CacheText.Digest(typeof(T).ToString());
+    public static ulong GetTypeDigest<T>() => CacheText.ComputeDigest(typeof(T).ToString());
 }
 
 /// <summary>
@@ -33,9 +33,9 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
             return;
         var bytes = value.Entry.Encode(key, writer =>
         {
-            writer.Write(value.Type);
-            writer.Write7BitEncodedInt(value.Tags.Length);
-            foreach (var tag in value.Tags)
+            writer.Write(value.TypeDigest);
+            writer.Write7BitEncodedInt(value.TagGenerations.Length);
+            foreach (var tag in value.TagGenerations)
             {
                 writer.Write(tag.Id);
                 writer.Write(tag.Generation);
@@ -54,7 +54,7 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
                 return null;
             using var reader = new BinaryReader(new MemoryStream(bytes));
             var (type, tags) = (reader.ReadUInt64(), new List<Dependency>());
-            for (var left = reader.Read7BitEncodedInt(); left > 0; left--)
+            for (var remainingCount = reader.Read7BitEncodedInt(); remainingCount > 0; remainingCount--)
                 tags.Add(new(reader.ReadUInt64(), reader.ReadUInt64()));
             return StoredEntry.Read(reader, key) is { } entry ? new SharedValue(type, [.. tags], entry) : null;
         }

@@ -20,7 +20,7 @@ internal sealed record StoredEntry(long CreatedAt, long ExpiresAt, string[] Tags
         var (createdAt, expiresAt, tags) = (reader.ReadInt64(), reader.ReadInt64(), new List<string>());
         if (reader.ReadString() != key)
             return null; // possible if the store ignores case or truncates keys
-        for (var left = reader.Read7BitEncodedInt(); left > 0; left--)
+        for (var remainingCount = reader.Read7BitEncodedInt(); remainingCount > 0; remainingCount--)
             tags.Add(reader.ReadString());
         var length = reader.ReadInt32();
         return Math.Max(length, 0) == reader.BaseStream.Length - reader.BaseStream.Position

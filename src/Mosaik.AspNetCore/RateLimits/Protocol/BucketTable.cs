@@ -25,10 +25,10 @@ internal sealed partial record SavedBuckets(KeyValuePair<BucketKey, Bucket>[] Bu
 /// <summary>The state machine of all rate limits. It stores the buckets that are not full, and a query returns their count.</summary>
 /// <param name="capacity">The maximum number of buckets. When the table is full, the bucket that would refill first is evicted.</param>
 [WireName("mosaik::rate_limits")]
-internal sealed class BucketTable(int capacity = BucketTable.Capacity)
+internal sealed class BucketTable(int capacity = BucketTable.DefaultCapacity)
     : IStateMachine<Take, Unit, int, Decision>, ISnapshotable, IFeatureLevels<Take>
 {
-    public const int Capacity = 250_000;
+    public const int DefaultCapacity = 250_000;
 
     private const int BucketsPerChunk = 2048;
 
@@ -38,7 +38,7 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
     // so outdated items are requeued when they reach the head. An up-to-date head item is the bucket that refills first.
     private readonly PriorityQueue<BucketKey, (long End, ulong High, ulong Low)> _refillTimes = new();
 
-    public static DataType Type { get; } = new("rate-limits") { AgreesOnTime = true };
+    public static DataType Type { get; } = new("rate-limits") { UsesLeaderTimestamps = true };
 
     public static GroupKey Key { get; } = GroupKey.FromName(UniqueId.From("mosaik.net/rate-limits"));
 
@@ -49,24 +49,24 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
     public IStateSync StateSync { get; } = new SnapshotSync(typeof(BucketTable)) { RetainedCommands = 20_000 };
 
     /// <summary>Rate limits favor availability and speed, regardless of the node's defaults.</summary>
-    public static GroupOptions OptionsOf(GroupOptions settings, Func<GroupOptions, GroupOptions>? configure)
+    public static GroupOptions GetGroupOptions(GroupOptions settings, Func<GroupOptions, GroupOptions>? configure)
     {
         var options = settings with { Safety = Safety.Available, IsStored = settings.IsStored ?? false };
-        return Type.GroupOptionsOf(Type.Name, configure?.Invoke(options) ?? options, settings.Safety);
+        return Type.CreateGroupOptions(Type.Name, configure?.Invoke(options) ?? options, settings.Safety);
     }
 
     public Decision Apply(Take command, in ApplyContext context)
     {
         var now = context.Time.UtcTicks;
-        if (!command.Limit.Admits(command.Permits))
+        if (!command.Limit.CanEverGrant(command.Permits))
             return new Decision(default, now, Limit.MaxPeriod); // invalid request; limiters validate before sending
-        while (_refillTimes.TryPeek(out _, out var first) && first.End <= now)
+        while (_refillTimes.TryPeek(out _, out var head) && head.End <= now)
             EvictFirstOrRequeue();
-        var isKnown = _buckets.TryGetValue(command.Key, out var bucket);
-        var decision = command.Limit.Take(bucket, command.Permits, now);
+        var exists = _buckets.TryGetValue(command.Key, out var bucket);
+        var decision = command.Limit.Acquire(bucket, command.Permits, now);
         if (decision.Bucket.End <= now || decision.Wait > 0)
             return decision;
-        if (!isKnown)
+        if (!exists)
         {
             while (_buckets.Count >= capacity)
                 EvictFirstOrRequeue();
@@ -95,14 +95,14 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
         }
     }
 
-    private void Enqueue(BucketKey key, long end) => _refillTimes.Enqueue(key, (end, key.High, key.Low));
+    private void Enqueue(BucketKey key, long refillAt) => _refillTimes.Enqueue(key, (refillAt, key.High, key.Low));
 
     private void EvictFirstOrRequeue()
     {
-        _refillTimes.TryDequeue(out var key, out var queued);
-        var end = _buckets[key].End;
-        if (end > queued.End)
-            Enqueue(key, end);
+        _refillTimes.TryDequeue(out var key, out var queuedPriority);
+        var refillAt = _buckets[key].End;
+        if (refillAt > queuedPriority.End)
+            Enqueue(key, refillAt);
         else
             _buckets.Remove(key);
     }

@@ -30,44 +30,44 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
     private const long Never = long.MaxValue / 2;
 
     /// <summary>Whether the limit is valid and could ever grant this many permits.</summary>
-    public bool Admits(int permits) => Permits >= 1 && permits >= 0 && permits <= Permits && Period is >= 1 and <= MaxPeriod && Parts >= 1
+    public bool CanEverGrant(int permits) => Permits >= 1 && permits >= 0 && permits <= Permits && Period is >= 1 and <= MaxPeriod && Parts >= 1
         && (Kind == LimitKind.TokenBucket || (Parts <= MaxSegments && Parts <= Period));
 
     /// <summary>Acquires permits if they are available. A request for zero permits succeeds if at least one is available.</summary>
-    public Decision Take(in Bucket bucket, int permits, long now) =>
-        Kind == LimitKind.TokenBucket ? TakeTokens(bucket, permits, now) : TakeFromWindow(bucket, permits, now);
+    public Decision Acquire(in Bucket bucket, int permits, long now) =>
+        Kind == LimitKind.TokenBucket ? AcquireTokens(bucket, permits, now) : AcquireFromWindow(bucket, permits, now);
 
-    public long AvailablePermits(in Bucket bucket, long now) =>
-        Kind == LimitKind.TokenBucket ? (long)((((Int128)Permits * Period) - Debt(bucket, now)) / Period) : Permits - Used(bucket, now);
+    public long GetAvailablePermits(in Bucket bucket, long now) =>
+        Kind == LimitKind.TokenBucket ? (long)((((Int128)Permits * Period) - GetTokenDeficit(bucket, now)) / Period) : Permits - CountUsedPermits(bucket, now);
 
-    private static long Used(in Bucket bucket, long now)
+    private static long CountUsedPermits(in Bucket bucket, long now)
     {
-        var used = bucket.End > now ? bucket.Count : 0L;
+        var usedCount = bucket.End > now ? bucket.Count : 0L;
         foreach (var segment in bucket.Earlier ?? [])
-            used += segment.End > now ? segment.Count : 0;
-        return used;
+            usedCount += segment.End > now ? segment.Count : 0;
+        return usedCount;
     }
 
     /// <summary>Returns the number of missing tokens multiplied by the period, which avoids rounding the rate.</summary>
-    private Int128 Debt(in Bucket bucket, long now) => bucket.End > now ? ((Int128)(bucket.End - now) * Parts) - bucket.Count : 0;
+    private Int128 GetTokenDeficit(in Bucket bucket, long now) => bucket.End > now ? ((Int128)(bucket.End - now) * Parts) - bucket.Count : 0;
 
-    private long TimeToRefill(Int128 debt) => (long)Int128.Min((debt + Parts - 1) / Parts, Never / 2);
+    private long GetRefillTicks(Int128 deficit) => (long)Int128.Min((deficit + Parts - 1) / Parts, Never / 2);
 
-    private Decision TakeTokens(in Bucket bucket, int permits, long now)
+    private Decision AcquireTokens(in Bucket bucket, int permits, long now)
     {
-        var debt = Debt(bucket, now) + ((Int128)Math.Max(permits, 1) * Period);
-        var excess = debt - ((Int128)Permits * Period);
+        var deficit = GetTokenDeficit(bucket, now) + ((Int128)Math.Max(permits, 1) * Period);
+        var excess = deficit - ((Int128)Permits * Period);
         if (excess > 0)
-            return new Decision(bucket, now, TimeToRefill(excess));
+            return new Decision(bucket, now, GetRefillTicks(excess));
         if (permits == 0)
             return new Decision(bucket, now, 0);
-        var time = TimeToRefill(debt);
-        return new Decision(new Bucket(now + time, (int)Int128.Max(((Int128)time * Parts) - debt, 0), null), now, 0);
+        var refillTicks = GetRefillTicks(deficit);
+        return new Decision(new Bucket(now + refillTicks, (int)Int128.Max(((Int128)refillTicks * Parts) - deficit, 0), null), now, 0);
     }
 
-    private Decision TakeFromWindow(in Bucket bucket, int permits, long now)
+    private Decision AcquireFromWindow(in Bucket bucket, int permits, long now)
     {
-        var excess = Used(bucket, now) + Math.Max(permits, 1) - Permits;
+        var excess = CountUsedPermits(bucket, now) + Math.Max(permits, 1) - Permits;
         if (excess > 0)
         {
             foreach (var segment in bucket.Earlier ?? [])
@@ -83,14 +83,14 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
             return new Decision(bucket, now, 0);
         if (bucket.End <= now)
             return new Decision(new Bucket(now + Period, permits, null), now, 0);
-        var length = (Period + Parts - 1) / Parts;
-        var passed = (now - (bucket.End - Period)) / length;
-        if (passed <= 0)
+        var segmentTicks = (Period + Parts - 1) / Parts;
+        var elapsedSegments = (now - (bucket.End - Period)) / segmentTicks;
+        if (elapsedSegments <= 0)
             return new Decision(bucket with { Count = bucket.Count + permits }, now, 0);
-        return new Decision(new Bucket(bucket.End + (passed * length), permits, SegmentsOf(bucket, now)), now, 0);
+        return new Decision(new Bucket(bucket.End + (elapsedSegments * segmentTicks), permits, GetActiveSegments(bucket, now)), now, 0);
     }
 
-    private static Segment[] SegmentsOf(in Bucket bucket, long now) =>
+    private static Segment[] GetActiveSegments(in Bucket bucket, long now) =>
         [.. (bucket.Earlier ?? []).Where(segment => segment.End > now), new Segment(bucket.End, bucket.Count)];
 }
 

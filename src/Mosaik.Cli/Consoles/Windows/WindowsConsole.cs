@@ -13,7 +13,7 @@ namespace Mosaik.Cli.Consoles.Windows;
 internal sealed partial class WindowsConsole : SystemConsole
 {
     private const int StandardOutput = -11;
-    private const uint ProcessesEscapes = 0x1 | 0x4; // ENABLE_PROCESSED_OUTPUT, ENABLE_VIRTUAL_TERMINAL_PROCESSING
+    private const uint EscapeSequenceMode = 0x1 | 0x4; // ENABLE_PROCESSED_OUTPUT, ENABLE_VIRTUAL_TERMINAL_PROCESSING
     private const int BrokenPipe = unchecked((int)0x8007006D);
     private const int PipeIsClosing = unchecked((int)0x800700E8);
     private const int PipeIsNotConnected = unchecked((int)0x800700E9);
@@ -31,28 +31,28 @@ internal sealed partial class WindowsConsole : SystemConsole
 
     public override Encoding ErrorEncoding => Console.IsErrorRedirected ? Utf8 : Utf16;
 
-    public override void Prepare()
+    public override void Initialize()
     {
         Console.OutputEncoding = Utf16;
         if (!Console.IsInputRedirected)
             Console.InputEncoding = Utf16;
     }
 
-    public override void Restore()
+    public override void RestoreSettings()
     {
         if (_originalMode is { } mode)
             _ = SetConsoleMode(GetStdHandle(StandardOutput), mode); // fails if the window is closed
     }
 
-    public override bool TryUseEscapes()
+    public override bool TryEnableEscapeSequences()
     {
         var output = GetStdHandle(StandardOutput);
         if (!GetConsoleMode(output, out var mode))
             return false;
-        if ((mode & ProcessesEscapes) == ProcessesEscapes)
+        if ((mode & EscapeSequenceMode) == EscapeSequenceMode)
             return true;
         _originalMode = mode;
-        return SetConsoleMode(output, mode | ProcessesEscapes);
+        return SetConsoleMode(output, mode | EscapeSequenceMode);
     }
 
     public override bool TerminatesAfterHandler(PosixSignal signal) => signal is PosixSignal.SIGHUP or PosixSignal.SIGTERM;
@@ -61,17 +61,17 @@ internal sealed partial class WindowsConsole : SystemConsole
     {
         if (Console.IsInputRedirected)
             return base.OpenInput();
-        var typed = new Pipe();
-        new Thread(() => CopyKeyboardInput(typed.Writer)) { IsBackground = true, Name = "typed lines" }.Start();
-        return typed.Reader;
+        var keyboardPipe = new Pipe();
+        new Thread(() => CopyKeyboardInput(keyboardPipe.Writer)) { IsBackground = true, Name = "typed lines" }.Start();
+        return keyboardPipe.Reader;
     }
 
     public override Stream OpenOutput() =>
         Console.IsOutputRedirected ? base.OpenOutput() : Encoding.CreateTranscodingStream(base.OpenOutput(), Utf16, Utf8);
 
-    public override SafeFileHandle OutputHandle() => new(GetStdHandle(StandardOutput), ownsHandle: false);
+    public override SafeFileHandle GetOutputHandle() => new(GetStdHandle(StandardOutput), ownsHandle: false);
 
-    public override bool HasNoReader(IOException error) => error.HResult is BrokenPipe or PipeIsClosing or PipeIsNotConnected;
+    public override bool IsOutputClosedError(IOException error) => error.HResult is BrokenPipe or PipeIsClosing or PipeIsNotConnected;
 
     /// <summary>
     /// Copies keyboard input until a line starts with Ctrl+Z. The check is explicit because Windows treats Ctrl+Z as the end of input only
@@ -93,7 +93,7 @@ internal sealed partial class WindowsConsole : SystemConsole
     }
 
     [LibraryImport("kernel32")]
-    private static partial nint GetStdHandle(int which);
+    private static partial nint GetStdHandle(int handleId);
 
     [LibraryImport("kernel32")]
     [return: MarshalAs(UnmanagedType.Bool)]

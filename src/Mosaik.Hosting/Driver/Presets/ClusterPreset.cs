@@ -12,19 +12,19 @@ internal static class ClusterPreset
 {
     /// <summary>Checks the options, and returns them with the policy for the node's groups.</summary>
     /// <exception cref="MosaikConfigurationException">A required setting is missing. The message lists all missing settings.</exception>
-    public static NetworkOptions Apply(NetworkOptions options, Allowances allowed, IServiceProvider provider, NodeRegistration registration)
+    public static NetworkOptions Apply(NetworkOptions options, Allowances allowances, IServiceProvider provider, NodeRegistration registration)
     {
-        var requirements = new ClusterRequirements(options, allowed, provider.IsDevelopment);
-        requirements.Check(hasGroups: registration.Components.Any(static part => part.Kind is not ("producer" or "consumer" or "cache") && !IsVolatile(part.Name))
-            || LiveSettings.Of(provider).Any() || provider.GetServices<CollectionInUse>().Any()
+        var requirements = new ClusterRequirements(options, allowances, provider.IsDevelopment);
+        requirements.Check(hasGroups: registration.Components.Any(static component => component.Kind is not ("producer" or "consumer" or "cache") && !IsVolatile(component.Name))
+            || LiveSettings.FindAll(provider).Any() || provider.GetServices<CollectionInUse>().Any()
             || provider.GetServices<GroupInUse>().Any(static group => group.NodeKey is null));
         return options with
         {
             Policy = options.Policy with
             {
                 IsStrict = true,
-                RejectsEarlyReads = !allowed.HasFlag(Allowances.EarlyReads),
-                CopiesMutableValues = !allowed.HasFlag(Allowances.SharedValues),
+                RejectsEarlyReads = !allowances.HasFlag(Allowances.EarlyReads),
+                CopiesMutableValues = !allowances.HasFlag(Allowances.SharedValues),
                 ApplicationTime = provider.Clock != options.TimeProvider && provider.Clock != TimeProvider.System
                     && (provider.IsDevelopment || IsFakeClock(provider.Clock.GetType())) ? provider.Clock : null,
                 PrepareGroup = CheckGroup,
@@ -35,9 +35,9 @@ internal static class ClusterPreset
         GroupOptions CheckGroup(GroupOptions group, IStateSync? sync)
         {
             requirements.Check(hasGroups: !IsVolatile(group.Name));
-            group.Tickets.RejectUnsafe();
+            group.Tickets.ThrowIfUnsafe();
             OptionCheck.Require(
-                sync is not LogReplaySync || allowed.HasFlag(Allowances.NoSnapshots), "StateSync",
+                sync is not LogReplaySync || allowances.HasFlag(Allowances.NoSnapshots), "StateSync",
                 $"of the group \"{group.Name}\" must be SnapshotSync. Otherwise the log grows without bound, and adding snapshots later creates "
                 + "another group. If the group already has data, add NoSnapshots to Mosaik:Allow");
             return group;

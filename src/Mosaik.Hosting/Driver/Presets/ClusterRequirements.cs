@@ -4,7 +4,7 @@ using Mosaik.Networking;
 namespace Mosaik.Hosting.Driver.Presets;
 
 /// <summary>Finds the settings without which a cluster would be open to attackers or could lose data.</summary>
-internal sealed class ClusterRequirements(NetworkOptions options, Allowances allowed, bool isDevelopment)
+internal sealed class ClusterRequirements(NetworkOptions options, Allowances allowances, bool isDevelopment)
 {
     private readonly string? _fileSystem = isDevelopment || options.DataDirectory is null ? null : FindFileSystem(options.DataDirectory);
 
@@ -22,7 +22,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
     /// <summary>Throws one exception that lists all unmet requirements, so that a deployment does not have to fail once for each.</summary>
     public void Check(bool hasGroups)
     {
-        var problems = FindProblems(hasGroups).Where(problem => !allowed.HasFlag(problem.Allowance)).ToList();
+        var problems = FindProblems(hasGroups).Where(problem => !allowances.HasFlag(problem.Allowance)).ToList();
         if (problems.Count == 0)
             return;
         throw new MosaikConfigurationException(MosaikBuilder.RootSection, string.Join(Environment.NewLine, [

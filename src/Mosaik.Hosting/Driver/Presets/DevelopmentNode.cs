@@ -12,7 +12,7 @@ using Mosaik.Networking;
 namespace Mosaik.Hosting.Driver.Presets;
 
 /// <summary>Supplies the settings that <c>AddMosaikCluster</c> does not require in the Development environment (docs/guides/hosting.md#development).</summary>
-internal sealed partial class DevelopmentNode(IServiceProvider provider, string network) : IDisposable
+internal sealed partial class DevelopmentNode(IServiceProvider provider, string networkName) : IDisposable
 {
     private static readonly TimeSpan LoadTimeout = TimeSpan.FromSeconds(30), LoadPollInterval = TimeSpan.FromMilliseconds(10);
 
@@ -53,7 +53,7 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
         // Each replica of a project gets a directory named after its port. A replica without a fixed port gets a temporary directory.
         var port = options.BindAddresses is [var first, ..] ? first.Port : 0;
         if (!IsTest && (port != 0 || !ClusterRequirements.CanFindPeers(options)) && (options.DataDirectory is null || options.Policy.IsSoleNode))
-            _localDirectory = CreateLocalDirectory(port == 0 ? network : FormattableString.Invariant($"{network}-{port}"));
+            _localDirectory = CreateLocalDirectory(port == 0 ? networkName : FormattableString.Invariant($"{networkName}-{port}"));
         return options with { DataDirectory = options.DataDirectory ?? _localDirectory ?? (_temporaryDirectory = Directory.CreateTempSubdirectory("mosaik-").FullName) };
     }
 
@@ -67,16 +67,16 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
         {
             // The file contains the network key, and GetTempFileName creates a file that only this user can read.
             var file = Path.GetTempFileName();
-            var content = new DevelopmentNodeFile(Environment.ProcessId, network, $"{node.Local.Id}@{address}", _generatedKey ?? "");
+            var content = new DevelopmentNodeFile(Environment.ProcessId, networkName, $"{node.Local.Id}@{address}", _generatedKey ?? "");
             await File.WriteAllTextAsync(file, content.Format(), CancellationToken.None).ConfigureAwait(false);
             Directory.CreateDirectory(_localDirectory);
             File.Move(file, _addressFile = Path.Combine(_localDirectory, DevelopmentNodeFile.FileName), overwrite: true);
         }
 
         if (provider.GetService<IHostApplicationLifetime>() is { } lifetime)
-            lifetime.ApplicationStarted.Register(() => LogStarted(_logger, network, options.DataDirectory, DescribeDashboard(lifetime)));
-        var start = TimeProvider.System.GetTimestamp();
-        while (options.Policy.IsSoleNode && IsLoading(node) && TimeProvider.System.GetElapsedTime(start) < LoadTimeout && !cancellationToken.IsCancellationRequested)
+            lifetime.ApplicationStarted.Register(() => LogStarted(_logger, networkName, options.DataDirectory, DescribeDashboard(lifetime)));
+        var startedAt = TimeProvider.System.GetTimestamp();
+        while (options.Policy.IsSoleNode && IsLoading(node) && TimeProvider.System.GetElapsedTime(startedAt) < LoadTimeout && !cancellationToken.IsCancellationRequested)
             await Task.Delay(LoadPollInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(false);
     }
 
@@ -97,7 +97,7 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     }
 
     private static bool IsLoading(Network node) => node.Groups.Drivers.Any(static group =>
-        group.Options is { Safety.VoterCount: 1, Role: not GroupRole.Learner, AllowBootstrap: true } && group.Status.Current is { TimesOnline: 0, Suspension: null });
+        group.Options is { Safety.VoterCount: 1, Role: not GroupRole.Learner, AllowBootstrap: true } && group.Status.Current is { OnlineTransitionCount: 0, Suspension: null });
 
     [LoggerMessage(9300, LogLevel.Information, "Mosaik is running a development node of \"{Network}\" with its data in {Directory}{Dashboard}")]
     private static partial void LogStarted(ILogger logger, string network, string? directory, string dashboard);
@@ -123,9 +123,9 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
 
     private string CreateLocalDirectory(string name)
     {
-        var root = Directory.CreateDirectory(Path.Combine(_environment.ContentRootPath, DevelopmentNodeFile.RootName)).FullName;
-        using (var ignore = new FileStream(Path.Combine(root, ".gitignore"), FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite))
-            ignore.Write("*\n"u8);
+        var root = Directory.CreateDirectory(Path.Combine(_environment.ContentRootPath, DevelopmentNodeFile.RootDirectoryName)).FullName;
+        using (var gitIgnore = new FileStream(Path.Combine(root, ".gitignore"), FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite))
+            gitIgnore.Write("*\n"u8);
         return Path.Combine(root, Uri.EscapeDataString(name));
     }
 

@@ -16,28 +16,28 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     /// <summary>The maximum number of stored peer addresses; more are ignored.</summary>
     public const byte MaxPeerAddresses = 32;
 
-    private const int MaxAdvertised = 8;
+    private const int MaxAdvertisements = 8;
 
     /// <summary>
     /// The address limit that iroh 0.97 (a Rust peer-to-peer library) advertises. Servers of that version run out of connection ids after
-    /// <see cref="OldIrohMaxProbes"/> probes.
+    /// <see cref="LegacyIrohMaxProbes"/> probes.
     /// </summary>
-    private const int OldIrohLimit = 12;
+    private const int LegacyIrohAddressLimit = 12;
 
-    private const int OldIrohMaxProbes = 3;
+    private const int LegacyIrohMaxProbes = 3;
 
-    private readonly List<Advertisement> _advertised = [];
+    private readonly List<Advertisement> _advertisements = [];
     private readonly List<(ulong Number, IPEndPoint Address)> _peerAddresses = [];
     private IReadOnlyList<IPEndPoint> _localAddresses = [];
-    private ulong _nextNumber;
+    private ulong _nextSequenceNumber;
     private ulong _round;
 
     /// <summary>On a client, the addresses that the server has advertised.</summary>
     public IEnumerable<IPEndPoint> PeerAddresses => _peerAddresses.Select(static entry => entry.Address);
 
-    public bool HasPendingFrames => _advertised.Exists(static item => item.MustSend);
+    public bool HasPendingFrames => _advertisements.Exists(static item => item.IsPending);
 
-    private int Limit => Math.Min(peerLimit, isClient && peerLimit <= OldIrohLimit ? OldIrohMaxProbes : MaxAdvertised);
+    private int AdvertisementLimit => Math.Min(peerLimit, isClient && peerLimit <= LegacyIrohAddressLimit ? LegacyIrohMaxProbes : MaxAdvertisements);
 
     /// <summary>Replaces the local addresses. Returns true if any address was removed.</summary>
     public bool SetLocalAddresses(IReadOnlyList<IPEndPoint> addresses)
@@ -45,7 +45,7 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         var anyRemoved = _localAddresses.Except(addresses).Any();
         _localAddresses = addresses;
         if (!isClient)
-            Announce();
+            UpdateAdvertisements();
         return anyRemoved;
     }
 
@@ -53,27 +53,27 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     /// Whether <paramref name="address"/> has our public IP address but a different port. The public address is the first entry in the
     /// local address list.
     /// </summary>
-    public bool IsBehindSameNat(IPEndPoint address) => _localAddresses is [var first, _, ..] && first.Address.Equals(address.Address) && first.Port != address.Port;
+    public bool IsBehindSameNat(IPEndPoint address) => _localAddresses is [var publicAddress, _, ..] && publicAddress.Address.Equals(address.Address) && publicAddress.Port != address.Port;
 
     /// <summary>Starts a client's next REACH_OUT round and discards the previous round.</summary>
     public void BeginRound()
     {
         _round++;
-        _advertised.Clear();
-        foreach (var address in _localAddresses.Take(Limit))
-            _advertised.Add(new Advertisement(_nextNumber++, address, SentFrameKind.ReachOut));
+        _advertisements.Clear();
+        foreach (var address in _localAddresses.Take(AdvertisementLimit))
+            _advertisements.Add(new Advertisement(_nextSequenceNumber++, address, SentFrameKind.ReachOut));
     }
 
     /// <summary>Handles ADD_ADDRESS. Returns true if the address is new and was stored.</summary>
-    public bool OnAdded(ulong number, IPEndPoint address)
+    public bool OnAddAddress(ulong number, IPEndPoint address)
     {
         if (_peerAddresses.Contains((number, address)))
             return false;
-        OnRemoved(number);
+        OnRemoveAddress(number);
         return TryStore(number, address);
     }
 
-    public void OnRemoved(ulong number) => _peerAddresses.RemoveAll(entry => entry.Number == number);
+    public void OnRemoveAddress(ulong number) => _peerAddresses.RemoveAll(entry => entry.Number == number);
 
     /// <summary>Handles REACH_OUT. Returns true if the address should be probed; duplicates and old rounds are ignored.</summary>
     public bool OnReachOut(ulong round, IPEndPoint address)
@@ -88,9 +88,9 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
 
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
-        foreach (var item in _advertised)
+        foreach (var item in _advertisements)
         {
-            if (!item.MustSend)
+            if (!item.IsPending)
                 continue;
             var isWritten = item.Kind switch
             {
@@ -100,7 +100,7 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
             };
             if (!isWritten)
                 return;
-            item.MustSend = false;
+            item.IsPending = false;
             frames.Add(new SentFrame(item.Kind, item.Number));
         }
     }
@@ -108,30 +108,30 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     /// <summary>Frees the slot of a removed address, so that another can be advertised.</summary>
     public void OnRemovalAcknowledged(ulong number)
     {
-        _advertised.RemoveAll(item => item.Number == number);
-        Announce();
+        _advertisements.RemoveAll(item => item.Number == number);
+        UpdateAdvertisements();
     }
 
     /// <summary>Retransmits a lost frame unless it is outdated.</summary>
     public void OnLost(SentFrameKind kind, ulong number)
     {
-        if (_advertised.Find(item => item.Number == number && item.Kind == kind) is { } lost)
-            lost.MustSend = true;
+        if (_advertisements.Find(item => item.Number == number && item.Kind == kind) is { } lostItem)
+            lostItem.IsPending = true;
     }
 
     /// <summary>
     /// Updates the advertisements to match the local addresses. A removed address counts toward the peer's address limit until the removal
     /// is acknowledged, because iroh closes the connection if the limit is exceeded.
     /// </summary>
-    private void Announce()
+    private void UpdateAdvertisements()
     {
-        IPEndPoint[] wanted = [.. _localAddresses.Take(Limit)];
-        foreach (var item in _advertised.Where(item => item.Kind == SentFrameKind.AddAddress && !wanted.Contains(item.Address)))
-            (item.Kind, item.MustSend) = (SentFrameKind.RemoveAddress, true);
-        foreach (var address in wanted)
+        IPEndPoint[] desiredAddresses = [.. _localAddresses.Take(AdvertisementLimit)];
+        foreach (var item in _advertisements.Where(item => item.Kind == SentFrameKind.AddAddress && !desiredAddresses.Contains(item.Address)))
+            (item.Kind, item.IsPending) = (SentFrameKind.RemoveAddress, true);
+        foreach (var address in desiredAddresses)
         {
-            if (_advertised.Count < peerLimit && !_advertised.Exists(item => item.Kind == SentFrameKind.AddAddress && item.Address.Equals(address)))
-                _advertised.Add(new Advertisement(_nextNumber++, address, SentFrameKind.AddAddress));
+            if (_advertisements.Count < peerLimit && !_advertisements.Exists(item => item.Kind == SentFrameKind.AddAddress && item.Address.Equals(address)))
+                _advertisements.Add(new Advertisement(_nextSequenceNumber++, address, SentFrameKind.AddAddress));
         }
     }
 
@@ -149,14 +149,14 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     /// </summary>
     private bool IsValidCandidate(IPEndPoint target)
     {
-        const byte FirstMulticast = 224;
+        const byte FirstMulticastOctet = 224;
         var bytes = target.Address.GetAddressBytes();
         if (target.Port == 0 || target.Address.Equals(IPAddress.IPv6Any) || target.Address.IsIPv6Multicast || target.Address.IsIPv6LinkLocal
-            || bytes is [0 or >= FirstMulticast, _, _, _])
+            || bytes is [0 or >= FirstMulticastOctet, _, _, _])
         {
             return false;
         }
-        return !IPAddress.IsLoopback(target.Address) || _localAddresses.Any(static own => IPAddress.IsLoopback(own.Address));
+        return !IPAddress.IsLoopback(target.Address) || _localAddresses.Any(static local => IPAddress.IsLoopback(local.Address));
     }
 
     private sealed class Advertisement(ulong number, IPEndPoint address, SentFrameKind kind)
@@ -167,6 +167,6 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
 
         public SentFrameKind Kind { get; set; } = kind;
 
-        public bool MustSend { get; set; } = true;
+        public bool IsPending { get; set; } = true;
     }
 }

@@ -20,13 +20,13 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// </remarks>
 /// <param name="isClient">Whether this side is the client.</param>
 /// <param name="table">The path ids.</param>
-/// <param name="search">Schedules probes to the peer's candidate addresses.</param>
+/// <param name="scheduler">Schedules probes to the peer's candidate addresses.</param>
 /// <param name="isRelayed">Identifies relayed addresses.</param>
-/// <param name="newPath">Creates the path for a slot.</param>
+/// <param name="createPath">Creates the path for a slot.</param>
 /// <param name="events">Receives an event when a migration ends.</param>
 internal sealed class PathManager(
-    bool isClient, PathTable table, PathSearch search, Func<IPEndPoint, bool> isRelayed,
-    Func<PathSlot, PathAddress, NumberedPath> newPath, ConnectionEvents events)
+    bool isClient, PathTable table, PathProbeScheduler scheduler, Func<IPEndPoint, bool> isRelayed,
+    Func<PathSlot, PathAddress, ConnectionPath> createPath, ConnectionEventQueue events)
 {
     /// <summary>
     /// The number of consecutive probe timeouts after which a path is marked as suspect (possibly failed). A single timeout usually
@@ -45,24 +45,24 @@ internal sealed class PathManager(
     public PathTable Table => table;
 
     /// <summary>Whether a migration requested by the application is in progress.</summary>
-    public bool IsMigrating => search.MigrationTarget is not null;
+    public bool IsMigrating => scheduler.MigrationTarget is not null;
 
     /// <summary>Whether frames are waiting to be sent on the active path.</summary>
-    public bool HasPendingFrames => table.HasPendingFrames || search.Addresses.HasPendingFrames;
+    public bool HasPendingFrames => table.HasPendingFrames || scheduler.Addresses.HasPendingFrames;
 
     /// <summary>The next deadline, excluding the timers of individual paths.</summary>
     public TimeSpan? NextTimeout
     {
         get
         {
-            var next = Earlier(search.NextRound, search.Probes.NextTimeout);
+            var next = Min(scheduler.NextRoundAt, scheduler.Prober.NextTimeout);
             foreach (var slot in table.Slots)
-                next = Earlier(next, slot.RemoveAt);
+                next = Min(next, slot.RemoveAt);
             return next;
         }
     }
 
-    public int OpenCount
+    public int OpenPathCount
     {
         get
         {
@@ -77,11 +77,11 @@ internal sealed class PathManager(
     /// Returns the path for a destination id, or null if the packet must be dropped. For an unused path id, a server gets a provisional
     /// path, which <see cref="OnPacket"/> opens once the packet is authenticated.
     /// </summary>
-    public NumberedPath? PathOf(in ConnectionId destination, in PathAddress from) =>
-        table.Find(destination) is not { } slot ? null : slot.IsUnused && !isClient ? newPath(slot, from) : slot.Path;
+    public ConnectionPath? FindPath(in ConnectionId destination, in PathAddress from) =>
+        table.Find(destination) is not { } slot ? null : slot.IsUnused && !isClient ? createPath(slot, from) : slot.Path;
 
     /// <summary>Records that an authenticated packet arrived on <paramref name="path"/>.</summary>
-    public void OnPacket(TimeSpan now, NumberedPath path)
+    public void OnPacket(TimeSpan now, ConnectionPath path)
     {
         path.IdleSince = path.LastReceivedAt = now;
         if (!path.IsValidated && table.Find(path.Id) is { IsUnused: true } slot)
@@ -94,43 +94,43 @@ internal sealed class PathManager(
         switch (frame.Type)
         {
             case FrameType.MaxPathId:
-                table.OnMaxPathId(frame.Path);
+                table.OnMaxPathId(frame.PathId);
                 return null;
-            case FrameType.PathAbandon when table.Find(frame.Path) is { } slot:
+            case FrameType.PathAbandon when table.Find(frame.PathId) is { } slot:
                 slot.IsAbandonedByPeer = true;
                 return null;
-            case FrameType.PathBackup or FrameType.PathAvailable when table.Find(frame.Path) is { } slot:
+            case FrameType.PathBackup or FrameType.PathAvailable when table.Find(frame.PathId) is { } slot:
                 slot.OnStatus(frame.SequenceNumber, frame.Type == FrameType.PathBackup);
                 return null;
-            case FrameType.AddAddress when search.Addresses.OnAdded(frame.SequenceNumber, frame.Address):
-                search.ResetBackoff();
+            case FrameType.AddAddress when scheduler.Addresses.OnAddAddress(frame.SequenceNumber, frame.Address):
+                scheduler.ResetBackoff();
                 return null;
             case FrameType.RemoveAddress:
-                search.Addresses.OnRemoved(frame.SequenceNumber);
+                scheduler.Addresses.OnRemoveAddress(frame.SequenceNumber);
                 return null;
-            case FrameType.ReachOut when frame.Address is var address && search.Addresses.OnReachOut(frame.SequenceNumber, address):
-                search.Probe(now, address);
+            case FrameType.ReachOut when frame.Address is var address && scheduler.Addresses.OnReachOut(frame.SequenceNumber, address):
+                scheduler.Probe(now, address);
                 return null;
             default:
                 // Nothing to do: the frame is redundant, or it reports that the peer has run out of ids. New ids are always issued as early
                 // as possible.
-                return table.IsAllowed(frame.Path) ? null : QuicError.ProtocolViolation;
+                return table.IsAllowed(frame.PathId) ? null : QuicError.ProtocolViolation;
         }
     }
 
     /// <summary>Handles a PATH_RESPONSE received on any path.</summary>
-    public void OnResponse(TimeSpan now, ulong data)
+    public void OnPathResponse(TimeSpan now, ulong data)
     {
-        if (search.Probes.MatchResponse(data) is not { } address)
+        if (scheduler.Prober.MatchResponse(data) is not { } address)
         {
             foreach (var slot in table.Slots)
-                slot.Path?.Addresses.OnResponse(now, data);
+                slot.Path?.Addresses.OnPathResponse(now, data);
         }
         else if (!isClient)
         {
-            search.Probes.Stop(address);
+            scheduler.Prober.Stop(address);
         }
-        else if (_reachableAddress is null || address == search.MigrationTarget)
+        else if (_reachableAddress is null || address == scheduler.MigrationTarget)
         {
             _reachableAddress = address;
         }
@@ -141,15 +141,15 @@ internal sealed class PathManager(
     /// server's probe came from, because a NAT may have assigned a port that the server did not advertise.
     /// </summary>
     public ulong? GetReverseChallenge(TimeSpan now, in PathAddress to) =>
-        isClient && !isRelayed(to.Remote) && !HasHealthy(direct: true) ? search.Probes.GetReverseChallenge(now, to) : null;
+        isClient && !isRelayed(to.Remote) && !HasHealthyPath(directOnly: true) ? scheduler.Prober.GetReverseChallenge(now, to) : null;
 
-    public bool TryTakeProbe(TimeSpan now, out PathAddress to, out ulong data) => search.Probes.TryTake(now, out to, out data);
+    public bool TryTakeProbe(TimeSpan now, out PathAddress to, out ulong data) => scheduler.Prober.TryTakeDueChallenge(now, out to, out data);
 
     /// <summary>Replaces the local addresses. If any was removed, all direct paths become suspect and are probed.</summary>
-    public void SetOwnAddresses(TimeSpan now, IReadOnlyList<IPEndPoint> addresses)
+    public void SetLocalAddresses(TimeSpan now, IReadOnlyList<IPEndPoint> addresses)
     {
-        search.ResetBackoff();
-        if (!search.Addresses.SetLocalAddresses(addresses))
+        scheduler.ResetBackoff();
+        if (!scheduler.Addresses.SetLocalAddresses(addresses))
             return;
         foreach (var slot in table.Slots)
         {
@@ -161,39 +161,39 @@ internal sealed class PathManager(
     }
 
     /// <summary>Starts a migration requested by the application.</summary>
-    public void BeginMigration(TimeSpan now, in PathAddress to) => search.BeginMigration(now, to);
+    public void BeginMigration(TimeSpan now, in PathAddress to) => scheduler.BeginMigration(now, to);
 
-    public void CancelMigration() => search.EndMigration();
+    public void CancelMigration() => scheduler.EndMigration();
 
     /// <summary>Applies the policy to the recorded state and returns the path that should be active.</summary>
-    public NumberedPath Update(TimeSpan now, NumberedPath active)
+    public ConnectionPath Update(TimeSpan now, ConnectionPath activePath)
     {
-        search.Probes.Expire(now);
-        if (_reachableAddress is { } answered)
-            OnProbeAnswered(now, answered);
+        scheduler.Prober.Expire(now);
+        if (_reachableAddress is { } reachableAddress)
+            OnProbeAnswered(now, reachableAddress);
         foreach (var slot in table.Slots)
             UpdateSlot(now, slot);
-        var chosen = SelectActive(active);
-        var hasDirect = HasHealthy(direct: true);
+        var selectedPath = SelectActivePath(activePath);
+        var hasDirect = HasHealthyPath(directOnly: true);
         foreach (var slot in table.Slots)
         {
             if (slot.Path is { IsValidated: true } path)
                 slot.SetBackup(!path.IsHealthy || (hasDirect && IsRelayed(path)));
         }
         if (isClient)
-            search.StartRoundIfDue(now, lacksDirectPath: !hasDirect);
-        if (search.MigrationTarget is { } to && (chosen.Addresses.Current.Address == to || !(search.Probes.IsProbing(to) || FindSlot(to) is { Path.IsValidated: false })))
+            scheduler.StartRoundIfDue(now, lacksDirectPath: !hasDirect);
+        if (scheduler.MigrationTarget is { } to && (selectedPath.Addresses.Current.Address == to || !(scheduler.Prober.IsProbing(to) || FindSlot(to) is { Path.IsValidated: false })))
         {
-            search.EndMigration();
+            scheduler.EndMigration();
             events.Raise(ConnectionEventKind.MigrationEnded);
         }
-        table.RemoveClosed(now, chosen.Loss.ThreeProbeTimeouts);
-        return chosen;
+        table.RemoveClosed(now, selectedPath.Loss.ThreeProbeTimeouts);
+        return selectedPath;
     }
 
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
-        search.Addresses.WriteFrames(ref writer, ref frames);
+        scheduler.Addresses.WriteFrames(ref writer, ref frames);
         table.WriteFrames(ref writer, ref frames);
     }
 
@@ -203,7 +203,7 @@ internal sealed class PathManager(
         if (frame.Kind == SentFrameKind.PathAbandon)
             table.Find(frame.Id)?.OnAbandonAcknowledged();
         else if (frame.Kind == SentFrameKind.RemoveAddress)
-            search.Addresses.OnRemovalAcknowledged(frame.Id);
+            scheduler.Addresses.OnRemovalAcknowledged(frame.Id);
     }
 
     /// <summary>Handles the loss of a multipath or NAT traversal frame.</summary>
@@ -214,15 +214,15 @@ internal sealed class PathManager(
         else if (frame.Kind is SentFrameKind.PathAbandon or SentFrameKind.PathStatus)
             table.Find(frame.Id)?.OnLost(frame);
         else
-            search.Addresses.OnLost(frame.Kind, frame.Id);
+            scheduler.Addresses.OnLost(frame.Kind, frame.Id);
     }
 
-    private static TimeSpan? Earlier(TimeSpan? x, TimeSpan? y) => x is null || y < x ? y : x;
+    private static TimeSpan? Min(TimeSpan? x, TimeSpan? y) => x is null || y < x ? y : x;
 
-    private static void Open(PathSlot slot, NumberedPath path)
+    private static void Open(PathSlot slot, ConnectionPath path)
     {
         slot.Path = path;
-        slot.Ids.BeginUse();
+        slot.Ids.Activate();
     }
 
     /// <summary>
@@ -231,16 +231,16 @@ internal sealed class PathManager(
     private void OnProbeAnswered(TimeSpan now, PathAddress address)
     {
         _reachableAddress = null;
-        var isRequested = address == search.MigrationTarget;
-        if (FindSlot(address) is { Path: { } known } existing)
+        var isRequested = address == scheduler.MigrationTarget;
+        if (FindSlot(address) is { Path: { } existingPath } existingSlot)
         {
-            known.Loss.ProbeNow(now);
-            if (isRequested && known.IsValidated)
-                KeepOnly(existing);
+            existingPath.Loss.ProbeNow(now);
+            if (isRequested && existingPath.IsValidated)
+                AbandonAllExcept(existingSlot);
         }
-        else if ((isRequested || !(HasHealthy(direct: true) || IsOpening())) && table.NextUnused is { } slot)
+        else if ((isRequested || !(HasHealthyPath(directOnly: true) || HasUnvalidatedPath())) && table.NextUnusedSlot is { } slot)
         {
-            var path = newPath(slot, address);
+            var path = createPath(slot, address);
             path.IdleSince = now;
             path.Addresses.Current.BeginValidation(now, path.Loss.ProbeTimeout);
             Open(slot, path);
@@ -249,14 +249,14 @@ internal sealed class PathManager(
         {
             return;
         }
-        search.Probes.Stop(address);
+        scheduler.Prober.Stop(address);
     }
 
     private void UpdateSlot(TimeSpan now, PathSlot slot)
     {
         // Keep the last path: the peer may be about to open another. If it does not, the idle timeout closes the connection.
         if (slot is { IsAbandonedByPeer: true, IsAbandoned: false } && (slot.Path is null || HasOtherPath(slot)))
-            slot.Abandon(PathSlot.NotNeeded);
+            slot.Abandon(PathSlot.NotNeededCode);
         if (slot.Path is not { } path)
             return;
         if (path.Loss.ProbeTimeoutCount >= SuspectProbeTimeouts && path.SuspectSince is null)
@@ -264,51 +264,51 @@ internal sealed class PathManager(
         var address = path.Addresses.Current;
         if (!path.IsValidated && address.IsValidated && !(isClient && (address.IsValidating || address.ValidationFailed)))
             OnValidated(slot, path);
-        else if (isClient && (path.IsValidated ? now - path.SuspectSince >= SuspectTimeout && HasHealthy() : address.ValidationFailed && HasOtherPath(slot)))
-            slot.Abandon(PathSlot.Unstable);
+        else if (isClient && (path.IsValidated ? now - path.SuspectSince >= SuspectTimeout && HasHealthyPath() : address.ValidationFailed && HasOtherPath(slot)))
+            slot.Abandon(PathSlot.UnstableCode);
         else if (!isClient && path is { IsValidated: true, IsHealthy: false } && now - path.LastReceivedAt >= SilenceTimeout && !IsRelayed(path) && HasOtherPath(slot))
-            AbandonSilent(now, slot);
+            AbandonSilentPath(now, slot);
     }
 
     /// <summary>
     /// Abandons a path that receives nothing, and probes the other paths immediately. They may be suspect only because their ACKs were sent
     /// on the failed path, and waiting for their probe timers would delay PATH_ABANDON.
     /// </summary>
-    private void AbandonSilent(TimeSpan now, PathSlot silent)
+    private void AbandonSilentPath(TimeSpan now, PathSlot silentSlot)
     {
-        silent.Abandon(PathSlot.Unstable);
+        silentSlot.Abandon(PathSlot.UnstableCode);
         foreach (var slot in table.Slots)
             slot.Path?.Loss.ProbeNow(now);
     }
 
-    private void OnValidated(PathSlot slot, NumberedPath path)
+    private void OnValidated(PathSlot slot, ConnectionPath path)
     {
-        var isNeeded = path.Addresses.Current.Address == search.MigrationTarget || !HasHealthy(direct: !IsRelayed(path));
+        var isNeeded = path.Addresses.Current.Address == scheduler.MigrationTarget || !HasHealthyPath(directOnly: !IsRelayed(path));
         path.IsValidated = true;
         if (!IsRelayed(path))
-            search.Probes.StopAllBut(search.MigrationTarget);
+            scheduler.Prober.StopAllExcept(scheduler.MigrationTarget);
         if (isClient && isNeeded)
-            KeepOnly(slot);
+            AbandonAllExcept(slot);
         else if (isClient)
-            slot.Abandon(PathSlot.NotNeeded);
+            slot.Abandon(PathSlot.NotNeededCode);
     }
 
     /// <summary>
-    /// Abandons all paths except <paramref name="kept"/> and the target of a requested migration. If <paramref name="kept"/> is direct, the
+    /// Abandons all paths except <paramref name="retainedSlot"/> and the target of a requested migration. If <paramref name="retainedSlot"/> is direct, the
     /// relayed path also stays open as a backup.
     /// </summary>
-    private void KeepOnly(PathSlot kept)
+    private void AbandonAllExcept(PathSlot retainedSlot)
     {
-        var isDirect = !IsRelayed(kept.Path!);  // the slot is open
+        var isDirect = !IsRelayed(retainedSlot.Path!);  // the slot is open
         foreach (var slot in table.Slots)
         {
-            if (slot != kept && slot.Path is { } path && !(isDirect && IsRelayed(path)) && path.Addresses.Current.Address != search.MigrationTarget)
-                slot.Abandon(PathSlot.NotNeeded);
+            if (slot != retainedSlot && slot.Path is { } path && !(isDirect && IsRelayed(path)) && path.Addresses.Current.Address != scheduler.MigrationTarget)
+                slot.Abandon(PathSlot.NotNeededCode);
         }
     }
 
     /// <summary>Returns the best path. The active path wins ties.</summary>
-    private NumberedPath SelectActive(NumberedPath active)
+    private ConnectionPath SelectActivePath(ConnectionPath activePath)
     {
         PathSlot? best = null;
         var bestRank = -1;
@@ -318,18 +318,18 @@ internal sealed class PathManager(
                 continue;
             var preference = (slot.IsPeerBackup ? 0 : 4) + (IsRelayed(path) ? 0 : 2);
             var rank = (slot.IsAbandonedByPeer ? 0 : 32) + (path.IsHealthy ? 16 : 0) + (path.IsValidated ? 8 : 0)
-                + preference + (path == active ? 1 : 0);
+                + preference + (path == activePath ? 1 : 0);
             if (rank > bestRank)
                 (best, bestRank) = (slot, rank);
         }
-        var chosen = best!.Path!;   // the last path that can send is never abandoned
+        var selectedPath = best!.Path!;   // the last path that can send is never abandoned
         // Retransmit the old path's in-flight data only if that path is failing; otherwise the data will still arrive.
-        if (chosen != active && table.Find(active.Id) is { Path: not null } previous && (!active.IsHealthy || (previous.IsPeerBackup && !IsRelayed(active))))
-            active.Loss.RetransmitAll();
-        return chosen;
+        if (selectedPath != activePath && table.Find(activePath.Id) is { Path: not null } previous && (!activePath.IsHealthy || (previous.IsPeerBackup && !IsRelayed(activePath))))
+            activePath.Loss.RetransmitAll();
+        return selectedPath;
     }
 
-    private bool IsRelayed(NumberedPath path) => isRelayed(path.Addresses.Current.Address.Remote);
+    private bool IsRelayed(ConnectionPath path) => isRelayed(path.Addresses.Current.Address.Remote);
 
     private PathSlot? FindSlot(in PathAddress address)
     {
@@ -341,27 +341,27 @@ internal sealed class PathManager(
         return null;
     }
 
-    private bool HasHealthy(bool direct = false)
+    private bool HasHealthyPath(bool directOnly = false)
     {
         foreach (var slot in table.Slots)
         {
-            if (slot is { IsAbandonedByPeer: false, Path: { IsHealthy: true } path } && !(direct && IsRelayed(path)))
+            if (slot is { IsAbandonedByPeer: false, Path: { IsHealthy: true } path } && !(directOnly && IsRelayed(path)))
                 return true;
         }
         return false;
     }
 
-    private bool HasOtherPath(PathSlot excluded)
+    private bool HasOtherPath(PathSlot excludedSlot)
     {
         foreach (var slot in table.Slots)
         {
-            if (slot != excluded && slot.Path is { CanSend: true })
+            if (slot != excludedSlot && slot.Path is { CanSend: true })
                 return true;
         }
         return false;
     }
 
-    private bool IsOpening()
+    private bool HasUnvalidatedPath()
     {
         foreach (var slot in table.Slots)
         {

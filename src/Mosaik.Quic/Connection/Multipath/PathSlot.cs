@@ -7,13 +7,13 @@ namespace Mosaik.Quic.Connection.Multipath;
 internal sealed class PathSlot(uint id, ConnectionIds ids)
 {
     /// <summary>The PATH_ABANDON code for a path that is no longer needed.</summary>
-    public const ulong NotNeeded = 0x3e;
+    public const ulong NotNeededCode = 0x3e;
 
     /// <summary>The PATH_ABANDON code for an unresponsive path.</summary>
-    public const ulong Unstable = 0x3e76;
+    public const ulong UnstableCode = 0x3e76;
 
-    private ulong _statusNumber;            // sequence number of our newest PATH_STATUS
-    private ulong? _peerStatusNumber;
+    private ulong _statusSequenceNumber;            // sequence number of our newest PATH_STATUS
+    private ulong? _peerStatusSequenceNumber;
     private bool _isBackup;
     private bool _mustSendStatus;
     private ulong? _abandonCode;
@@ -26,7 +26,7 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     public ConnectionIds Ids => ids;
 
     /// <summary>The path, while it is open.</summary>
-    public NumberedPath? Path { get; set; }
+    public ConnectionPath? Path { get; set; }
 
     /// <summary>Whether the peer prefers to receive data on another path.</summary>
     public bool IsPeerBackup { get; private set; }
@@ -53,15 +53,15 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
         if (isBackup == _isBackup)
             return;
         (_isBackup, _mustSendStatus) = (isBackup, true);
-        _statusNumber++;
+        _statusSequenceNumber++;
     }
 
     /// <summary>Handles PATH_STATUS_BACKUP or PATH_STATUS_AVAILABLE, which may arrive out of order.</summary>
-    public void OnStatus(ulong number, bool isBackup)
+    public void OnStatus(ulong sequenceNumber, bool isBackup)
     {
-        if (number <= _peerStatusNumber)
+        if (sequenceNumber <= _peerStatusSequenceNumber)
             return;
-        (_peerStatusNumber, IsPeerBackup) = (number, isBackup);
+        (_peerStatusSequenceNumber, IsPeerBackup) = (sequenceNumber, isBackup);
         // Test the path now. The peer may have detected a failure that we would otherwise notice only at the next keep-alive.
         Path?.IsPingDue |= isBackup;
     }
@@ -92,10 +92,10 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
             frames.Add(new SentFrame(SentFrameKind.PathAbandon, id));
             return;
         }
-        if (_mustSendStatus && writer.TryWriteExtension(_isBackup ? ExtensionFrames.PathBackup : ExtensionFrames.PathAvailable, id, _statusNumber))
+        if (_mustSendStatus && writer.TryWriteExtension(_isBackup ? ExtensionFrames.PathBackup : ExtensionFrames.PathAvailable, id, _statusSequenceNumber))
         {
             _mustSendStatus = false;
-            frames.Add(new SentFrame(SentFrameKind.PathStatus, id, _statusNumber));
+            frames.Add(new SentFrame(SentFrameKind.PathStatus, id, _statusSequenceNumber));
         }
         ids.WriteFrames(ref writer, ref frames);
     }
@@ -108,6 +108,6 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
         if (frame.Kind == SentFrameKind.PathAbandon)
             _mustSendAbandon = !_isAbandonAcknowledged;
         else
-            _mustSendStatus |= frame.Offset == _statusNumber;
+            _mustSendStatus |= frame.Offset == _statusSequenceNumber;
     }
 }

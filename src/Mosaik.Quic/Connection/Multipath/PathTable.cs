@@ -15,35 +15,35 @@ internal sealed class PathTable
     public const uint MaxPaths = 8;
 
     /// <summary>The number of local connection ids for each additional path: one in use and one spare for an address change.</summary>
-    private const ulong IdsPerPath = 2;
+    private const ulong ConnectionIdsPerPath = 2;
 
     private readonly List<PathSlot> _slots = new((int)MaxPaths);    // sorted by path id
-    private readonly ConnectionIds _firstIds;
-    private uint _localMax = MaxPaths - 1;
-    private uint _peerMax;
-    private bool _mustSendMax;
+    private readonly ConnectionIds _firstPathIds;
+    private uint _localMaxPathId = MaxPaths - 1;
+    private uint _peerMaxPathId;
+    private bool _mustSendMaxPathId;
 
     /// <summary>Starts with the handshake's path and issues connection ids for the other paths.</summary>
-    public PathTable(NumberedPath first, uint peerMax)
+    public PathTable(ConnectionPath firstPath, uint peerMaxPathId)
     {
-        _firstIds = first.Ids;
-        _peerMax = peerMax;
-        _slots.Add(new PathSlot(0, first.Ids) { Path = first });
-        for (var id = 1u; id <= _localMax; id++)
-            _slots.Add(new PathSlot(id, _firstIds.ForPath(id)));
-        IssueIds();
+        _firstPathIds = firstPath.Ids;
+        _peerMaxPathId = peerMaxPathId;
+        _slots.Add(new PathSlot(0, firstPath.Ids) { Path = firstPath });
+        for (var id = 1u; id <= _localMaxPathId; id++)
+            _slots.Add(new PathSlot(id, _firstPathIds.CreateForPath(id)));
+        IssueConnectionIds();
     }
 
     /// <summary>The slots, in ascending order of path id.</summary>
     public ReadOnlySpan<PathSlot> Slots => CollectionsMarshal.AsSpan(_slots);
 
-    public bool HasPendingFrames => _mustSendMax || _slots.Exists(static slot => slot.HasPendingFrames);
+    public bool HasPendingFrames => _mustSendMaxPathId || _slots.Exists(static slot => slot.HasPendingFrames);
 
     /// <summary>The lowest unused path id for which both sides have issued connection ids, if any.</summary>
-    public PathSlot? NextUnused => _slots.Find(static slot => slot.IsUnused && slot.Ids.Local.Count > 0 && !slot.Ids.Remote.Current.IsEmpty);
+    public PathSlot? NextUnusedSlot => _slots.Find(static slot => slot.IsUnused && slot.Ids.Local.Count > 0 && !slot.Ids.Remote.Current.IsEmpty);
 
     /// <summary>Whether the peer may use this path id in a frame.</summary>
-    public bool IsAllowed(uint id) => id <= _localMax;
+    public bool IsAllowed(uint id) => id <= _localMaxPathId;
 
     /// <summary>Returns the slot of a path id; null if it was removed or is not allowed yet.</summary>
     public PathSlot? Find(ulong id)
@@ -70,8 +70,8 @@ internal sealed class PathTable
     /// <summary>Handles MAX_PATH_ID, which may arrive out of order.</summary>
     public void OnMaxPathId(uint id)
     {
-        _peerMax = Math.Max(_peerMax, id);
-        IssueIds();
+        _peerMaxPathId = Math.Max(_peerMaxPathId, id);
+        IssueConnectionIds();
     }
 
     /// <summary>Replaces the ids of paths that have been closed for <paramref name="drainTime"/>.</summary>
@@ -85,36 +85,36 @@ internal sealed class PathTable
                 continue;
             slot.Ids.RetireAll();
             _slots.RemoveAt(i);
-            if (_localMax == uint.MaxValue)
+            if (_localMaxPathId == uint.MaxValue)
                 continue;
-            _slots.Add(new PathSlot(++_localMax, _firstIds.ForPath(_localMax)));
-            _mustSendMax = true;
-            IssueIds();
+            _slots.Add(new PathSlot(++_localMaxPathId, _firstPathIds.CreateForPath(_localMaxPathId)));
+            _mustSendMaxPathId = true;
+            IssueConnectionIds();
         }
     }
 
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
-        if (_mustSendMax)
+        if (_mustSendMaxPathId)
         {
-            if (!writer.TryWriteExtension(ExtensionFrames.MaxPathId, _localMax))
+            if (!writer.TryWriteExtension(ExtensionFrames.MaxPathId, _localMaxPathId))
                 return;
-            _mustSendMax = false;
-            frames.Add(new SentFrame(SentFrameKind.MaxPathId, _localMax));
+            _mustSendMaxPathId = false;
+            frames.Add(new SentFrame(SentFrameKind.MaxPathId, _localMaxPathId));
         }
         foreach (var slot in Slots)
             slot.WriteFrames(ref writer, ref frames);
     }
 
     /// <summary>Retransmits MAX_PATH_ID unless a newer value has superseded it.</summary>
-    public void OnMaxPathIdLost(ulong id) => _mustSendMax |= id == _localMax;
+    public void OnMaxPathIdLost(ulong id) => _mustSendMaxPathId |= id == _localMaxPathId;
 
-    private void IssueIds()
+    private void IssueConnectionIds()
     {
         foreach (var slot in Slots)
         {
-            if (slot.Id != 0 && slot.Id <= _peerMax && !slot.IsAbandoned)
-                slot.Ids.BeginIssuing(IdsPerPath);
+            if (slot.Id != 0 && slot.Id <= _peerMaxPathId && !slot.IsAbandoned)
+                slot.Ids.BeginIssuing(ConnectionIdsPerPath);
         }
     }
 }

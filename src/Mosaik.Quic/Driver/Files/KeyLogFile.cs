@@ -10,7 +10,7 @@ namespace Mosaik.Quic.Driver.Files;
 /// </summary>
 internal sealed class KeyLogFile : IDisposable
 {
-    private const string Variable = "SSLKEYLOGFILE";
+    private const string EnvironmentVariable = "SSLKEYLOGFILE";
 
     private readonly Lock _lock = new();
     private readonly FileStream _file;
@@ -21,9 +21,9 @@ internal sealed class KeyLogFile : IDisposable
     /// Returns a sink that writes to the options' callback, the file, or both; null if neither is configured. The caller must dispose
     /// <paramref name="file"/>.
     /// </summary>
-    public static Action<string>? SinkFor(QuicOptions options, ILogger logger, out KeyLogFile? file)
+    public static Action<string>? CreateSink(QuicOptions options, ILogger logger, out KeyLogFile? file)
     {
-        file = options.AllowKeyLogFromEnvironment ? TryOpen(Environment.GetEnvironmentVariable(Variable), logger) : null;
+        file = options.AllowKeyLogFromEnvironment ? TryOpen(Environment.GetEnvironmentVariable(EnvironmentVariable), logger) : null;
         if (file is null)
             return options.KeyLog;
         Action<string> write = file.Write;

@@ -14,7 +14,7 @@ internal sealed record ControlLayout(int HeaderLength, int Alignment)
     public const int BufferLength = 256;
 
     /// <summary>Reads the next message and advances the buffer. Returns false at the end or on an invalid length.</summary>
-    public bool TryTake(scoped ref ReadOnlySpan<byte> buffer, out int level, out int type, out ReadOnlySpan<byte> data)
+    public bool TryReadNext(scoped ref ReadOnlySpan<byte> buffer, out int level, out int type, out ReadOnlySpan<byte> data)
     {
         (level, type) = (0, 0);
         data = default;

@@ -11,28 +11,28 @@ internal sealed class DatagramPool(int capacity) : IDisposable
     /// <summary>The most data that one receive call can deliver.</summary>
     public const int BufferLength = 65_536;
 
-    private static readonly IPEndPoint Unknown = new(IPAddress.Any, 0);
+    private static readonly IPEndPoint UnknownEndPoint = new(IPAddress.Any, 0);
 
     private readonly Lock _lock = new();
-    private readonly Stack<Item> _free = new(capacity);
-    private readonly SemaphoreSlim _available = new(capacity, capacity);
-    private volatile bool _closed;
+    private readonly Stack<PooledBuffer> _freeBuffers = new(capacity);
+    private readonly SemaphoreSlim _availableSlots = new(capacity, capacity);
+    private volatile bool _isDisposed;
 
     /// <summary>Blocks until a buffer is free. Returns null after <see cref="Dispose"/>.</summary>
     public ReceivedDatagrams? Rent()
     {
-        if (_closed)
+        if (_isDisposed)
             return null;
-        _available.Wait();
-        return _closed ? null : Take();
+        _availableSlots.Wait();
+        return _isDisposed ? null : TakeOrAllocate();
     }
 
     /// <summary>Returns a free buffer, or null without blocking.</summary>
     public ReceivedDatagrams? TryRent()
     {
-        if (_closed || !_available.Wait(0))
+        if (_isDisposed || !_availableSlots.Wait(0))
             return null;
-        return _closed ? null : Take();
+        return _isDisposed ? null : TakeOrAllocate();
     }
 
     /// <summary>
@@ -43,43 +43,43 @@ internal sealed class DatagramPool(int capacity) : IDisposable
     {
         lock (_lock)
         {
-            if (_closed)
+            if (_isDisposed)
                 return;
-            _closed = true;
-            _free.Clear();
-            if (_available.CurrentCount == 0)
-                _available.Release();
+            _isDisposed = true;
+            _freeBuffers.Clear();
+            if (_availableSlots.CurrentCount == 0)
+                _availableSlots.Release();
         }
     }
 
-    private Item Take()
+    private PooledBuffer TakeOrAllocate()
     {
         lock (_lock)
         {
-            if (_free.TryPop(out var item))
+            if (_freeBuffers.TryPop(out var item))
             {
                 item.InUse = true;
                 return item;
             }
         }
-        return new Item(this, GC.AllocateUninitializedArray<byte>(BufferLength, pinned: true)) { Remote = Unknown };
+        return new PooledBuffer(this, GC.AllocateUninitializedArray<byte>(BufferLength, pinned: true)) { Remote = UnknownEndPoint };
     }
 
-    private void Return(Item item)
+    private void Return(PooledBuffer item)
     {
         lock (_lock)
         {
             if (!item.InUse)
                 throw new InvalidOperationException("A receive buffer was released twice.");
             item.InUse = false;
-            if (_closed)
+            if (_isDisposed)
                 return;
-            _free.Push(item);
-            _available.Release();
+            _freeBuffers.Push(item);
+            _availableSlots.Release();
         }
     }
 
-    private sealed class Item(DatagramPool owner, byte[] buffer) : ReceivedDatagrams(buffer)
+    private sealed class PooledBuffer(DatagramPool owner, byte[] buffer) : ReceivedDatagrams(buffer)
     {
         public bool InUse { get; set; } = true;
 

@@ -12,15 +12,15 @@ internal sealed class EndPointCache(SocketAddressLayout layout)
 {
     private const int SlotCount = 256;
 
-    private readonly IPEndPoint?[] _received = new IPEndPoint?[SlotCount];
-    private IPAddress? _local;
+    private readonly IPEndPoint?[] _slots = new IPEndPoint?[SlotCount];
+    private IPAddress? _lastLocalAddress;
 
     /// <summary>Converts a native socket address. IPv4-mapped addresses become IPv4.</summary>
     public bool TryGetEndPoint(ReadOnlySpan<byte> socketAddress, out IPEndPoint endPoint)
     {
         if (layout.TryRead(socketAddress, out var address, out var scope, out var port))
         {
-            endPoint = Get(address, scope, port);
+            endPoint = GetOrAdd(address, scope, port);
             return true;
         }
 
@@ -35,14 +35,14 @@ internal sealed class EndPointCache(SocketAddressLayout layout)
         if (address.Length is not (4 or 16))
             return null;
         Span<byte> bytes = stackalloc byte[16];
-        if (_local is null || !_local.TryWriteBytes(bytes, out var written) || !address.SequenceEqual(bytes[..written]))
-            _local = new IPAddress(address);
-        return _local;
+        if (_lastLocalAddress is null || !_lastLocalAddress.TryWriteBytes(bytes, out var written) || !address.SequenceEqual(bytes[..written]))
+            _lastLocalAddress = new IPAddress(address);
+        return _lastLocalAddress;
     }
 
-    private IPEndPoint Get(ReadOnlySpan<byte> address, uint scope, ushort port)
+    private IPEndPoint GetOrAdd(ReadOnlySpan<byte> address, uint scope, ushort port)
     {
-        ref var slot = ref _received[SlotIndex(address, port)];
+        ref var slot = ref _slots[GetSlotIndex(address, port)];
         Span<byte> bytes = stackalloc byte[16];
         if (slot is not null && slot.Port == port && slot.Address.TryWriteBytes(bytes, out var written)
             && address.SequenceEqual(bytes[..written])
@@ -53,7 +53,7 @@ internal sealed class EndPointCache(SocketAddressLayout layout)
         return slot;
     }
 
-    private static int SlotIndex(ReadOnlySpan<byte> address, ushort port)
+    private static int GetSlotIndex(ReadOnlySpan<byte> address, ushort port)
     {
         // FNV-1a is sufficient, because a collision only causes a cache miss.
         var hash = 2166136261u ^ port;

@@ -9,24 +9,24 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// multihomed host may reply from a different address than the peer contacted, and the peer would not recognize the reply.
 /// </summary>
 /// <param name="socket">The socket.</param>
-/// <param name="addresses">The platform's socket address layout.</param>
-internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout addresses) : SystemSocket(socket)
+/// <param name="addressLayout">The platform's socket address layout.</param>
+internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout addressLayout) : SystemSocket(socket)
 {
-    private readonly EndPointCache _endPointCache = new(addresses);
-    private readonly byte[] _name = GC.AllocateArray<byte>(SocketAddressLayout.MaxLength, pinned: true);
+    private readonly EndPointCache _endPointCache = new(addressLayout);
+    private readonly byte[] _destinationAddress = GC.AllocateArray<byte>(SocketAddressLayout.MaxLength, pinned: true);
     private readonly byte[] _control = GC.AllocateArray<byte>(ControlLayout.BufferLength, pinned: true);
     private IPAddress? _remote;
     private int _port;
     private IPAddress? _source;
     private Ecn _ecn;
 
-    protected int NameLength { get; private set; }
+    protected int DestinationAddressLength { get; private set; }
 
     /// <summary>The total length of the control messages that are sent with each datagram; 0 if there are none.</summary>
     protected int ControlLength { get; private set; }
 
     /// <summary>The native destination address (msg_name).</summary>
-    protected void* Name => (void*)Marshal.UnsafeAddrOfPinnedArrayElement(_name, 0);
+    protected void* DestinationAddress => (void*)Marshal.UnsafeAddrOfPinnedArrayElement(_destinationAddress, 0);
 
     /// <summary>The control messages; null if there are none.</summary>
     protected void* Control => ControlLength == 0 ? null : (void*)Marshal.UnsafeAddrOfPinnedArrayElement(_control, 0);
@@ -38,7 +38,7 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
         if (remote.Port != _port || !remote.Address.Equals(_remote))
         {
             (_remote, _port) = (remote.Address, remote.Port);
-            NameLength = addresses.Write(_name, remote, Socket.AddressFamily);
+            DestinationAddressLength = addressLayout.Write(_destinationAddress, remote, Socket.AddressFamily);
         }
         else if (ReferenceEquals(source, _source) && ecn == _ecn)
         {
@@ -77,6 +77,6 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
     }
 
     /// <summary>Returns a pointer to the buffer. Pooled arrays are permanently pinned.</summary>
-    protected static void* AddressOf(ReceivedDatagrams datagrams) =>
+    protected static void* GetBufferPointer(ReceivedDatagrams datagrams) =>
         (void*)Marshal.UnsafeAddrOfPinnedArrayElement(datagrams.Buffer, 0);
 }

@@ -14,7 +14,7 @@ internal sealed class PortableSocket : SystemSocket
 
     private readonly (int Level, int Name, int Value)[] _options;
     private readonly SocketAddress _sender;
-    private readonly byte[] _lastSenderName = new byte[SocketAddressLayout.MaxLength];
+    private readonly byte[] _lastSenderBytes = new byte[SocketAddressLayout.MaxLength];
     private IPEndPoint? _lastSender;
     private SocketAddress _destination;
     private IPAddress? _remote;
@@ -32,14 +32,14 @@ internal sealed class PortableSocket : SystemSocket
     }
 
     /// <inheritdoc/>
-    public override void Prepare() => SetOptions(_options);
+    public override void Configure() => SetOptions(_options);
 
     /// <inheritdoc/>
-    public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait)
+    public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
         var count = 0;
         while (count < buffers.Length
-            && Socket.Poll(mayWait && count == 0 ? PollTimeout : TimeSpan.Zero, SelectMode.SelectRead)
+            && Socket.Poll(canBlock && count == 0 ? PollTimeout : TimeSpan.Zero, SelectMode.SelectRead)
             && TryReceive(buffers[count]))
             count++;
         return count;
@@ -100,14 +100,14 @@ internal sealed class PortableSocket : SystemSocket
     /// <summary>Returns the sender of the last datagram, reusing the previous object if the sender is unchanged.</summary>
     private IPEndPoint GetSender()
     {
-        var name = _sender.Buffer.Span[.._sender.Size];
-        if (_lastSender is not null && name.SequenceEqual(_lastSenderName.AsSpan(0, name.Length)))
+        var addressBytes = _sender.Buffer.Span[.._sender.Size];
+        if (_lastSender is not null && addressBytes.SequenceEqual(_lastSenderBytes.AsSpan(0, addressBytes.Length)))
             return _lastSender;
         var template = new IPEndPoint(_sender.Family == AddressFamily.InterNetworkV6 ? IPAddress.IPv6Any : IPAddress.Any, 0);
         var sender = (IPEndPoint)template.Create(_sender);
         if (sender.Address.IsIPv4MappedToIPv6)
             sender.Address = sender.Address.MapToIPv4();
-        name.CopyTo(_lastSenderName);
+        addressBytes.CopyTo(_lastSenderBytes);
         return _lastSender = sender;
     }
 }

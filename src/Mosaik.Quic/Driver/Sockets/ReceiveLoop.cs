@@ -1,4 +1,4 @@
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Driver.Sockets;
@@ -20,23 +20,23 @@ internal sealed class ReceiveLoop : IDisposable
 
     private readonly SystemSocket _socket;
     private readonly IDatagramReceiver _receiver;
-    private readonly TimeSpan _busyPolling;
+    private readonly TimeSpan _busyPollDuration;
     private readonly DatagramPool _pool = new(PoolCapacity);
     private readonly ReceivedDatagrams[] _buffers = new ReceivedDatagrams[BuffersPerCall];
     private readonly ReceivedDatagrams[] _batch = new ReceivedDatagrams[BuffersPerCall];
     private readonly ReceiveSupervisor _supervisor;
-    private int _rented;
+    private int _rentedCount;
     private volatile bool _isClosing;
 
     /// <summary>Starts the receive thread.</summary>
     /// <param name="socket">A bound socket.</param>
     /// <param name="receiver">Handles the datagrams.</param>
     /// <param name="name">The name of the thread.</param>
-    /// <param name="busyPolling">How long to poll for the next datagram before blocking.</param>
-    public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string name, TimeSpan busyPolling)
+    /// <param name="busyPollDuration">How long to poll for the next datagram before blocking.</param>
+    public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string name, TimeSpan busyPollDuration)
     {
-        (_socket, _receiver, _busyPolling) = (socket, receiver, busyPolling);
-        _supervisor = new ReceiveSupervisor(StartThread, $"{name} watch", ArrivalPolicy.WatchInterval);
+        (_socket, _receiver, _busyPollDuration) = (socket, receiver, busyPollDuration);
+        _supervisor = new ReceiveSupervisor(StartThread, $"{name} watch", ReceiveSchedulingPolicy.WatchdogInterval);
         _supervisor.Start();
 
         Thread StartThread(long generation)
@@ -64,52 +64,52 @@ internal sealed class ReceiveLoop : IDisposable
         // This is a replacement thread. The previous thread is stuck in an application continuation and has not called OnDrained yet.
         if (generation > 0)
             _receiver.OnDrained();
-        var polling = new AdaptivePolling(_busyPolling);
-        var last = clock.GetTimestamp();
+        var polling = new AdaptivePolling(_busyPollDuration);
+        var lastArrivalAt = clock.GetTimestamp();
         while (isOpen && !_isClosing)
         {
-            var (datagrams, isFull) = (0, false);
-            while (isOpen && datagrams == 0 && clock.GetElapsedTime(last) < polling.PollTime)
-                isOpen = TryReceive(mayWait: false, out datagrams, out isFull);
-            if (isOpen && datagrams == 0)
-                isOpen = TryReceive(mayWait: true, out datagrams, out isFull);
+            var (datagramCount, filledAllBuffers) = (0, false);
+            while (isOpen && datagramCount == 0 && clock.GetElapsedTime(lastArrivalAt) < polling.PollTime)
+                isOpen = TryReceive(canBlock: false, out datagramCount, out filledAllBuffers);
+            if (isOpen && datagramCount == 0)
+                isOpen = TryReceive(canBlock: true, out datagramCount, out filledAllBuffers);
             var start = clock.GetTimestamp();
             // If a call did not fill all buffers, the socket is empty.
-            while (isOpen && isFull && ArrivalPolicy.ShouldKeepDraining(datagrams, clock.GetElapsedTime(start)))
+            while (isOpen && filledAllBuffers && ReceiveSchedulingPolicy.ShouldKeepDraining(datagramCount, clock.GetElapsedTime(start)))
             {
-                isOpen = TryReceive(mayWait: false, out var more, out isFull);
-                datagrams += more;
+                isOpen = TryReceive(canBlock: false, out var additionalCount, out filledAllBuffers);
+                datagramCount += additionalCount;
             }
 
-            if (datagrams > 0)
+            if (datagramCount > 0)
             {
-                polling.OnArrived(datagrams, clock.GetElapsedTime(last, start));
-                last = start;
+                polling.OnDatagramsReceived(datagramCount, clock.GetElapsedTime(lastArrivalAt, start));
+                lastArrivalAt = start;
             }
 
             // Run the application's continuation before sending. This lowers read latency, and lets the ACK share a packet with the
             // application's response.
-            var isStillReceiver = ContinuationChain.EndCollecting() is not { } continuation || _supervisor.Run(generation, continuation);
-            if (datagrams > 0)
+            var isStillReceiveThread = ContinuationChain.EndCollecting() is not { } continuation || _supervisor.RunInline(generation, continuation);
+            if (datagramCount > 0)
                 _receiver.OnDrained();
-            if (!isStillReceiver)
+            if (!isStillReceiveThread)
                 return; // the replacement thread owns the buffers now
         }
 
-        while (_rented > 0)
-            _buffers[--_rented].Release();
+        while (_rentedCount > 0)
+            _buffers[--_rentedCount].Release();
     }
 
     /// <summary>Makes one receive call and delivers its datagrams. Returns false if the loop must exit.</summary>
-    private bool TryReceive(bool mayWait, out int datagrams, out bool isFull)
+    private bool TryReceive(bool canBlock, out int datagramCount, out bool filledAllBuffers)
     {
-        (datagrams, isFull) = (0, false);
+        (datagramCount, filledAllBuffers) = (0, false);
         if (!TryRent())
             return false;
-        int received;
+        int filledCount;
         try
         {
-            received = _socket.Receive(_buffers.AsSpan(0, _rented), mayWait);
+            filledCount = _socket.Receive(_buffers.AsSpan(0, _rentedCount), canBlock);
         }
         catch (Exception e) // the endpoint must learn of any error that stops receiving
         {
@@ -118,10 +118,10 @@ internal sealed class ReceiveLoop : IDisposable
             return false;
         }
 
-        isFull = received == _rented;
-        var count = CollectBatch(received, ref datagrams);
+        filledAllBuffers = filledCount == _rentedCount;
+        var count = CollectBatch(filledCount, ref datagramCount);
         if (count == 0)
-            return datagrams == 0 || !_isClosing; // closing the socket can look like an empty datagram
+            return datagramCount == 0 || !_isClosing; // closing the socket can look like an empty datagram
         if (_supervisor.CanRunInline)
             ContinuationChain.BeginCollecting();
         _receiver.OnReceivedBatch(_batch.AsSpan(0, count));
@@ -131,37 +131,37 @@ internal sealed class ReceiveLoop : IDisposable
     /// <summary>Rents buffers from the pool, blocking only for the first.</summary>
     private bool TryRent()
     {
-        if (_rented == 0)
+        if (_rentedCount == 0)
         {
             if (_pool.Rent() is not { } first)
                 return false;
-            _buffers[_rented++] = first;
+            _buffers[_rentedCount++] = first;
         }
 
-        while (_rented < BuffersPerCall && _pool.TryRent() is { } next)
-            _buffers[_rented++] = next;
+        while (_rentedCount < BuffersPerCall && _pool.TryRent() is { } next)
+            _buffers[_rentedCount++] = next;
         return true;
     }
 
     /// <summary>Moves the buffers with data to the batch and keeps the others for the next call.</summary>
-    private int CollectBatch(int received, ref int datagrams)
+    private int CollectBatch(int filledCount, ref int datagramCount)
     {
-        var (count, kept) = (0, 0);
-        for (var i = 0; i < _rented; i++)
+        var (count, unusedCount) = (0, 0);
+        for (var i = 0; i < _rentedCount; i++)
         {
             var buffer = _buffers[i];
-            if (i >= received || buffer.Length <= 0)
+            if (i >= filledCount || buffer.Length <= 0)
             {
-                datagrams += i < received && buffer.Length == 0 ? 1 : 0;
-                _buffers[kept++] = buffer;
+                datagramCount += i < filledCount && buffer.Length == 0 ? 1 : 0;
+                _buffers[unusedCount++] = buffer;
                 continue;
             }
 
-            datagrams += (buffer.Length + buffer.SegmentSize - 1) / buffer.SegmentSize;
+            datagramCount += (buffer.Length + buffer.SegmentSize - 1) / buffer.SegmentSize;
             _batch[count++] = buffer;
         }
 
-        _rented = kept;
+        _rentedCount = unusedCount;
         return count;
     }
 }

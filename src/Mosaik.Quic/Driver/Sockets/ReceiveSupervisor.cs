@@ -1,4 +1,4 @@
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Driver.Sockets;
@@ -9,9 +9,9 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// </summary>
 /// <remarks>
 /// <para>A continuation is user code, which may be slow, block on the network or close the endpoint. If a continuation runs for a whole
-/// <see cref="ArrivalPolicy.WatchInterval"/>, a watchdog thread starts a replacement receive thread. The old thread exits when the
+/// <see cref="ReceiveSchedulingPolicy.WatchdogInterval"/>, a watchdog thread starts a replacement receive thread. The old thread exits when the
 /// continuation returns. Inlining is disabled until then, so at most one thread is stuck. Slow continuations also disable inlining for a
-/// cooldown period (<see cref="ArrivalPolicy.CooldownAfter"/>).</para> <para>Each replacement thread gets the next generation number. The
+/// cooldown period (<see cref="ReceiveSchedulingPolicy.ComputeCooldown"/>).</para> <para>Each replacement thread gets the next generation number. The
 /// _state field holds the current generation times two, plus one while a continuation is running. The receive thread, the watchdog and
 /// Dispose resolve their races with a compare-and-swap on this field.</para>
 /// </remarks>
@@ -27,7 +27,7 @@ internal sealed class ReceiveSupervisor : IDisposable
     private bool _isClosed;
     private bool _isWatching;
     private long _state;
-    private long _runs;
+    private long _runCount;
     private long _cooldownUntil;
     private volatile bool _hasStuckThread;
 
@@ -43,7 +43,7 @@ internal sealed class ReceiveSupervisor : IDisposable
     }
 
     /// <summary>Whether the receive thread may run a continuation inline now.</summary>
-    public bool CanRunInline => !_hasStuckThread && ArrivalPolicy.AllowsInlining(RemainingCooldown(Elapsed));
+    public bool CanRunInline => !_hasStuckThread && ReceiveSchedulingPolicy.AllowsInlining(GetRemainingCooldown(Elapsed));
 
     private static TimeProvider Clock => TimeProvider.System;
 
@@ -59,16 +59,16 @@ internal sealed class ReceiveSupervisor : IDisposable
     /// <param name="generation">The calling thread's generation.</param>
     /// <param name="work">The continuation.</param>
     /// <returns>False if the calling thread was replaced and must not use the socket again.</returns>
-    public bool Run(long generation, IPoolWork work)
+    public bool RunInline(long generation, IChainableContinuation work)
     {
-        var (idle, running) = (generation * 2, (generation * 2) + 1);
-        Volatile.Write(ref _runs, _runs + 1);
-        Interlocked.Exchange(ref _state, running);
+        var (idleState, runningState) = (generation * 2, (generation * 2) + 1);
+        Volatile.Write(ref _runCount, _runCount + 1);
+        Interlocked.Exchange(ref _state, runningState);
         // After the fence above, either Dispose sees the running state and does not wait, or this thread sees _isClosed.
         if (Volatile.Read(ref _isClosed))
         {
             ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
-            return TryResumeReceiving(running, idle);
+            return TryResumeReceiving(runningState, idleState);
         }
 
         // Likewise, either the watchdog sees this run, or this thread sees that the watchdog is asleep.
@@ -77,8 +77,8 @@ internal sealed class ReceiveSupervisor : IDisposable
         var start = Elapsed;
         ContinuationChain.Run(work);
         var end = Elapsed;
-        Volatile.Write(ref _cooldownUntil, (end + ArrivalPolicy.CooldownAfter(RemainingCooldown(end), end - start)).Ticks);
-        return TryResumeReceiving(running, idle);
+        Volatile.Write(ref _cooldownUntil, (end + ReceiveSchedulingPolicy.ComputeCooldown(GetRemainingCooldown(end), end - start)).Ticks);
+        return TryResumeReceiving(runningState, idleState);
     }
 
     /// <summary>
@@ -105,11 +105,11 @@ internal sealed class ReceiveSupervisor : IDisposable
 
     private static bool IsRunning(long state) => (state & 1) != 0;
 
-    private TimeSpan RemainingCooldown(TimeSpan time) => TimeSpan.FromTicks(Volatile.Read(ref _cooldownUntil)) - time;
+    private TimeSpan GetRemainingCooldown(TimeSpan time) => TimeSpan.FromTicks(Volatile.Read(ref _cooldownUntil)) - time;
 
-    private bool TryResumeReceiving(long running, long idle)
+    private bool TryResumeReceiving(long runningState, long idleState)
     {
-        if (Interlocked.CompareExchange(ref _state, idle, running) == running)
+        if (Interlocked.CompareExchange(ref _state, idleState, runningState) == runningState)
             return true;
         _hasStuckThread = false;
         return false;
@@ -143,29 +143,29 @@ internal sealed class ReceiveSupervisor : IDisposable
                 Volatile.Write(ref _isWatching, true);
                 if (Monitor.Wait(_lock, _watchInterval))
                     continue; // signaled early: wait for a full interval again
-                if (Volatile.Read(ref _runs) is var runs && runs != runsAtLastCheck)
+                if (Volatile.Read(ref _runCount) is var runCount && runCount != runsAtLastCheck)
                 {
-                    runsAtLastCheck = runs;
+                    runsAtLastCheck = runCount;
                     continue;
                 }
 
                 // Replace the thread if it is still running the same continuation as at the previous check.
                 var state = Volatile.Read(ref _state);
-                if (IsRunning(state) && Volatile.Read(ref _runs) == runsAtLastCheck)
-                    Replace(state);
+                if (IsRunning(state) && Volatile.Read(ref _runCount) == runsAtLastCheck)
+                    ReplaceThread(state);
                 Volatile.Write(ref _isWatching, false);
                 Interlocked.MemoryBarrier();
 
                 // RunInline increments _runCount before it sets _state. Check both, because a continuation that was already counted may
                 // have just started without waking the watchdog.
-                if (!_isClosed && Volatile.Read(ref _runs) == runsAtLastCheck && !IsRunning(Volatile.Read(ref _state)))
+                if (!_isClosed && Volatile.Read(ref _runCount) == runsAtLastCheck && !IsRunning(Volatile.Read(ref _state)))
                     Monitor.Wait(_lock);
-                runsAtLastCheck = Volatile.Read(ref _runs); // waking up counts as the first check
+                runsAtLastCheck = Volatile.Read(ref _runCount); // waking up counts as the first check
             }
         }
     }
 
-    private void Replace(long state)
+    private void ReplaceThread(long state)
     {
         if (_isClosed)
             return;

@@ -10,21 +10,21 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// </remarks>
 internal abstract class SegmentedSender
 {
-    public const int SegmentLimit = 32;
+    public const int MaxSegmentsPerCall = 32;
 
-    public const int ByteLimit = 60_000;
+    public const int MaxBytesPerCall = 60_000;
 
     /// <summary>
     /// Segmentation is disabled after this many rejected batches, unless a batch has succeeded before. One success shows that the socket
     /// supports segmentation, so later rejections must be specific to a route.
     /// </summary>
-    public const int RefusalLimit = 64;
+    public const int MaxRejections = 64;
 
     private int _currentSegmentSize;
     private bool _hasSucceeded;
-    private int _refusals;
+    private int _rejectionCount;
 
-    protected SegmentedSender(bool segmentation) => MaxSegments = segmentation ? SegmentLimit : 1;
+    protected SegmentedSender(bool supportsSegmentation) => MaxSegments = supportsSegmentation ? MaxSegmentsPerCall : 1;
 
     /// <summary>The current limit of datagrams per call; 1 if segmentation is disabled.</summary>
     public int MaxSegments { get; private set; }
@@ -39,14 +39,14 @@ internal abstract class SegmentedSender
     /// </remarks>
     public DatagramSendResult Send(ReadOnlySpan<byte> payload, int segmentSize)
     {
-        var total = 0;
-        while (total < payload.Length)
+        var totalSent = 0;
+        while (totalSent < payload.Length)
         {
-            var limit = Math.Max(1, Math.Min(MaxSegments, ByteLimit / segmentSize)) * segmentSize;
-            var part = Math.Min(payload.Length - total, limit);
-            var result = SendPart(payload.Slice(total, part), segmentSize, out var sent);
-            total += sent;
-            if (result == DatagramSendResult.WouldBlock && total > 0)
+            var limit = Math.Max(1, Math.Min(MaxSegments, MaxBytesPerCall / segmentSize)) * segmentSize;
+            var part = Math.Min(payload.Length - totalSent, limit);
+            var result = SendBatch(payload.Slice(totalSent, part), segmentSize, out var bytesSent);
+            totalSent += bytesSent;
+            if (result == DatagramSendResult.WouldBlock && totalSent > 0)
                 return DatagramSendResult.Sent;
             if (result != DatagramSendResult.Sent)
                 return result;
@@ -58,61 +58,61 @@ internal abstract class SegmentedSender
     protected abstract SocketError SendRaw(ReadOnlySpan<byte> payload);
 
     /// <summary>Sets the socket's segment size. Returns false if the OS rejects the size.</summary>
-    protected abstract bool SetSegmentSize(int size);
+    protected abstract bool TrySetSegmentSize(int size);
 
     protected abstract void OnSegmentationDisabled(SocketError error);
 
-    private DatagramSendResult SendPart(ReadOnlySpan<byte> part, int segmentSize, out int sent)
+    private DatagramSendResult SendBatch(ReadOnlySpan<byte> part, int segmentSize, out int bytesSent)
     {
         if (part.Length <= segmentSize)
-            return ToResult(SendSingle(part), part.Length, out sent);
+            return ToResult(SendSingle(part), part.Length, out bytesSent);
 
-        if (_currentSegmentSize != segmentSize && !ChangeSegmentSize(segmentSize))
+        if (_currentSegmentSize != segmentSize && !TryChangeSegmentSize(segmentSize))
         {
             DisableSegmentation(SocketError.ProtocolOption);
-            return SendOneByOne(part, segmentSize, out sent);
+            return SendOneByOne(part, segmentSize, out bytesSent);
         }
 
         var error = SendRaw(part);
         if (!IsSegmentationError(error))
         {
             _hasSucceeded |= error == SocketError.Success;
-            return ToResult(error, part.Length, out sent);
+            return ToResult(error, part.Length, out bytesSent);
         }
-        if (!_hasSucceeded && ++_refusals == RefusalLimit)
+        if (!_hasSucceeded && ++_rejectionCount == MaxRejections)
             DisableSegmentation(error);
-        return SendOneByOne(part, segmentSize, out sent);
+        return SendOneByOne(part, segmentSize, out bytesSent);
     }
 
     private SocketError SendSingle(ReadOnlySpan<byte> datagram)
     {
         if (_currentSegmentSize != 0 && datagram.Length > _currentSegmentSize)
-            ChangeSegmentSize(0);
+            TryChangeSegmentSize(0);
         var error = SendRaw(datagram);
         var mayBeSizeError = IsSegmentationError(error) || error == SocketError.MessageSize;
-        return mayBeSizeError && _currentSegmentSize != 0 && ChangeSegmentSize(0) ? SendRaw(datagram) : error;
+        return mayBeSizeError && _currentSegmentSize != 0 && TryChangeSegmentSize(0) ? SendRaw(datagram) : error;
     }
 
-    private DatagramSendResult SendOneByOne(ReadOnlySpan<byte> part, int segmentSize, out int sent)
+    private DatagramSendResult SendOneByOne(ReadOnlySpan<byte> part, int segmentSize, out int bytesSent)
     {
-        sent = 0;
+        bytesSent = 0;
         // If clearing the size fails, SendSingle retries before each datagram that the kernel would split.
         if (_currentSegmentSize != 0)
-            ChangeSegmentSize(0);
+            TryChangeSegmentSize(0);
         var result = DatagramSendResult.Sent;
-        while (sent < part.Length && result == DatagramSendResult.Sent)
+        while (bytesSent < part.Length && result == DatagramSendResult.Sent)
         {
-            var length = Math.Min(segmentSize, part.Length - sent);
-            result = ToResult(SendSingle(part.Slice(sent, length)), length, out var done);
+            var length = Math.Min(segmentSize, part.Length - bytesSent);
+            result = ToResult(SendSingle(part.Slice(bytesSent, length)), length, out var datagramBytesSent);
             SegmentationFallbacks++;
-            sent += done;
+            bytesSent += datagramBytesSent;
         }
         return result;
     }
 
-    private bool ChangeSegmentSize(int size)
+    private bool TryChangeSegmentSize(int size)
     {
-        if (!SetSegmentSize(size))
+        if (!TrySetSegmentSize(size))
             return false;
         _currentSegmentSize = size;
         return true;
@@ -132,7 +132,7 @@ internal abstract class SegmentedSender
         error is SocketError.SocketError or SocketError.InvalidArgument or SocketError.OperationNotSupported
             or SocketError.ProtocolOption;
 
-    private static DatagramSendResult ToResult(SocketError error, int length, out int sent)
+    private static DatagramSendResult ToResult(SocketError error, int length, out int bytesSent)
     {
         var result = error switch
         {
@@ -142,7 +142,7 @@ internal abstract class SegmentedSender
             SocketError.MessageSize => DatagramSendResult.TooLarge,
             _ => DatagramSendResult.Unreachable,
         };
-        sent = result == DatagramSendResult.WouldBlock ? 0 : length;
+        bytesSent = result == DatagramSendResult.WouldBlock ? 0 : length;
         return result;
     }
 }

@@ -9,10 +9,10 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// A platform's layout of sockaddr_in and sockaddr_in6. Platforms differ only in the first two bytes, which hold the address family, on
 /// some platforms preceded by the length.
 /// </summary>
-/// <param name="Ipv4Head">The first two bytes for IPv4, in host byte order.</param>
-/// <param name="Ipv6Head">The first two bytes for IPv6, in host byte order.</param>
+/// <param name="Ipv4Prefix">The first two bytes for IPv4, in host byte order.</param>
+/// <param name="Ipv6Prefix">The first two bytes for IPv6, in host byte order.</param>
 /// <param name="FamilyMask">The bits of those bytes that hold the family.</param>
-internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ushort FamilyMask = ushort.MaxValue)
+internal sealed record SocketAddressLayout(ushort Ipv4Prefix, ushort Ipv6Prefix, ushort FamilyMask = ushort.MaxValue)
 {
     /// <summary>The longest address: sizeof(sockaddr_in6).</summary>
     public const int MaxLength = 28;
@@ -33,11 +33,11 @@ internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ush
         if (bytes.Length < Ipv4AddressOffset + 4)
             return false;
         var family = MemoryMarshal.Read<ushort>(bytes) & FamilyMask;
-        if (family == (Ipv4Head & FamilyMask))
+        if (family == (Ipv4Prefix & FamilyMask))
         {
             address = bytes.Slice(Ipv4AddressOffset, 4);
         }
-        else if (family == (Ipv6Head & FamilyMask) && bytes.Length >= MaxLength)
+        else if (family == (Ipv6Prefix & FamilyMask) && bytes.Length >= MaxLength)
         {
             address = Unmap(bytes.Slice(Ipv6AddressOffset, 16));
             if (address.Length == 16)
@@ -60,12 +60,12 @@ internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ush
         var address = endPoint.Address;
         if (socketFamily == AddressFamily.InterNetwork)
         {
-            MemoryMarshal.Write(bytes, Ipv4Head);
+            MemoryMarshal.Write(bytes, Ipv4Prefix);
             address.TryWriteBytes(bytes[Ipv4AddressOffset..], out _);
             return Ipv4Length;
         }
 
-        MemoryMarshal.Write(bytes, Ipv6Head);
+        MemoryMarshal.Write(bytes, Ipv6Prefix);
         if (address.AddressFamily == AddressFamily.InterNetwork)
         {
             MappedPrefix.CopyTo(bytes[Ipv6AddressOffset..]);

@@ -12,38 +12,38 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
 {
     private const int LevelIpv6 = 41; // IPPROTO_IPV6 on all platforms
 
-    private readonly byte[] _option = new byte[sizeof(int)];
+    private readonly byte[] _optionBuffer = new byte[sizeof(int)];
 
     public Socket Socket { get; } = socket;
 
     /// <summary>Whether the socket supports segmentation offload.</summary>
-    public virtual bool HasSegmentation => false;
+    public virtual bool SupportsSegmentation => false;
 
     /// <summary>Sets the platform's socket options. Called once, before the socket is bound.</summary>
-    public abstract void Prepare();
+    public abstract void Configure();
 
     /// <summary>
     /// Registers a callback for ICMP "port unreachable" messages. The callback receives the first bytes of the rejected datagram, and runs
     /// on the receiving or sending thread. Call this method before any I/O.
     /// </summary>
-    public virtual void ReportClosedPorts(Action<ReadOnlySpan<byte>> onPortClosed)
+    public virtual void SetPortUnreachableHandler(Action<ReadOnlySpan<byte>> onPortClosed)
     {
         // Implemented only on Linux. Other platforms do not provide the rejected datagram, which is needed to detect forged ICMP messages.
     }
 
     /// <summary>Tries to raise the kernel buffers above the limit for unprivileged processes.</summary>
-    public virtual bool TryForceBuffers(int size) => false;
+    public virtual bool TryForceBufferSize(int size) => false;
 
     /// <summary>Receives the available datagrams and sets their metadata. Ignores errors that concern only one datagram or peer.</summary>
     /// <param name="buffers">One or more pinned buffers.</param>
-    /// <param name="mayWait">Whether to wait for the first datagram.</param>
+    /// <param name="canBlock">Whether to wait for the first datagram.</param>
     /// <returns>
     /// The number of buffers filled. If some buffers stay unfilled, the socket has no more datagrams. A buffer length of 0 means an empty
     /// datagram. A buffer with a negative length must be ignored.
     /// </returns>
     /// <exception cref="SocketException">The socket can no longer receive.</exception>
     /// <exception cref="ObjectDisposedException">The socket was closed.</exception>
-    public abstract int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait);
+    public abstract int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock);
 
     /// <summary>Sets the destination, source address and ECN mark for subsequent sends.</summary>
     /// <param name="remote">The destination.</param>
@@ -58,7 +58,7 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
     public abstract SocketError Send(ReadOnlySpan<byte> payload);
 
     /// <summary>Sets the segmentation offload size; 0 disables it. Returns false if the OS rejects it.</summary>
-    public virtual bool SetSegmentSize(int size) => false;
+    public virtual bool TrySetSegmentSize(int size) => false;
 
     /// <summary>Closes the socket and wakes the receive thread.</summary>
     public virtual void Dispose() => Socket.Dispose();
@@ -79,10 +79,10 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
     /// </summary>
     protected virtual bool TrySetOption(int level, int name, int value)
     {
-        BitConverter.TryWriteBytes(_option, value);
+        BitConverter.TryWriteBytes(_optionBuffer, value);
         try
         {
-            Socket.SetRawSocketOption(level, name, _option);
+            Socket.SetRawSocketOption(level, name, _optionBuffer);
             return true;
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)

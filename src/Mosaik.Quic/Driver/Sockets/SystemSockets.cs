@@ -33,8 +33,8 @@ internal static class SystemSockets
     /// <summary>Wraps a socket using only the base class library.</summary>
     public static SystemSocket WrapPortable(Socket socket) => new PortableSocket(
         socket,
-        OperatingSystem.IsLinux() ? LinuxOption.NoFragments
-        : OperatingSystem.IsWindows() ? [.. WindowsOption.NoFragments, WindowsOption.Exclusive]
-        : OperatingSystem.IsMacOS() ? AppleOption.NoFragments
+        OperatingSystem.IsLinux() ? LinuxOption.DontFragmentOptions
+        : OperatingSystem.IsWindows() ? [.. WindowsOption.DontFragmentOptions, WindowsOption.ExclusiveAddressOption]
+        : OperatingSystem.IsMacOS() ? AppleOption.DontFragmentOptions
         : []);
 }

@@ -12,22 +12,22 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     private const int SocketBufferSize = 8 * 1024 * 1024;
 
     /// <summary>If the kernel buffers are smaller than this, a warning is logged that names the OS setting to raise.</summary>
-    private const int SmallSocketBuffer = 2 * 1024 * 1024;
+    private const int MinRecommendedBufferSize = 2 * 1024 * 1024;
 
     /// <summary>How long a send may block on a full buffer before it returns "would block".</summary>
     private const int SendTimeoutMilliseconds = 1;
 
     private readonly SystemSocket _socket;
     private readonly SocketSender _sender;
-    private readonly TimeSpan _busyPolling;
+    private readonly TimeSpan _busyPollDuration;
     private readonly bool _isWildcard;
     private ReceiveLoop? _loop;
     private int _disposed;
 
     /// <summary>Takes ownership of a bound socket.</summary>
-    public UdpSocketDriver(SystemSocket socket, ILogger logger, TimeSpan busyPolling = default)
+    public UdpSocketDriver(SystemSocket socket, ILogger logger, TimeSpan busyPollDuration = default)
     {
-        (_socket, _busyPolling) = (socket, busyPolling);
+        (_socket, _busyPollDuration) = (socket, busyPollDuration);
         // LocalEndPoint is never null for a bound socket.
         LocalEndPoint = (IPEndPoint)socket.Socket.LocalEndPoint!;
         _isWildcard = IsWildcard(LocalEndPoint.Address);
@@ -44,28 +44,28 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     /// <param name="local">Address and port, which may be 0.</param>
     /// <param name="dualStack">Whether an IPv6 socket also serves IPv4.</param>
     /// <param name="logger">Receives warnings about unsupported options.</param>
-    /// <param name="busyPolling">How long to poll for the next datagram before blocking.</param>
+    /// <param name="busyPollDuration">How long to poll for the next datagram before blocking.</param>
     /// <param name="wrap">Creates the platform wrapper; null selects the best one for this OS.</param>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public static UdpSocketDriver Open(
-        IPEndPoint local, bool dualStack, ILogger logger, TimeSpan busyPolling = default, Func<Socket, SystemSocket>? wrap = null)
+        IPEndPoint local, bool dualStack, ILogger logger, TimeSpan busyPollDuration = default, Func<Socket, SystemSocket>? wrap = null)
     {
         var socket = new Socket(local.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
-        SystemSocket? system = null;
+        SystemSocket? systemSocket = null;
         try
         {
             if (local.AddressFamily == AddressFamily.InterNetworkV6)
                 socket.DualMode = dualStack;
             socket.SendTimeout = SendTimeoutMilliseconds;
-            system = (wrap ?? SystemSockets.Wrap)(socket);
-            system.Prepare();
-            SetBuffers(system, logger);
+            systemSocket = (wrap ?? SystemSockets.Wrap)(socket);
+            systemSocket.Configure();
+            SetBufferSizes(systemSocket, logger);
             socket.Bind(local);
-            return new UdpSocketDriver(system, logger, busyPolling);
+            return new UdpSocketDriver(systemSocket, logger, busyPollDuration);
         }
         catch
         {
-            system?.Dispose();
+            systemSocket?.Dispose();
             socket.Dispose();
             throw;
         }
@@ -76,7 +76,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     /// <summary>
     /// Returns the source address that the OS would use for <paramref name="remote"/>, or null if there is no route. Sends nothing.
     /// </summary>
-    public static IPAddress? FindSource(IPEndPoint remote)
+    public static IPAddress? FindSourceAddress(IPEndPoint remote)
     {
         try
         {
@@ -94,8 +94,8 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     public void Start(IDatagramReceiver receiver)
     {
         if (receiver is EndpointSocket endpoint)
-            _socket.ReportClosedPorts(endpoint.OnPortClosed);
-        _loop = new ReceiveLoop(_socket, receiver, $"quic {LocalEndPoint}", _busyPolling);
+            _socket.SetPortUnreachableHandler(endpoint.OnPortClosed);
+        _loop = new ReceiveLoop(_socket, receiver, $"quic {LocalEndPoint}", _busyPollDuration);
     }
 
     /// <inheritdoc/>
@@ -119,22 +119,22 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         _loop?.Dispose();
     }
 
-    private static void SetBuffers(SystemSocket system, ILogger logger)
+    private static void SetBufferSizes(SystemSocket systemSocket, ILogger logger)
     {
-        var socket = system.Socket;
-        if (!system.TryForceBuffers(SocketBufferSize))
+        var socket = systemSocket.Socket;
+        if (!systemSocket.TryForceBufferSize(SocketBufferSize))
         {
-            TrySetBuffer(socket, SocketOptionName.ReceiveBuffer, logger);
-            TrySetBuffer(socket, SocketOptionName.SendBuffer, logger);
+            SetBufferSize(socket, SocketOptionName.ReceiveBuffer, logger);
+            SetBufferSize(socket, SocketOptionName.SendBuffer, logger);
         }
 
-        var (receive, send) = (socket.ReceiveBufferSize, socket.SendBufferSize);
-        Log.SocketBuffers(logger, receive, send);
-        if (receive < SmallSocketBuffer || send < SmallSocketBuffer)
-            Log.SmallSocketBuffers(logger, Math.Min(receive, send));
+        var (receiveSize, sendSize) = (socket.ReceiveBufferSize, socket.SendBufferSize);
+        Log.SocketBuffers(logger, receiveSize, sendSize);
+        if (receiveSize < MinRecommendedBufferSize || sendSize < MinRecommendedBufferSize)
+            Log.SmallSocketBuffers(logger, Math.Min(receiveSize, sendSize));
     }
 
-    private static void TrySetBuffer(Socket socket, SocketOptionName name, ILogger logger)
+    private static void SetBufferSize(Socket socket, SocketOptionName name, ILogger logger)
     {
         // Some systems reject a size above their limit instead of clamping it.
         for (var size = SocketBufferSize; size >= 64 * 1024; size /= 2)
@@ -152,7 +152,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     }
 
     /// <summary>Implements the system calls of <see cref="SegmentedSender"/>.</summary>
-    private sealed class SocketSender(SystemSocket socket, ILogger logger) : SegmentedSender(socket.HasSegmentation)
+    private sealed class SocketSender(SystemSocket socket, ILogger logger) : SegmentedSender(socket.SupportsSegmentation)
     {
         private IPEndPoint _remote = null!; // set before every Send
         private IPAddress? _source;
@@ -177,7 +177,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
             return error;
         }
 
-        protected override bool SetSegmentSize(int size) => socket.SetSegmentSize(size);
+        protected override bool TrySetSegmentSize(int size) => socket.TrySetSegmentSize(size);
 
         protected override void OnSegmentationDisabled(SocketError error) => Log.SegmentationDisabled(logger, error);
 

@@ -12,26 +12,26 @@ namespace Mosaik.Caching.Driver;
 /// Encodes and decodes cache messages. Received values are validated here, outside the cache's lock, so that deserializing them on a later
 /// read cannot fail.
 /// </summary>
-/// <param name="keys">The converter of the keys.</param>
-/// <param name="values">The value codec, or null to discard all received values.</param>
+/// <param name="keyConverter">The converter of the keys.</param>
+/// <param name="valueCodec">The value codec, or null to discard all received values.</param>
 /// <param name="onUndecodable">Called when a message contains values that cannot be decoded.</param>
 /// <param name="onIncompatible">
 /// Called with a description of the conflict when a peer's key or value type is incompatible with the local type.
 /// </param>
-internal sealed class CacheCodec(PostcardConverter keys, ValueCodec? values, Action onUndecodable, Action<string> onIncompatible)
+internal sealed class CacheCodec(PostcardConverter keyConverter, ValueCodec? valueCodec, Action onUndecodable, Action<string> onIncompatible)
     : IDatumCodec<CacheMessage>, ILayoutFallback<CacheMessage>
 {
-    public Layout? Layout { get; } = values?.Converter is { } converter
-        ? Layout.OfTypesWithMembers([KeyRole(keys), ("value", LayoutUse.Message, converter)])
-        : Layout.OfTypesWithMembers([KeyRole(keys)]);
+    public Layout? Layout { get; } = valueCodec?.Converter is { } converter
+        ? Layout.CreateForCompositeTypes([CreateKeyRole(keyConverter), ("value", LayoutUse.Message, converter)])
+        : Layout.CreateForCompositeTypes([CreateKeyRole(keyConverter)]);
 
     public void Encode(CacheMessage datum, IBufferWriter<byte> writer) => CacheWire.Encode(datum, writer);
 
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out CacheMessage datum)
     {
-        if (!CacheWire.TryDecode(payload, values, out datum, out var count))
+        if (!CacheWire.TryDecode(payload, valueCodec, out datum, out var undecodableCount))
             return false;
-        if (count > 0 && values is not null)
+        if (undecodableCount > 0 && valueCodec is not null)
             onUndecodable();
         return true;
     }
@@ -40,11 +40,11 @@ internal sealed class CacheCodec(PostcardConverter keys, ValueCodec? values, Act
     /// Returns the codec for a peer with incompatible types. That codec discards the peer's values, so each write by the peer only
     /// invalidates the local entry with the same key bytes. At worst, this causes a cache miss.
     /// </summary>
-    public IDatumCodec<CacheMessage> CodecFor(string conflict)
+    public IDatumCodec<CacheMessage> GetFallbackCodec(string conflict)
     {
         onIncompatible(conflict);
-        return new CacheCodec(keys, null, onUndecodable, onIncompatible);
+        return new CacheCodec(keyConverter, null, onUndecodable, onIncompatible);
     }
 
-    private static (string, LayoutUse, PostcardConverter) KeyRole(PostcardConverter keys) => ("key", LayoutUse.Key, keys);
+    private static (string, LayoutUse, PostcardConverter) CreateKeyRole(PostcardConverter keyConverter) => ("key", LayoutUse.Key, keyConverter);
 }

@@ -7,9 +7,9 @@ namespace Mosaik.Caching.Driver;
 /// <content>The operations that cache handles call, and the state of pending calls.</content>
 internal sealed partial class CacheDriver
 {
-    private readonly Queue<(long Number, Completion Delivered, bool IsLarge)> _writes = [], _largeWrites = [];
+    private readonly Queue<(long Number, Completion Delivered, bool IsLarge)> _pendingWrites = [], _pendingLargeWrites = [];
     private readonly Dictionary<Lookup, LookupWaiters> _waiters = [];
-    private (int Count, PeerId Peer) _unconfirmed;
+    private (int Count, PeerId Peer) _unconfirmedWrites;
 
     /// <summary>
     /// Returns the local value of a key and records the read. A closed cache always misses, because it no longer receives removals.
@@ -19,7 +19,7 @@ internal sealed partial class CacheDriver
         var now = _context.ApplicationNow;
         if (_core.Table.Find(key) is not { } entry || !entry.IsLiveAt(now) || _isClosed)
             return null;
-        Metrics.Hit();
+        Metrics.RecordHit();
         return RecordRead(entry, now);
     }
 
@@ -27,45 +27,45 @@ internal sealed partial class CacheDriver
     {
         lock (_lock)
         {
-            RequireOpen();
+            ThrowIfClosed();
             _core.Write(key, value, expiry, _context.ApplicationNow);
             ProcessOutputs();
         }
 
-        Metrics.Wrote();
+        Metrics.RecordWrite();
     }
 
     public ValueTask WriteAsync(byte[] key, byte[]? value, Expiry expiry, CancellationToken cancellationToken)
     {
-        var delivered = new Completion(_context.Scheduler);
+        var completion = new Completion(_context.Scheduler);
         lock (_lock)
         {
-            RequireOpen();
-            _writes.Enqueue((_core.Write(key, value, expiry, _context.ApplicationNow, isAwaited: true), delivered, value?.Length > _chunkBytes));
+            ThrowIfClosed();
+            _pendingWrites.Enqueue((_core.Write(key, value, expiry, _context.ApplicationNow, isAwaited: true), completion, value?.Length > _chunkBytes));
             ProcessOutputs();
         }
 
-        Metrics.Wrote();
-        return delivered.WaitAsync(cancellationToken);
+        Metrics.RecordWrite();
+        return completion.WaitAsync(cancellationToken);
     }
 
     public ValueTask RemoveByPrefixAsync(byte[] prefix, CancellationToken cancellationToken)
     {
-        var delivered = new Completion(_context.Scheduler);
+        var completion = new Completion(_context.Scheduler);
         lock (_lock)
         {
-            RequireOpen();
-            _writes.Enqueue((_core.RemoveByPrefix(prefix, _context.ApplicationNow), delivered, false));
+            ThrowIfClosed();
+            _pendingWrites.Enqueue((_core.RemoveByPrefix(prefix, _context.ApplicationNow), completion, false));
             ProcessOutputs();
         }
 
-        Metrics.Wrote();
-        return delivered.WaitAsync(cancellationToken);
+        Metrics.RecordWrite();
+        return completion.WaitAsync(cancellationToken);
     }
 
     /// <summary>Enumerates this node's unexpired values. Enumeration does not affect sliding expiration or eviction.</summary>
-    public IEnumerable<CacheEntry> Entries(bool evenIfClosed = false) =>
-        _core.Table.Entries().Where(entry => (evenIfClosed || !_isClosed) && entry.IsLiveAt(_context.ApplicationNow));
+    public IEnumerable<CacheEntry> GetLiveEntries(bool evenIfClosed = false) =>
+        _core.Table.GetEntries().Where(entry => (evenIfClosed || !_isClosed) && entry.IsLiveAt(_context.ApplicationNow));
 
     /// <summary>Fetches a value from the other nodes. Returns null if no node has one.</summary>
     public async ValueTask<byte[]?> FetchAsync(byte[] key, CancellationToken cancellationToken)
@@ -75,7 +75,7 @@ internal sealed partial class CacheDriver
         {
             if (await waiters.Result.WaitAsync(cancellationToken).ConfigureAwait(false) is { } entry)
                 return RecordFetch(entry);
-            Metrics.Missed();
+            Metrics.RecordMiss();
             return null;
         }
         finally
@@ -96,9 +96,9 @@ internal sealed partial class CacheDriver
                     return RecordFetch(entry);
                 if (waiters.TryClaimFactory())
                     return await ComputeAsync(waiters, factory, expiry, cancellationToken).ConfigureAwait(false);
-                if (await waiters.Computed.WaitAsync(cancellationToken).ConfigureAwait(false) is not { } value)
+                if (await waiters.FactoryResult.WaitAsync(cancellationToken).ConfigureAwait(false) is not { } value)
                     continue;
-                Metrics.Fetched();
+                Metrics.RecordFetch();
                 return value;
             }
             finally
@@ -111,7 +111,7 @@ internal sealed partial class CacheDriver
     private async ValueTask<byte[]> ComputeAsync(LookupWaiters waiters, Func<ValueTask<byte[]>> factory, Expiry expiry, CancellationToken cancellationToken)
     {
         var lookup = waiters.Lookup!; // a miss always has a lookup
-        Metrics.Missed();
+        Metrics.RecordMiss();
         try
         {
             var value = await factory().ConfigureAwait(false);
@@ -121,17 +121,17 @@ internal sealed partial class CacheDriver
                 ProcessOutputs();
             }
 
-            Metrics.Wrote();
-            waiters.Computed.TrySetResult(value);
+            Metrics.RecordWrite();
+            waiters.FactoryResult.TrySetResult(value);
             return value;
         }
         catch (Exception e)
         {
             lock (_lock)
-                _core.Abandon(lookup);
+                _core.AbandonLookup(lookup);
 
             // One caller's cancellation must not fail the other callers, so they retry.
-            _ = cancellationToken.IsCancellationRequested ? waiters.Computed.TrySetResult(null) : waiters.Computed.TrySetException(e);
+            _ = cancellationToken.IsCancellationRequested ? waiters.FactoryResult.TrySetResult(null) : waiters.FactoryResult.TrySetException(e);
             throw;
         }
     }
@@ -140,14 +140,14 @@ internal sealed partial class CacheDriver
     {
         lock (_lock)
         {
-            RequireOpen();
+            ThrowIfClosed();
             var now = _context.ApplicationNow;
             if (_core.Table.Find(key) is { } entry && entry.IsLiveAt(now))
             {
                 // The entry has arrived since the caller's lock-free read.
-                var served = new LookupWaiters(null, _context.Scheduler);
-                served.Result.TrySetResult(entry);
-                return served;
+                var completedWaiters = new LookupWaiters(null, _context.Scheduler);
+                completedWaiters.Result.TrySetResult(entry);
+                return completedWaiters;
             }
 
             var lookup = _core.StartLookup(key, hasFactory, now);
@@ -166,13 +166,13 @@ internal sealed partial class CacheDriver
             if (waiters.Lookup is not { } lookup || --waiters.Count > 0)
                 return;
             _waiters.Remove(lookup);
-            _core.Abandon(lookup);
+            _core.AbandonLookup(lookup);
         }
     }
 
     private byte[] RecordFetch(CacheEntry entry)
     {
-        Metrics.Fetched();
+        Metrics.RecordFetch();
         return RecordRead(entry, _context.ApplicationNow);
     }
 
@@ -196,12 +196,12 @@ internal sealed partial class CacheDriver
     /// </summary>
     private void ProcessOutputs()
     {
-        while (_core.Completed.TryDequeue(out var lookup))
-            _waiters.GetValueOrDefault(lookup)?.Result.TrySetResult(lookup.Entry);
+        while (_core.CompletedLookups.TryDequeue(out var lookup))
+            _waiters.GetValueOrDefault(lookup)?.Result.TrySetResult(lookup.FoundEntry);
         CompleteWrites();
-        if (_core.IsWarm && !Warm.IsCompleted)
-            Warm.TrySetResult();
-        if (_isSenderAwake || !_core.HasMessage)
+        if (_core.IsWarm && !WarmupCompletion.IsCompleted)
+            WarmupCompletion.TrySetResult();
+        if (_isSenderAwake || !_core.HasMessageToSend)
             return;
         _isSenderAwake = true;
         _sendSignal.SetDeferred();
@@ -213,23 +213,23 @@ internal sealed partial class CacheDriver
     /// </summary>
     private void CompleteWrites()
     {
-        while (_writes.TryPeek(out var write) && write.Number <= _core.Delivered)
+        while (_pendingWrites.TryPeek(out var write) && write.Number <= _core.AckedWriteCount)
         {
-            if (_writes.Dequeue().IsLarge)
-                _largeWrites.Enqueue(write);
+            if (_pendingWrites.Dequeue().IsLarge)
+                _pendingLargeWrites.Enqueue(write);
             else
                 Complete(write.Number, write.Delivered);
         }
 
-        while (_largeWrites.TryPeek(out var write) && write.Number < _core.OldestTransfer)
-            Complete(write.Number, _largeWrites.Dequeue().Delivered);
+        while (_pendingLargeWrites.TryPeek(out var write) && write.Number < _core.OldestTransferringWrite)
+            Complete(write.Number, _pendingLargeWrites.Dequeue().Delivered);
     }
 
-    private void Complete(long number, Completion delivered)
+    private void Complete(long sequenceNumber, Completion completion)
     {
-        if (_core.FindUnconfirmed(number) is { } peer)
-            _unconfirmed = (_unconfirmed.Count + 1, peer);
-        delivered.TrySetResult();
+        if (_core.FindPeerWithoutAck(sequenceNumber) is { } peer)
+            _unconfirmedWrites = (_unconfirmedWrites.Count + 1, peer);
+        completion.TrySetResult();
     }
 
     /// <summary>Runs outside the lock, because loggers and meter listeners call application code.</summary>
@@ -237,27 +237,27 @@ internal sealed partial class CacheDriver
     {
         (int Count, PeerId Peer) unconfirmed;
         lock (_lock)
-            (unconfirmed, _unconfirmed) = (_unconfirmed, default);
+            (unconfirmed, _unconfirmedWrites) = (_unconfirmedWrites, default);
         if (unconfirmed.Count == 0)
             return;
-        Metrics.Unconfirmed(unconfirmed.Count);
-        if (_logLimiter.TryPass(nameof(CacheLog.Unconfirmed), out var suppressed))
-            CacheLog.Unconfirmed(_logger, _displayName, unconfirmed.Count, unconfirmed.Peer, suppressed);
+        Metrics.RecordUnconfirmed(unconfirmed.Count);
+        if (_logLimiter.ShouldLog(nameof(CacheLog.Unconfirmed), out var suppressedCount))
+            CacheLog.Unconfirmed(_logger, _displayName, unconfirmed.Count, unconfirmed.Peer, suppressedCount);
     }
 
     private void FailCalls()
     {
-        Warm.TrySetException(ClosedError());
+        WarmupCompletion.TrySetException(CreateClosedException());
         foreach (var waiters in _waiters.Values)
-            waiters.Result.TrySetException(ClosedError());
-        while (_writes.TryDequeue(out var write) || _largeWrites.TryDequeue(out write))
-            write.Delivered.TrySetException(ClosedError());
+            waiters.Result.TrySetException(CreateClosedException());
+        while (_pendingWrites.TryDequeue(out var write) || _pendingLargeWrites.TryDequeue(out write))
+            write.Delivered.TrySetException(CreateClosedException());
     }
 
-    private void RequireOpen()
+    private void ThrowIfClosed()
     {
         if (_isClosed)
-            throw ClosedError();
+            throw CreateClosedException();
     }
 
     /// <summary>The local callers that wait for one lookup.</summary>
@@ -273,7 +273,7 @@ internal sealed partial class CacheDriver
         public Completion<CacheEntry?> Result { get; } = new(scheduler);
 
         /// <summary>The result of the value factory, or null if the caller that ran it was canceled.</summary>
-        public Completion<byte[]?> Computed { get; } = new(scheduler);
+        public Completion<byte[]?> FactoryResult { get; } = new(scheduler);
 
         public bool TryClaimFactory() => Interlocked.Exchange(ref _isFactoryClaimed, 1) == 0;
     }

@@ -32,49 +32,49 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private readonly TaskSet _loops;
     private readonly LogLimiter _logLimiter;
     private readonly JoiningComponent _readiness;
-    private readonly FailureDetector _detector;
-    private readonly ChunkAssembler _chunks;
+    private readonly FailureDetector _failureDetector;
+    private readonly ChunkAssembler _chunkAssembler;
     private readonly int _chunkBytes;
     private readonly string _displayName;
     private bool _isSenderAwake = true;
     private volatile bool _isClosed;
 
     public CacheDriver(
-        string name, string channel, CacheOptions options, PostcardConverter keys, ValueCodec values, FormatMismatch? mismatch,
+        string name, string channelName, CacheOptions options, PostcardConverter keyConverter, ValueCodec valueCodec, FormatMismatch? mismatch,
         NetworkStreams streams, GroupsContext context, ILogger logger)
     {
-        (Name, Channel, Options, Values, _context, _logger) = (name, channel, options, values, context, logger);
-        _detector = streams.FailureDetector;
+        (Name, ChannelName, Options, Values, _context, _logger) = (name, channelName, options, valueCodec, context, logger);
+        _failureDetector = streams.FailureDetector;
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
         _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.ApplicationNow.Ticks);
-        _core.Table.Limit(context.Budget.CacheLimit(0), context.ApplicationNow);
-        (_chunks, _chunkBytes, _displayName) = (new ChunkAssembler(_core.Id, MaxEntryBytes), settings.ChunkBytes, SettingText.Visible(name));
+        _core.Table.SetMemoryLimit(context.Budget.GetCacheLimit(0), context.ApplicationNow);
+        (_chunkAssembler, _chunkBytes, _displayName) = (new ChunkAssembler(_core.WriterId, MaxEntryBytes), settings.ChunkBytes, SettingText.Visible(name));
         (_sendSignal, _closedSignal) = (new Signal(context.Scheduler), new Signal(context.Scheduler, context.TimeProvider));
         (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
-        Warm = new Completion(context.Scheduler);
+        WarmupCompletion = new Completion(context.Scheduler);
         Metrics = new CacheMetrics(context.Meter, context.NetworkId, _displayName);
-        var codec = new CacheCodec(keys, values, LogUndecodable, LogIncompatible);
-        _broadcast = streams.JoinCacheBroadcast(channel, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false }, mismatch);
+        var codec = new CacheCodec(keyConverter, valueCodec, LogUndecodable, LogIncompatible);
+        _broadcast = streams.JoinCacheBroadcast(channelName, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false }, mismatch);
         _broadcast.HasDataToDeliver = HasWritten;
         SyncWithCatalog();
         ProcessOutputs();
         foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, TickLoopAsync])
-            _loops.Start(() => RunAsync(loop));
+            _loops.Start(() => RunLoopThenCloseAsync(loop));
         _readiness = new JoiningComponent(context.TimeProvider, IsJoining)
         {
             Kind = "cache",
             Name = name,
             AffectsReadiness = options.AffectsReadiness,
-            HasData = () => Warm.IsCompletedSuccessfully,
+            HasData = () => WarmupCompletion.IsCompletedSuccessfully,
         };
         context.Discovery.Driver.Readiness.Add(_readiness);
-        CacheLog.Opened(logger, _displayName, WireNames.ForDisplay(channel.Replace(name, _displayName, StringComparison.Ordinal)));
+        CacheLog.Opened(logger, _displayName, WireNames.FormatForDisplay(channelName.Replace(name, _displayName, StringComparison.Ordinal)));
     }
 
     public string Name { get; }
 
-    public string Channel { get; }
+    public string ChannelName { get; }
 
     public CacheOptions Options { get; }
 
@@ -84,7 +84,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     public CacheMetrics Metrics { get; }
 
-    public Completion Warm { get; }
+    public Completion WarmupCompletion { get; }
 
     /// <summary>The number of open handles, maintained by <see cref="NetworkCollections"/> under its lock.</summary>
     public int HandleCount { get; set; }
@@ -112,17 +112,17 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _context.Discovery.Driver.Readiness.Remove(_readiness);
-        var sending = Task.CompletedTask;
+        var sendTask = Task.CompletedTask;
         lock (_sendLock)
         {
-            while (sending.IsCompleted && HasUnsentWrites())
-                TrySendNext(out sending);
+            while (sendTask.IsCompleted && HasUnsentWrites())
+                TrySendNext(out sendTask);
             Close();
         }
 
         ReportUnconfirmed();
         await _broadcast.DisposeAsync().ConfigureAwait(false);
-        await sending.ConfigureAwait(false);
+        await sendTask.ConfigureAwait(false);
         await _loops.WhenEmptyAsync().ConfigureAwait(false);
     }
 
@@ -132,9 +132,9 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     /// </summary>
     private bool IsJoining()
     {
-        var listed = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
+        var catalogPeers = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
         lock (_lock)
-            return _core.IsRefilling || !listed.IsSubsetOf(_core.Members);
+            return _core.IsRefilling || !catalogPeers.IsSubsetOf(_core.Members);
     }
 
     private bool HasWritten()
@@ -149,7 +149,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             return !_isClosed && _core.HasUnsentWrites;
     }
 
-    private async Task RunAsync(Func<Task> loop)
+    private async Task RunLoopThenCloseAsync(Func<Task> loop)
     {
         try
         {
@@ -174,7 +174,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
         {
             if (message.IsGap)
-                _chunks.Discard(message.From);
+                _chunkAssembler.Discard(message.From);
             else
                 Assemble(message.From, message.Datum);
             lock (_lock)
@@ -198,10 +198,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     /// </summary>
     private void Assemble(PeerId from, CacheMessage message)
     {
-        if (_chunks.Add(from, message) is not { } record)
+        if (_chunkAssembler.Add(from, message) is not { } record)
             return;
         if (Values.CanDecode(record.Value))
-            message.Assembled = record;
+            message.AssembledRecord = record;
         else
             LogUndecodable();
     }
@@ -210,28 +210,28 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         while (!_isClosed)
         {
-            Task sending;
+            Task sendTask;
             bool hasSent;
             lock (_sendLock)
-                hasSent = TrySendNext(out sending);
-            await sending.ConfigureAwait(false);
+                hasSent = TrySendNext(out sendTask);
+            await sendTask.ConfigureAwait(false);
             if (!hasSent)
                 await _sendSignal.WaitAsync().ConfigureAwait(false);
         }
     }
 
     /// <summary>The caller must hold the send lock, which keeps messages in order.</summary>
-    private bool TrySendNext(out Task sending)
+    private bool TrySendNext(out Task sendTask)
     {
         CacheMessage? message;
         lock (_lock)
         {
-            message = _isClosed ? null : _core.TakeMessage(_context.ApplicationNow);
+            message = _isClosed ? null : _core.BuildNextMessage(_context.ApplicationNow);
             CompleteWrites();
             _isSenderAwake = message is not null;
         }
 
-        sending = message is null ? Task.CompletedTask : SendAsync(message);
+        sendTask = message is null ? Task.CompletedTask : SendAsync(message);
         return message is not null;
     }
 
@@ -239,7 +239,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         try
         {
-            await (message.Recipient is { } peer ? _broadcast.SendToAsync(peer, message) : _broadcast.SendAsync(message)).ConfigureAwait(false);
+            await (message.RecipientPeer is { } peer ? _broadcast.SendToAsync(peer, message) : _broadcast.SendAsync(message)).ConfigureAwait(false);
         }
         catch (ChannelClosedException)
         {
@@ -247,52 +247,52 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
         catch (DatumTooLargeException e)
         {
-            if (_logLimiter.TryPass(nameof(CacheLog.TooLarge), out var suppressed))
-                CacheLog.TooLarge(_logger, e, _displayName, suppressed);
+            if (_logLimiter.ShouldLog(nameof(CacheLog.TooLarge), out var suppressedCount))
+                CacheLog.TooLarge(_logger, e, _displayName, suppressedCount);
         }
     }
 
     private async Task TickLoopAsync()
     {
-        long accounted = 0;
+        long accountedBytes = 0;
         while (!await _closedSignal.WaitAsync(CacheSettings.TickInterval).ConfigureAwait(false))
         {
             CheckQuietMembers();
-            int invalidated, members;
+            int invalidatedCount, memberCount;
             lock (_lock)
             {
                 SyncWithCatalog();
-                _core.Table.Limit(_context.Budget.CacheLimit(accounted), _context.ApplicationNow);
-                _context.Budget.Caches.Set(ref accounted, Bytes);
-                invalidated = _core.OnTick(_context.ApplicationNow);
-                members = _core.Members.Count();
+                _core.Table.SetMemoryLimit(_context.Budget.GetCacheLimit(accountedBytes), _context.ApplicationNow);
+                _context.Budget.Caches.Set(ref accountedBytes, Bytes);
+                invalidatedCount = _core.OnTick(_context.ApplicationNow);
+                memberCount = _core.Members.Count();
                 ProcessOutputs();
             }
 
             ReportUnconfirmed();
-            Metrics.Record(Count, Bytes, members, _core.Table.Evictions, invalidated);
-            if (invalidated > 0 && _logLimiter.TryPass(nameof(CacheLog.Invalidating), out var suppressed))
-                CacheLog.Invalidating(_logger, _displayName, invalidated, Options.InvalidationSpread, suppressed);
+            Metrics.RecordStatistics(Count, Bytes, memberCount, _core.Table.EvictionCount, invalidatedCount);
+            if (invalidatedCount > 0 && _logLimiter.ShouldLog(nameof(CacheLog.Invalidating), out var suppressedCount))
+                CacheLog.Invalidating(_logger, _displayName, invalidatedCount, Options.InvalidationSpread, suppressedCount);
         }
 
-        _context.Budget.Caches.Set(ref accounted, 0);
+        _context.Budget.Caches.Set(ref accountedBytes, 0);
     }
 
     /// <summary>Uses the discovery catalog to notify the core when members have left, and when all listed peers have connected.</summary>
     private void SyncWithCatalog()
     {
-        var listed = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).ToHashSet();
-        _core.Disconnect(node => !listed.Contains(node), hasLeft: true, _context.ApplicationNow);
-        listed.Remove(_context.LocalId);
-        if (_core.HasFoundAllMembers || !listed.IsSubsetOf(_core.Members))
+        var catalogPeers = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).ToHashSet();
+        _core.Disconnect(node => !catalogPeers.Contains(node), hasLeft: true, _context.ApplicationNow);
+        catalogPeers.Remove(_context.LocalId);
+        if (_core.HasFoundAllMembers || !catalogPeers.IsSubsetOf(_core.Members))
             return;
 
         // If the catalog lists a peer that has the cache, that peer has already reported all other members. Otherwise, wait until the seed
         // nodes or peer discovery respond.
-        var contacts = _context.Discovery.Driver.InitialSync;
-        var isSearching = contacts is { LooksForPeers: true, SinceFirstContact: null };
-        if ((listed.Count > 0 ? TimeSpan.Zero : contacts.TimeLeft()) is { } left && (left == TimeSpan.Zero || !isSearching))
-            _core.OnKnownPeersConnected(hasFoundAllMembers: left == TimeSpan.Zero, _context.ApplicationNow);
+        var initialSync = _context.Discovery.Driver.InitialSync;
+        var isSearching = initialSync is { IsPeerSearchEnabled: true, TimeSinceFirstSync: null };
+        if ((catalogPeers.Count > 0 ? TimeSpan.Zero : initialSync.GetRemainingTime()) is { } timeLeft && (timeLeft == TimeSpan.Zero || !isSearching))
+            _core.OnKnownPeersConnected(hasFoundAllMembers: timeLeft == TimeSpan.Zero, _context.ApplicationNow);
     }
 
     /// <summary>
@@ -301,10 +301,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     /// </summary>
     private void CheckQuietMembers()
     {
-        PeerId[] quiet;
+        PeerId[] quietMembers;
         lock (_lock)
-            quiet = [.. _core.QuietMembers];
-        foreach (var peer in quiet.Where(peer => _detector.Check(peer) == PeerHealth.Transferring))
+            quietMembers = [.. _core.QuietMembers];
+        foreach (var peer in quietMembers.Where(peer => _failureDetector.Check(peer) == PeerHealth.Transferring))
         {
             lock (_lock)
                 _core.OnTransferring(peer);
@@ -329,15 +329,15 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     private void LogUndecodable()
     {
-        if (_logLimiter.TryPass(nameof(CacheLog.Undecodable), out var suppressed))
-            CacheLog.Undecodable(_logger, _displayName, suppressed);
+        if (_logLimiter.ShouldLog(nameof(CacheLog.Undecodable), out var suppressedCount))
+            CacheLog.Undecodable(_logger, _displayName, suppressedCount);
     }
 
     private void LogIncompatible(string conflict)
     {
-        if (_logLimiter.TryPass(nameof(CacheLog.Incompatible), out _))
+        if (_logLimiter.ShouldLog(nameof(CacheLog.Incompatible), out _))
             CacheLog.Incompatible(_logger, _displayName, conflict);
     }
 
-    private CollectionClosedException ClosedError() => new(StoreId.From(Name));
+    private CollectionClosedException CreateClosedException() => new(StoreId.From(Name));
 }

@@ -9,9 +9,9 @@ namespace Mosaik.Caching.Driver;
 internal sealed class CacheMetrics
 {
     private readonly GuardedGauge _size, _bytes, _members;
-    private readonly GuardedCounter _reads, _writes, _evicted, _invalidated, _unconfirmed;
-    private readonly TagList _labels, _hit, _fetched, _miss;
-    private long _evictions;
+    private readonly GuardedCounter _reads, _writes, _evictedValues, _invalidatedValues, _unconfirmedWrites;
+    private readonly TagList _labels, _hitLabels, _fetchedLabels, _missLabels;
+    private long _lastEvictionCount;
 
     public CacheMetrics(Meter meter, NetworkId network, string name)
     {
@@ -26,38 +26,38 @@ internal sealed class CacheMetrics
             "mosaik.collections.cache.reads", null, "Cache reads, by where the value was found.");
         _writes = meter.CreateCounter<long>(
             "mosaik.collections.cache.writes", null, "Cache writes and removals made by this node.");
-        _evicted = meter.CreateCounter<long>(
+        _evictedValues = meter.CreateCounter<long>(
             "mosaik.collections.cache.evicted", null, "Values evicted to stay within the size limit.");
-        _invalidated = meter.CreateCounter<long>(
+        _invalidatedValues = meter.CreateCounter<long>(
             "mosaik.collections.cache.invalidated", null, "Values invalidated because this node missed writes.");
-        _unconfirmed = meter.CreateCounter<long>(
+        _unconfirmedWrites = meter.CreateCounter<long>(
             "mosaik.collections.cache.unconfirmed", null, "Awaited writes that completed without the acknowledgement of an unresponsive node.");
-        (_hit, _fetched, _miss) = (Result("hit"), Result("fetched"), Result("miss"));
-        GuardedCounter.Initialize(_labels, _writes, _evicted, _invalidated, _unconfirmed);
+        (_hitLabels, _fetchedLabels, _missLabels) = (CreateResultLabels("hit"), CreateResultLabels("fetched"), CreateResultLabels("miss"));
+        GuardedCounter.Initialize(_labels, _writes, _evictedValues, _invalidatedValues, _unconfirmedWrites);
         _reads.Initialize(_labels, "result", "hit", "fetched", "miss");
 
-        TagList Result(string result) => [.. _labels, new("result", result)];
+        TagList CreateResultLabels(string result) => [.. _labels, new("result", result)];
     }
 
-    public void Hit() => _reads.Add(1, _hit);
+    public void RecordHit() => _reads.Add(1, _hitLabels);
 
     /// <summary>Counts a read whose value came from another node or from another caller's value factory.</summary>
-    public void Fetched() => _reads.Add(1, _fetched);
+    public void RecordFetch() => _reads.Add(1, _fetchedLabels);
 
-    public void Missed() => _reads.Add(1, _miss);
+    public void RecordMiss() => _reads.Add(1, _missLabels);
 
-    public void Wrote() => _writes.Add(1, _labels);
+    public void RecordWrite() => _writes.Add(1, _labels);
 
-    public void Unconfirmed(int writes) => _unconfirmed.Add(writes, _labels);
+    public void RecordUnconfirmed(int writeCount) => _unconfirmedWrites.Add(writeCount, _labels);
 
     /// <summary>Records the cache's statistics. Called once per timer tick, and not thread-safe.</summary>
-    public void Record(int values, long bytes, int members, long evictions, int invalidated)
+    public void RecordStatistics(int valueCount, long bytes, int memberCount, long evictionCount, int invalidatedCount)
     {
-        _size.Record(values, _labels);
+        _size.Record(valueCount, _labels);
         _bytes.Record(bytes, _labels);
-        _members.Record(members, _labels);
-        _evicted.Add(evictions - _evictions, _labels);
-        _invalidated.Add(invalidated, _labels);
-        _evictions = evictions;
+        _members.Record(memberCount, _labels);
+        _evictedValues.Add(evictionCount - _lastEvictionCount, _labels);
+        _invalidatedValues.Add(invalidatedCount, _labels);
+        _lastEvictionCount = evictionCount;
     }
 }

@@ -1,40 +1,40 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>Tracks the members' acknowledgements of this node's writes, for callers that await them.</summary>
-internal sealed class AckTracker(CacheSettings settings, WriterSet writers)
+internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers)
 {
     private readonly Queue<(long Number, long Tick)> _waits = [];
-    private long _lastAwaited;
+    private long _lastAwaitedNumber;
 
     /// <summary>The number of writes that all members have acknowledged. Members that have timed out are not waited for.</summary>
-    public long Delivered { get; private set; }
+    public long AckedWriteCount { get; private set; }
 
-    public bool AreAwaited => Delivered < _lastAwaited;
+    public bool IsAwaitingAcks => AckedWriteCount < _lastAwaitedNumber;
 
-    public void Await(long number) => _lastAwaited = number;
+    public void TrackWrite(long sequenceNumber) => _lastAwaitedNumber = sequenceNumber;
 
     /// <summary>Returns a former member that may still be running and has not acknowledged a write, or null if there is none.</summary>
-    public Writer? FindUnconfirmed(long number)
+    public RemoteWriter? FindWriterWithoutAck(long sequenceNumber)
     {
         for (var i = 0; i < writers.All.Count; i++)
         {
-            if (writers.All[i] is { WasMember: true, HasLeft: false } writer && writer.Confirmed < number)
+            if (writers.All[i] is { WasMember: true, HasLeft: false } writer && writer.AckedWriteCount < sequenceNumber)
                 return writer;
         }
 
         return null;
     }
 
-    public void Advance()
+    public void UpdateAckedWriteCount()
     {
-        var lowest = _lastAwaited;
+        var minAckedNumber = _lastAwaitedNumber;
         for (var i = 0; i < writers.All.Count; i++)
         {
             if (writers.All[i] is { IsMember: true } member)
-                lowest = Math.Min(lowest, member.Confirmed);
+                minAckedNumber = Math.Min(minAckedNumber, member.AckedWriteCount);
         }
 
-        Delivered = Math.Max(Delivered, lowest);
+        AckedWriteCount = Math.Max(AckedWriteCount, minAckedNumber);
     }
 
     /// <summary>
@@ -42,15 +42,15 @@ internal sealed class AckTracker(CacheSettings settings, WriterSet writers)
     /// </summary>
     public void OnTick(long tick)
     {
-        if (AreAwaited)
-            _waits.Enqueue((_lastAwaited, tick));
-        while (_waits.TryPeek(out var wait) && tick - wait.Tick >= settings.ResponseTicks)
+        if (IsAwaitingAcks)
+            _waits.Enqueue((_lastAwaitedNumber, tick));
+        while (_waits.TryPeek(out var wait) && tick - wait.Tick >= settings.ResponseTimeoutTicks)
         {
             _waits.Dequeue();
             foreach (var writer in writers.All)
             {
-                if (writer.IsMember && writer.Confirmed < wait.Number && Delivered < wait.Number)
-                    writer.SuspectIfStalled(tick, settings.ResponseTicks);
+                if (writer.IsMember && writer.AckedWriteCount < wait.Number && AckedWriteCount < wait.Number)
+                    writer.DisconnectIfStalled(tick, settings.ResponseTimeoutTicks);
             }
         }
     }

@@ -11,19 +11,19 @@ internal sealed class CacheClock(long offset)
     public const long MaxTimestamp = 1L << 62;
 
     private long _offset = offset;
-    private long _last;
+    private long _lastTimestamp;
 
     /// <summary>Returns the current time, which is never earlier than any timestamp issued or received so far.</summary>
-    public long Read(TimeSpan now) => _last = Math.Max(_last, now.Ticks + _offset);
+    public long Read(TimeSpan now) => _lastTimestamp = Math.Max(_lastTimestamp, now.Ticks + _offset);
 
     /// <summary>Issues a timestamp that is later than all previous timestamps.</summary>
-    public long Next(TimeSpan now) => _last = Math.Max(_last + 1, now.Ticks + _offset);
+    public long IssueTimestamp(TimeSpan now) => _lastTimestamp = Math.Max(_lastTimestamp + 1, now.Ticks + _offset);
 
     /// <summary>Advances the clock to the timestamp of a received message, if that timestamp is later.</summary>
     /// <returns>The estimated time that the message was in transit.</returns>
-    public TimeSpan Observe(long clock, TimeSpan now)
+    public TimeSpan Observe(long timestamp, TimeSpan now)
     {
-        _offset = Math.Max(_offset, clock - now.Ticks);
-        return TimeSpan.FromTicks(Read(now) - clock);
+        _offset = Math.Max(_offset, timestamp - now.Ticks);
+        return TimeSpan.FromTicks(Read(now) - timestamp);
     }
 }

@@ -10,45 +10,45 @@ internal sealed partial class CacheCore
 {
     public void Receive(PeerId node, CacheMessage message, TimeSpan now)
     {
-        if (message.From == _id || (message.To != 0 && message.To != _id))
+        if (message.SenderId == _writerId || (message.RecipientId != 0 && message.RecipientId != _writerId))
             return;
-        var sentAt = now - _clock.Observe(message.Clock, now);
-        var sender = RecordAnnounced(message.From, message.Before);
+        var sentAt = now - _clock.Observe(message.Timestamp, now);
+        var sender = RecordAnnouncedWrites(message.SenderId, message.WatermarkBeforeWrites);
         var isNewMember = UpdateSender(sender, node, message);
-        foreach (var status in message.Writers)
-            RecordAnnouncedIndirectly(status.Id, status.Known, status.Known.Timestamp, now);
-        if (sender.Known.Number < message.Lost.Number)
-            SkipWrites(sender, message.Lost);
+        foreach (var status in message.WriterStatuses)
+            RecordThirdPartyWrites(status.Id, status.KnownWatermark, status.KnownWatermark.Timestamp, now);
+        if (sender.KnownWatermark.Sequence < message.DiscardedWatermark.Sequence)
+            SkipWrites(sender, message.DiscardedWatermark);
 
-        var arrival = new Arrival(message, sentAt, now);
+        var incoming = new ReceivedMessage(message, sentAt, now);
         foreach (var record in message.Writes)
-            Merge(record, arrival);
+            Merge(record, incoming);
         if (message.Invalidations.Count > 0)
             Invalidate(message.Invalidations);
-        if (message.Assembled is { } assembled)
-            Merge(assembled, arrival);
-        AdvanceKnown(sender, message);
+        if (message.AssembledRecord is { } assembledRecord)
+            Merge(assembledRecord, incoming);
+        AdvanceKnownWatermark(sender, message);
         foreach (var renewal in message.Renewals)
-            Renew(renewal, arrival);
-        HandleResponses(sender, arrival);
+            Renew(renewal, incoming);
+        HandleResponses(sender, incoming);
         HandleRequests(sender, message);
         if (isNewMember)
             _lookups.OnMembersChanged(now);
         Advance();
     }
 
-    private Writer RecordAnnounced(ulong id, WriteWatermark writes)
+    private RemoteWriter RecordAnnouncedWrites(ulong id, WriteWatermark watermark)
     {
         if (_writers.Find(id) is not { } writer)
         {
             // Writes that predate all local values cannot have changed those values, so there is no need to request a resend.
             writer = _writers.Add(id);
-            if (writes.Number > 0 && writes.Timestamp < Table.EarliestTimestamp)
-                SkipWrites(writer, writes);
+            if (watermark.Sequence > 0 && watermark.Timestamp < Table.EarliestTimestamp)
+                SkipWrites(writer, watermark);
         }
 
-        if (writes.Number > writer.Announced.Number)
-            writer.Announced = writes;
+        if (watermark.Sequence > writer.AnnouncedWatermark.Sequence)
+            writer.AnnouncedWatermark = watermark;
         return writer;
     }
 
@@ -56,87 +56,87 @@ internal sealed partial class CacheCore
     /// Records writes that a message reports for a writer other than its sender. Reports about this node are ignored. Old writes of an
     /// unknown writer are also ignored, because that writer may already have been pruned.
     /// </summary>
-    private void RecordAnnouncedIndirectly(ulong id, WriteWatermark writes, long writtenAt, TimeSpan now)
+    private void RecordThirdPartyWrites(ulong id, WriteWatermark watermark, long writtenAt, TimeSpan now)
     {
-        if (id != _id && writes.Number > 0 && (_writers.Find(id) is not null || WriterSet.IsRecent(writtenAt, _clock.Read(now))))
-            RecordAnnounced(id, writes);
+        if (id != _writerId && watermark.Sequence > 0 && (_writers.Find(id) is not null || RemoteWriterSet.IsRecent(writtenAt, _clock.Read(now))))
+            RecordAnnouncedWrites(id, watermark);
     }
 
     /// <summary>Updates the sender's state from a message.</summary>
     /// <returns>Whether the sender has just become a member.</returns>
-    private bool UpdateSender(Writer sender, PeerId node, CacheMessage message)
+    private bool UpdateSender(RemoteWriter sender, PeerId node, CacheMessage message)
     {
         var wasMember = sender.IsMember;
         if (sender.Node is null)
             _writers.Disconnect(other => other == node, hasLeft: true); // a new writer id on a known node means a restart
-        var localStatus = message.StatusOf(_id);
-        _isHeartbeatDue |= sender.LastReceivedAt is null;
+        var localStatus = message.GetStatusOrDefault(_writerId);
+        _isHeartbeatDue |= sender.LastReceivedTick is null;
 
         // After a long partition, this node may reject the sender's resent values, because they predate tombstones that have expired
         // locally. Check again whether a full copy (refill) is needed.
-        if (message.Clock - sender.Clock > TombstoneRetention)
+        if (message.Timestamp - sender.LastMessageTimestamp > TombstoneRetention)
             sender.IsRefillChecked = false;
-        (sender.Node, sender.LastReceivedAt, sender.HasLeft, sender.ValueCount) = (node, _tick, false, message.ValueCount);
-        (sender.IsExtended, sender.IsTransferring, sender.Clock) = (message.IsExtended, message.IsTransferring, Math.Max(sender.Clock, message.Clock));
-        if (!message.OmitsWatermarks || message.To != 0)
-            sender.ReceivesFromUs = localStatus.IsReceiving;
+        (sender.Node, sender.LastReceivedTick, sender.HasLeft, sender.ValidValueCount) = (node, _tick, false, message.ValueCount);
+        (sender.SupportsExtensions, sender.IsTransferring, sender.LastMessageTimestamp) = (message.SupportsExtensions, message.IsTransferring, Math.Max(sender.LastMessageTimestamp, message.Timestamp));
+        if (!message.OmitsWatermarks || message.RecipientId != 0)
+            sender.IsReceivingOurMessages = localStatus.IsReceiving;
 
         // The sender is making progress if it acknowledges new messages. Incoming data also counts as progress, because the sender's
         // acknowledgements may be queued behind that data.
-        if (localStatus.Known.Number > sender.Confirmed || message.Echo > sender.Echo || message.HasData)
-            sender.ProgressAt = _tick;
-        (sender.Confirmed, sender.Echo) = (Math.Max(sender.Confirmed, localStatus.Known.Number), Math.Max(sender.Echo, message.Echo));
-        sender.HasUnacknowledged |= message.After != message.Before;
-        if (message.WantsAck || message.LookupRequests.Count > 0)
+        if (localStatus.KnownWatermark.Sequence > sender.AckedWriteCount || message.AckedTimestamp > sender.AckedTimestamp || message.HasData)
+            sender.LastProgressTick = _tick;
+        (sender.AckedWriteCount, sender.AckedTimestamp) = (Math.Max(sender.AckedWriteCount, localStatus.KnownWatermark.Sequence), Math.Max(sender.AckedTimestamp, message.AckedTimestamp));
+        sender.NeedsAck |= message.WatermarkAfterWrites != message.WatermarkBeforeWrites;
+        if (message.IsAckRequested || message.LookupRequests.Count > 0)
             ScheduleReply(sender);
-        if (sender.IsMember && !sender.IsRefillChecked && message.ValueCount > Table.ValidValues)
+        if (sender.IsMember && !sender.IsRefillChecked && message.ValueCount > Table.ValidValueCount)
             _refill.Schedule();
         sender.IsRefillChecked |= sender.IsMember;
         sender.WasMember |= sender.IsMember;
         return sender.IsMember && !wasMember;
     }
 
-    private void AdvanceKnown(Writer sender, CacheMessage message)
+    private void AdvanceKnownWatermark(RemoteWriter sender, CacheMessage message)
     {
-        RecordAnnounced(sender.Id, message.After);
-        if (sender.Known.Number < message.Before.Number)
+        RecordAnnouncedWrites(sender.Id, message.WatermarkAfterWrites);
+        if (sender.KnownWatermark.Sequence < message.WatermarkBeforeWrites.Sequence)
             RequestResend(sender);
-        else if (sender.Known.Number < message.After.Number)
-            MarkKnown(sender, message.After);
+        else if (sender.KnownWatermark.Sequence < message.WatermarkAfterWrites.Sequence)
+            MarkKnown(sender, message.WatermarkAfterWrites);
     }
 
-    private void Renew(CacheRenewal renewal, Arrival arrival)
+    private void Renew(CacheRenewal renewal, ReceivedMessage incoming)
     {
-        if (Table.Find(renewal.Key) is not { } entry || entry.Version != renewal.Version || entry.UsedAt >= arrival.SentAt)
+        if (Table.Find(renewal.Key) is not { } entry || entry.Version != renewal.Version || entry.UsedAt >= incoming.SentAt)
             return;
-        entry.UsedAt = entry.AnnouncedUsedAt = arrival.SentAt;
-        _lookups.OnEntry(entry, arrival.Now); // the renewal may revive an entry that seemed expired
+        entry.UsedAt = entry.AnnouncedUsedAt = incoming.SentAt;
+        _lookups.OnEntry(entry, incoming.Now); // the renewal may revive an entry that seemed expired
     }
 
-    private void HandleResponses(Writer sender, Arrival arrival)
+    private void HandleResponses(RemoteWriter sender, ReceivedMessage incoming)
     {
-        foreach (var response in arrival.Message.LookupResponses)
+        foreach (var response in incoming.Message.LookupResponses)
         {
-            if (response.To != _id)
+            if (response.RecipientId != _writerId)
                 continue;
             if (response.Record is { } record)
-                Merge(record, arrival);
-            _lookups.OnResponse(sender.Id, response.Id, response.IsBusy, arrival.Now);
+                Merge(record, incoming);
+            _lookups.OnResponse(sender.Id, response.Id, response.IsBusy, incoming.Now);
         }
 
-        if (arrival.Message.Page is not { } page || page.To != _id || !_refill.OnPage(sender, page, IsSenderUpToDate(arrival), _tick))
+        if (incoming.Message.Page is not { } page || page.RecipientId != _writerId || !_refill.TryAcceptPage(sender, page, IsSenderUpToDate(incoming), _tick))
             return;
         foreach (var record in page.Records)
-            Merge(record, arrival);
+            Merge(record, incoming);
     }
 
-    private void HandleRequests(Writer sender, CacheMessage message)
+    private void HandleRequests(RemoteWriter sender, CacheMessage message)
     {
         foreach (var lookup in message.LookupRequests)
         {
-            if (_lookupRequestCount < CacheSettings.MaxPending && _lookupRequestBytes < CacheSettings.MaxValueBytes)
+            if (_lookupRequestCount < CacheSettings.MaxPendingCount && _lookupRequestBytes < CacheSettings.MaxValueBytes)
             {
-                sender.LookupRequests.Enqueue(lookup);
+                sender.PendingLookupRequests.Enqueue(lookup);
                 _lookupRequestCount++;
                 _lookupRequestBytes += lookup.Key.Length;
             }
@@ -144,7 +144,7 @@ internal sealed partial class CacheCore
 
         foreach (var request in message.Requests)
         {
-            if (request.To != _id)
+            if (request.RecipientId != _writerId)
                 continue;
             if (request.IsForPage)
             {
@@ -161,38 +161,38 @@ internal sealed partial class CacheCore
     /// Applies a received record if it is newer than the local entry (last write wins). If the versions are equal, the record is applied
     /// only if the local entry has no valid value.
     /// </summary>
-    private void Merge(CacheRecord record, Arrival arrival)
+    private void Merge(CacheRecord record, ReceivedMessage incoming)
     {
-        var (version, now) = (record.Version, arrival.Now);
-        if (version.Writer != arrival.Message.From)
-            RecordAnnouncedIndirectly(version.Writer, new WriteWatermark(version.Number, arrival.Message.Clock), version.Timestamp, now);
-        var current = Table.Find(record.Key);
-        var isLater = current is null || version.IsAfter(current.Version);
-        if (!isLater && (version != current!.Version || Table.CanServe(current, now))) // if current were null, isLater would be true
+        var (version, now) = (record.Version, incoming.Now);
+        if (version.WriterId != incoming.Message.SenderId)
+            RecordThirdPartyWrites(version.WriterId, new WriteWatermark(version.Sequence, incoming.Message.Timestamp), version.Timestamp, now);
+        var localEntry = Table.Find(record.Key);
+        var isLater = localEntry is null || version.IsAfter(localEntry.Version);
+        if (!isLater && (version != localEntry!.Version || Table.CanServe(localEntry, now))) // if current were null, isLater would be true
             return;
 
-        var key = current?.Key ?? record.Key;
-        var usedAt = arrival.SentAt - record.Idle;
+        var key = localEntry?.Key ?? record.Key;
+        var usedAt = incoming.SentAt - record.IdleTime;
         var entry = new CacheEntry(key, version, record.Value)
         {
-            ExpiresAt = arrival.SentAt + record.Lifetime,
-            Sliding = record.Sliding,
+            ExpiresAt = incoming.SentAt + record.Lifetime,
+            SlidingExpiration = record.SlidingExpiration,
             UsedAt = usedAt,
             AnnouncedUsedAt = usedAt,
         };
         if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // a live entry has a value
-            && (version.Timestamp > _writers.LatestDroppedTimestamp || IsSenderUpToDate(arrival)))
+            && (version.Timestamp > _writers.LatestDroppedTimestamp || IsSenderUpToDate(incoming)))
         {
-            Put(entry, current, now);
+            Put(entry, localEntry, now);
         }
         else if (isLater)
         {
-            Put(new CacheEntry(key, version, null), current, now);
+            Put(new CacheEntry(key, version, null), localEntry, now);
         }
     }
 
-    private bool IsSenderUpToDate(Arrival arrival) => _writers.IsSenderUpToDate(arrival.Message, _clock.Read(arrival.Now));
+    private bool IsSenderUpToDate(ReceivedMessage incoming) => _writers.IsSenderUpToDate(incoming.Message, _clock.Read(incoming.Now));
 
     /// <summary>A received message, with its send and arrival times on this node's clock.</summary>
-    private readonly record struct Arrival(CacheMessage Message, TimeSpan SentAt, TimeSpan Now);
+    private readonly record struct ReceivedMessage(CacheMessage Message, TimeSpan SentAt, TimeSpan Now);
 }

@@ -15,24 +15,24 @@ internal sealed partial class CacheCore
     /// </summary>
     private const long MaxAgeWithoutWatermarks = 100 * TimeSpan.TicksPerMillisecond;
 
-    private readonly Queue<Writer> _replyQueue = [];
+    private readonly Queue<RemoteWriter> _replyQueue = [];
     private readonly Queue<CacheRenewal> _renewals = [];
     private int _lookupRequestCount, _lookupRequestBytes;
     private bool _isHeartbeatDue = true;
-    private bool _requestsAcks;
+    private bool _shouldRequestAcks;
     private bool _prefersUnicast;
-    private long _sentAt;
+    private long _lastHeartbeatTick;
     private int _messageNumber;
 
-    public bool HasMessage => HasBroadcast || HasUnicast;
+    public bool HasMessageToSend => HasBroadcast || HasUnicast;
 
-    public bool HasUnsentWrites => _log.HighestSent < _log.Written.Number;
+    public bool HasUnsentWrites => _log.HighestSentSequence < _log.WrittenWatermark.Sequence;
 
-    public bool HasWritten => _log.Written.Number > 0;
+    public bool HasWritten => _log.WrittenWatermark.Sequence > 0;
 
-    private bool HasBroadcast => _isHeartbeatDue || _log.HasUnsent || _lookups.HasDue || _renewals.Count > 0 || _refill.Request is not null;
+    private bool HasBroadcast => _isHeartbeatDue || _log.HasUnsent || _lookups.HasRequestsToSend || _renewals.Count > 0 || _refill.PendingRequest is not null;
 
-    private bool HasUnicast => _replyQueue.Count > 0 || _transfers.HasDue || _refillServer.Recipient is not null;
+    private bool HasUnicast => _replyQueue.Count > 0 || _chunkSender.HasChunkToSend || _refillServer.NextRecipient is not null;
 
     /// <summary>
     /// Queues a renewal, which extends an entry's sliding expiration on the other nodes. Call it when <see cref="CacheEntry.RecordRead"/>
@@ -40,79 +40,79 @@ internal sealed partial class CacheCore
     /// </summary>
     public void QueueRenewal(CacheEntry entry, TimeSpan now)
     {
-        if (entry.AnnouncedUsedAt >= now || _renewals.Count >= CacheSettings.MaxPending)
+        if (entry.AnnouncedUsedAt >= now || _renewals.Count >= CacheSettings.MaxPendingCount)
             return;
         entry.AnnouncedUsedAt = now;
         _renewals.Enqueue(new CacheRenewal(entry.Key, entry.Version));
     }
 
     /// <summary>Builds the next message, or returns null if there is nothing to send.</summary>
-    public CacheMessage? TakeMessage(TimeSpan now)
+    public CacheMessage? BuildNextMessage(TimeSpan now)
     {
-        if (!HasMessage)
+        if (!HasMessageToSend)
             return null;
         var message = new CacheMessage
         {
-            From = _id,
-            Clock = _clock.Next(now),
-            ValueCount = Table.ValidValues,
-            Lost = _log.Lost,
-            Before = _log.Sent,
-            After = _log.Sent,
-            IsExtended = true,
+            SenderId = _writerId,
+            Timestamp = _clock.IssueTimestamp(now),
+            ValueCount = Table.ValidValueCount,
+            DiscardedWatermark = _log.DiscardedWatermark,
+            WatermarkBeforeWrites = _log.SentWatermark,
+            WatermarkAfterWrites = _log.SentWatermark,
+            SupportsExtensions = true,
         };
 
         // Alternate between broadcasts and replies, so that a burst of local writes does not delay the callers on other nodes.
         _prefersUnicast = HasBroadcast && !(_prefersUnicast && HasUnicast);
         var isHeartbeat = _prefersUnicast && _isHeartbeatDue;
-        Writer? to = null;
+        RemoteWriter? recipient = null;
         if (_prefersUnicast)
         {
             FillBroadcast(message, now);
         }
-        else if (_replyQueue.Count == 0 && _transfers.HasDue)
+        else if (_replyQueue.Count == 0 && _chunkSender.HasChunkToSend)
         {
-            to = _transfers.Recipient;
-            _transfers.AddChunk(message, _tick, now);
-            _transfers.Advance();
+            recipient = _chunkSender.Recipient;
+            _chunkSender.AddChunk(message, _tick, now);
+            _chunkSender.AdvanceWindow();
         }
         else
         {
-            to = _replyQueue.TryDequeue(out var next) ? next : _refillServer.Recipient!; // without a queued reply, a refill page must be due
-            (to.IsReplyQueued, to.HasUnacknowledged) = (false, false);
-            AddLookupResponses(message, to, now);
-            message.Page = _refillServer.TakeDue(to, now);
+            recipient = _replyQueue.TryDequeue(out var next) ? next : _refillServer.NextRecipient!; // without a queued reply, a refill page must be due
+            (recipient.IsReplyQueued, recipient.NeedsAck) = (false, false);
+            AddLookupResponses(message, recipient, now);
+            message.Page = _refillServer.BuildRequestedPage(recipient, now);
         }
 
-        if (to is not null)
-            (message.To, message.Recipient, message.Echo) = (to.Id, to.Node, to.Clock);
-        message.IsTransferring = !_transfers.IsIdle;
-        message.OmitsWatermarks = !isHeartbeat && !NeedsWatermarks(message) && _writers.AreAllExtended;
+        if (recipient is not null)
+            (message.RecipientId, message.RecipientPeer, message.AckedTimestamp) = (recipient.Id, recipient.Node, recipient.LastMessageTimestamp);
+        message.IsTransferring = !_chunkSender.IsIdle;
+        message.OmitsWatermarks = !isHeartbeat && !NeedsWatermarks(message) && _writers.AllSupportExtensions;
         if (!message.OmitsWatermarks)
-            _writers.AddStatuses(message.Writers, message.Clock);
-        else if (to is not null)
-            message.Writers.Add(new WriterStatus(to.Id, to.Known, to.LastReceivedAt is not null));
-        if (to is null && !message.OmitsWatermarks)
-            _sentAt = _tick;
+            _writers.AddStatuses(message.WriterStatuses, message.Timestamp);
+        else if (recipient is not null)
+            message.WriterStatuses.Add(new WriterStatus(recipient.Id, recipient.KnownWatermark, recipient.LastReceivedTick is not null));
+        if (recipient is null && !message.OmitsWatermarks)
+            _lastHeartbeatTick = _tick;
         return message;
     }
 
     /// <summary>
     /// Whether a message must include the sender's write watermarks, because the receiver may have to validate its values with
-    /// <see cref="WriterSet.IsSenderUpToDate"/>.
+    /// <see cref="RemoteWriterSet.IsSenderUpToDate"/>.
     /// </summary>
     private static bool NeedsWatermarks(CacheMessage message)
     {
         foreach (var record in message.Writes)
         {
-            if (record.Value is not null && message.Clock - record.Version.Timestamp > MaxAgeWithoutWatermarks)
+            if (record.Value is not null && message.Timestamp - record.Version.Timestamp > MaxAgeWithoutWatermarks)
                 return true;
         }
 
         return message.Page is not null || message.Chunk is not null || message.LookupResponses.Exists(static a => a.Record is not null);
     }
 
-    private void ScheduleReply(Writer writer)
+    private void ScheduleReply(RemoteWriter writer)
     {
         if (!writer.IsReplyQueued)
             _replyQueue.Enqueue(writer);
@@ -124,28 +124,28 @@ internal sealed partial class CacheCore
         AddInvalidations(message);
         if (message.Invalidations.Count == 0)
             AddWrites(message, now);
-        message.After = _log.Sent;
-        for (var bytes = 0; bytes < _settings.MessageBytes && _renewals.TryDequeue(out var renewal); bytes += renewal.Key.Length + CacheRecord.Overhead)
+        message.WatermarkAfterWrites = _log.SentWatermark;
+        for (var bytes = 0; bytes < _settings.TargetMessageBytes && _renewals.TryDequeue(out var renewal); bytes += renewal.Key.Length + CacheRecord.OverheadBytes)
             message.Renewals.Add(renewal);
-        _lookups.TakeDue(message.LookupRequests);
+        _lookups.DequeueRequests(message.LookupRequests);
         AddRequests(message);
 
         // Do not request an acknowledgement in every message. Otherwise, two nodes that are both waiting for a third node would exchange
         // acknowledgements endlessly.
-        message.WantsAck = _requestsAcks || (_acks.AreAwaited && message.After != message.Before);
-        (_isHeartbeatDue, _requestsAcks) = (false, false);
+        message.IsAckRequested = _shouldRequestAcks || (_acks.IsAwaitingAcks && message.WatermarkAfterWrites != message.WatermarkBeforeWrites);
+        (_isHeartbeatDue, _shouldRequestAcks) = (false, false);
     }
 
     private void AddInvalidations(CacheMessage message)
     {
-        for (var bytes = 0; bytes < 4 * _settings.MessageBytes && _log.HasUnsent && message.Invalidations.Count < CacheInvalidation.MaxPerMessage;)
+        for (var bytes = 0; bytes < 4 * _settings.TargetMessageBytes && _log.HasUnsent && message.Invalidations.Count < CacheInvalidation.MaxPerMessage;)
         {
-            var match = _log.NextMatch;
+            var match = _log.NextKeyMatch;
             if (match == KeyMatch.Exact)
                 break;
-            var (pattern, timestamp, number) = _log.Take();
-            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(timestamp, _id, number)));
-            bytes += pattern.Length + CacheRecord.Overhead;
+            var (pattern, timestamp, number) = _log.TakeNextToSend();
+            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(timestamp, _writerId, number)));
+            bytes += pattern.Length + CacheRecord.OverheadBytes;
         }
     }
 
@@ -155,23 +155,23 @@ internal sealed partial class CacheCore
     private void AddWrites(CacheMessage message, TimeSpan now)
     {
         _messageNumber = _messageNumber == int.MaxValue ? 1 : _messageNumber + 1;
-        for (var bytes = 0; bytes < _settings.MessageBytes && _log.HasUnsent && _log.NextMatch == KeyMatch.Exact; bytes += CacheRecord.Overhead)
+        for (var bytes = 0; bytes < _settings.TargetMessageBytes && _log.HasUnsent && _log.NextKeyMatch == KeyMatch.Exact; bytes += CacheRecord.OverheadBytes)
         {
-            var isResend = _log.Sent.Number < _log.HighestSent;
-            var (key, timestamp, number) = _log.Take();
+            var isResend = _log.SentWatermark.Sequence < _log.HighestSentSequence;
+            var (key, timestamp, number) = _log.TakeNextToSend();
             var entry = Table.Find(key);
-            if (entry?.SentIn == _messageNumber)
+            if (entry?.LastSentMessageNumber == _messageNumber)
                 continue;
-            var record = new CacheRecord(key, new CacheVersion(timestamp, _id, number));
+            var record = new CacheRecord(key, new CacheVersion(timestamp, _writerId, number));
             if (entry is not null && !record.Version.IsAfter(entry.Version))
             {
-                var hasValue = number > _log.HighestSent - MaxResentValues && Table.CanServe(entry, now);
+                var hasValue = number > _log.HighestSentSequence - MaxResentValues && Table.CanServe(entry, now);
 
                 // For a large value, send only the key and version now, which invalidates the old value. The new value follows in chunks.
-                if (hasValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AreAllExtended)
-                    hasValue = !_transfers.TryAdd(null, entry, write: isResend ? 0 : number);
-                record = hasValue ? CacheRecord.Of(entry, now) : new CacheRecord(key, entry.Version);
-                entry.SentIn = hasValue ? _messageNumber : 0;
+                if (hasValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AllSupportExtensions)
+                    hasValue = !_chunkSender.TryAdd(null, entry, writeSequence: isResend ? 0 : number);
+                record = hasValue ? CacheRecord.FromEntry(entry, now) : new CacheRecord(key, entry.Version);
+                entry.LastSentMessageNumber = hasValue ? _messageNumber : 0;
             }
 
             message.Writes.Add(record);
@@ -179,32 +179,32 @@ internal sealed partial class CacheCore
         }
     }
 
-    private void AddLookupResponses(CacheMessage message, Writer to, TimeSpan now)
+    private void AddLookupResponses(CacheMessage message, RemoteWriter recipient, TimeSpan now)
     {
-        for (var bytes = 0; bytes < _settings.MessageBytes && to.LookupRequests.TryDequeue(out var request); bytes += CacheRecord.Overhead)
+        for (var bytes = 0; bytes < _settings.TargetMessageBytes && recipient.PendingLookupRequests.TryDequeue(out var request); bytes += CacheRecord.OverheadBytes)
         {
-            var (id, key, claim) = request;
+            var (id, key, claimTimestamp) = request;
             (_lookupRequestCount, _lookupRequestBytes) = (_lookupRequestCount - 1, _lookupRequestBytes - key.Length);
             CacheRecord? record = null;
             if (Table.Find(key) is { } entry && Table.CanServe(entry, now))
             {
                 // A large value is sent in chunks instead of in the response. The requesting node repeats its lookup until all chunks have
                 // arrived.
-                if (entry.Value?.Length > _settings.ChunkBytes && to.IsExtended
-                    && (_transfers.Contains(to, entry.Version) || _transfers.TryAdd(to, entry, lookupId: id)))
+                if (entry.Value?.Length > _settings.ChunkBytes && recipient.SupportsExtensions
+                    && (_chunkSender.Contains(recipient, entry.Version) || _chunkSender.TryAdd(recipient, entry, lookupId: id)))
                 {
                     continue;
                 }
 
-                record = CacheRecord.Of(entry, now);
+                record = CacheRecord.FromEntry(entry, now);
             }
 
-            message.LookupResponses.Add(new LookupResponse(to.Id, id, _lookups.HasPriority(key, claim, to.Id), record));
+            message.LookupResponses.Add(new LookupResponse(recipient.Id, id, _lookups.HasPriority(key, claimTimestamp, recipient.Id), record));
             bytes += record?.Bytes ?? 0;
         }
 
-        if (to.LookupRequests.Count > 0)
-            ScheduleReply(to);
+        if (recipient.PendingLookupRequests.Count > 0)
+            ScheduleReply(recipient);
     }
 
     private void AddRequests(CacheMessage message)
@@ -212,12 +212,12 @@ internal sealed partial class CacheCore
         foreach (var writer in _writers.All)
         {
             if (writer.NeedsResendRequest)
-                message.Requests.Add(new CacheRequest(writer.Id, IsForPage: false, writer.Known.Number));
+                message.Requests.Add(new CacheRequest(writer.Id, IsForPage: false, writer.KnownWatermark.Sequence));
             writer.NeedsResendRequest = false;
         }
 
-        if (_refill.Request is { } request)
+        if (_refill.PendingRequest is { } request)
             message.Requests.Add(request);
-        _refill.Request = null;
+        _refill.PendingRequest = null;
     }
 }

@@ -15,46 +15,46 @@ internal sealed partial class CacheCore
     /// <summary>How long a tombstone is kept unless it is evicted. By then the other nodes have usually received the removal.</summary>
     private const long TombstoneRetention = 10 * TimeSpan.TicksPerSecond;
 
-    private readonly ulong _id;
+    private readonly ulong _writerId;
     private readonly CacheSettings _settings;
     private readonly CacheClock _clock;
-    private readonly WriterSet _writers;
+    private readonly RemoteWriterSet _writers;
     private readonly WriteLog _log;
     private readonly LookupSet _lookups;
     private readonly AckTracker _acks;
     private readonly Refill _refill;
     private readonly RefillServer _refillServer;
-    private readonly ChunkSender _transfers;
+    private readonly ChunkSender _chunkSender;
     private long _tick;
 
     /// <summary>Creates an empty cache.</summary>
-    /// <param name="id">A new random writer id.</param>
+    /// <param name="writerId">A new random writer id.</param>
     /// <param name="settings">The limits and timeouts.</param>
-    /// <param name="epoch">The difference between the wall clock and the monotonic clock, in ticks.</param>
-    public CacheCore(ulong id, CacheSettings settings, long epoch)
+    /// <param name="wallClockOffset">The difference between the wall clock and the monotonic clock, in ticks.</param>
+    public CacheCore(ulong writerId, CacheSettings settings, long wallClockOffset)
     {
-        (_id, _settings, _clock, _writers) = (id, settings, new CacheClock(epoch), new WriterSet(id));
-        Table = new CacheTable(settings.MaxBytes, _writers.OnDropped);
-        _log = new WriteLog(settings.LoggedWrites);
-        _lookups = new LookupSet(id, settings, _writers, _clock);
+        (_writerId, _settings, _clock, _writers) = (writerId, settings, new CacheClock(wallClockOffset), new RemoteWriterSet(writerId));
+        Table = new CacheTable(settings.MaxBytes, _writers.OnWriteDropped);
+        _log = new WriteLog(settings.MaxLoggedWrites);
+        _lookups = new LookupSet(writerId, settings, _writers, _clock);
         _acks = new AckTracker(settings, _writers);
         _refill = new Refill(settings, _writers, Table);
-        _transfers = new ChunkSender(settings, Table, _writers);
-        _refillServer = new RefillServer(settings, Table, _transfers);
+        _chunkSender = new ChunkSender(settings, Table, _writers);
+        _refillServer = new RefillServer(settings, Table, _chunkSender);
     }
 
-    public ulong Id => _id;
+    public ulong WriterId => _writerId;
 
     public CacheTable Table { get; }
 
-    /// <inheritdoc cref="ChunkSender.OldestWrite"/>
-    public long OldestTransfer => _transfers.OldestWrite;
+    /// <inheritdoc cref="ChunkSender.OldestWriteSequence"/>
+    public long OldestTransferringWrite => _chunkSender.OldestWriteSequence;
 
     /// <summary>Lookups that have a result. The driver drains this queue.</summary>
-    public Queue<Lookup> Completed => _lookups.Completed;
+    public Queue<Lookup> CompletedLookups => _lookups.CompletedLookups;
 
-    /// <inheritdoc cref="AckTracker.Delivered"/>
-    public long Delivered => _acks.Delivered;
+    /// <inheritdoc cref="AckTracker.AckedWriteCount"/>
+    public long AckedWriteCount => _acks.AckedWriteCount;
 
     /// <inheritdoc cref="LookupSet.AreKnownPeersConnected"/>
     public bool AreKnownPeersConnected => _lookups.AreKnownPeersConnected;
@@ -72,10 +72,10 @@ internal sealed partial class CacheCore
 
     /// <summary>The members that have missed a heartbeat, or that are making no progress while a local call is waiting.</summary>
     public IEnumerable<PeerId> QuietMembers => _writers.All
-        .Where(w => w.IsMember && (_tick - w.LastReceivedAt > CacheSettings.HeartbeatTicks || (IsWaiting && _tick > w.ProgressAt)))
+        .Where(w => w.IsMember && (_tick - w.LastReceivedTick > CacheSettings.HeartbeatIntervalTicks || (HasPendingCalls && _tick > w.LastProgressTick)))
         .Select(static w => w.Node.GetValueOrDefault());
 
-    private bool IsWaiting => _acks.AreAwaited || _lookups.HasPending || !_transfers.IsIdle;
+    private bool HasPendingCalls => _acks.IsAwaitingAcks || _lookups.HasPending || !_chunkSender.IsIdle;
 
     /// <summary>Resets a node's timeouts during a bulk transfer to or from that node, because the transfer delays its messages.</summary>
     public void OnTransferring(PeerId node)
@@ -83,33 +83,33 @@ internal sealed partial class CacheCore
         foreach (var writer in _writers.All)
         {
             if (writer.IsMember && writer.Node == node)
-                (writer.LastReceivedAt, writer.ProgressAt, writer.StalledFor) = (_tick, _tick, 0);
+                (writer.LastReceivedTick, writer.LastProgressTick, writer.StalledTicks) = (_tick, _tick, 0);
         }
     }
 
     /// <summary>Sets the value of a key, or removes the key if the value is null.</summary>
     /// <returns>The sequence number of the write.</returns>
     /// <remarks>
-    /// If <paramref name="isAwaited"/> is true, the caller waits until <see cref="Delivered"/> reaches the returned sequence number.
+    /// If <paramref name="isAwaited"/> is true, the caller waits until <see cref="AckedWriteCount"/> reaches the returned sequence number.
     /// </remarks>
     public long Write(byte[] key, byte[]? value, Expiry expiry, TimeSpan now, bool isAwaited = false) =>
-        Write(key, value, expiry, _clock.Next(now), now, isAwaited);
+        Write(key, value, expiry, _clock.IssueTimestamp(now), now, isAwaited);
 
     /// <summary>
     /// Removes all values whose keys match a <see cref="KeyMatch.Prefix">prefix</see>, including values that only other nodes have.
     /// </summary>
-    /// <returns>The sequence number of the write. The caller waits until <see cref="Delivered"/> reaches it.</returns>
+    /// <returns>The sequence number of the write. The caller waits until <see cref="AckedWriteCount"/> reaches it.</returns>
     public long RemoveByPrefix(byte[] prefix, TimeSpan now)
     {
-        var version = new CacheVersion(_clock.Next(now), _id, _log.Written.Number + 1);
+        var version = new CacheVersion(_clock.IssueTimestamp(now), _writerId, _log.WrittenWatermark.Sequence + 1);
         _log.Append(prefix, version, version.Timestamp, KeyMatch.Prefix, isAwaited: true);
         Invalidate([new CacheInvalidation(KeyMatch.Prefix, prefix, version)]);
         AwaitAcks();
-        return version.Number;
+        return version.Sequence;
     }
 
     /// <summary>Returns a node that has not acknowledged a completed write but may still be running, or null if there is no such node.</summary>
-    public PeerId? FindUnconfirmed(long number) => _acks.FindUnconfirmed(number)?.Node;
+    public PeerId? FindPeerWithoutAck(long sequenceNumber) => _acks.FindWriterWithoutAck(sequenceNumber)?.Node;
 
     /// <summary>Starts a lookup on the other nodes after a local miss.</summary>
     /// <param name="key">The key.</param>
@@ -122,11 +122,11 @@ internal sealed partial class CacheCore
     {
         _lookups.Remove(lookup);
         if (lookup.State == LookupState.Computing)
-            Write(lookup.Key, value, expiry, lookup.ComputingSince, now, isAwaited: false);
+            Write(lookup.Key, value, expiry, lookup.FactoryStartTimestamp, now, isAwaited: false);
     }
 
     /// <summary>Drops a lookup that has no more waiters, or whose value factory has failed.</summary>
-    public void Abandon(Lookup lookup) => _lookups.Remove(lookup);
+    public void AbandonLookup(Lookup lookup) => _lookups.Remove(lookup);
 
     /// <summary>Records that all peers discovered so far have connected, so that calls no longer wait for peers to connect.</summary>
     /// <param name="hasFoundAllMembers">True if discovery is not expected to find further peers.</param>
@@ -157,44 +157,44 @@ internal sealed partial class CacheCore
     public int OnTick(TimeSpan now)
     {
         var clock = _clock.Read(now);
-        if (++_tick == _settings.ResponseTicks || _tick == CacheSettings.DiscoveryTicks)
-            OnKnownPeersConnected(hasFoundAllMembers: _tick == CacheSettings.DiscoveryTicks, now);
+        if (++_tick == _settings.ResponseTimeoutTicks || _tick == CacheSettings.DiscoveryTimeoutTicks)
+            OnKnownPeersConnected(hasFoundAllMembers: _tick == CacheSettings.DiscoveryTimeoutTicks, now);
         foreach (var writer in _writers.All)
             CheckWriter(writer, clock);
         _writers.Prune(clock);
-        var invalidated = Table.ExpireStale(now, _settings.InvalidationSpread);
-        if (invalidated > 0)
+        var invalidatedCount = Table.ExpireStale(now, _settings.InvalidationSpread);
+        if (invalidatedCount > 0)
             _refill.Schedule();
         Table.Sweep(now, clock - TombstoneRetention);
         if (AreKnownPeersConnected)
             _acks.OnTick(_tick);
         _log.Trim();
-        _transfers.OnTick(_tick);
+        _chunkSender.OnTick(_tick);
         _lookups.OnTick(_tick, now);
         _refillServer.OnTick(_tick);
-        _requestsAcks = _acks.AreAwaited || !_transfers.IsIdle;
-        _isHeartbeatDue |= !HasFoundAllMembers || _requestsAcks || _tick - _sentAt >= CacheSettings.HeartbeatTicks;
+        _shouldRequestAcks = _acks.IsAwaitingAcks || !_chunkSender.IsIdle;
+        _isHeartbeatDue |= !HasFoundAllMembers || _shouldRequestAcks || _tick - _lastHeartbeatTick >= CacheSettings.HeartbeatIntervalTicks;
         Advance();
-        return invalidated;
+        return invalidatedCount;
     }
 
     private long Write(byte[] key, byte[]? value, Expiry expiry, long timestamp, TimeSpan now, bool isAwaited)
     {
         var current = Table.Find(key);
-        var version = new CacheVersion(timestamp, _id, _log.Written.Number + 1);
+        var version = new CacheVersion(timestamp, _writerId, _log.WrittenWatermark.Sequence + 1);
         Invariant.Holds(current is null || version.IsAfter(current.Version), "a local write has a later version than "
             + "the stored entry");
         key = current?.Key ?? key;
         _log.Append(key, version, _clock.Read(now), KeyMatch.Exact, isAwaited);
-        Put(new CacheEntry(key, version, value) { ExpiresAt = now + expiry.Lifetime, Sliding = expiry.Sliding, UsedAt = now, AnnouncedUsedAt = now }, current, now);
+        Put(new CacheEntry(key, version, value) { ExpiresAt = now + expiry.Lifetime, SlidingExpiration = expiry.SlidingExpiration, UsedAt = now, AnnouncedUsedAt = now }, current, now);
         if (isAwaited)
             AwaitAcks();
-        return version.Number;
+        return version.Sequence;
     }
 
     private void AwaitAcks()
     {
-        _acks.Await(_log.Written.Number);
+        _acks.TrackWrite(_log.WrittenWatermark.Sequence);
         AdvanceAcks();
     }
 
@@ -202,8 +202,8 @@ internal sealed partial class CacheCore
     {
         if (!AreKnownPeersConnected)
             return;
-        _acks.Advance();
-        _log.Release(_acks.Delivered);
+        _acks.UpdateAckedWriteCount();
+        _log.Release(_acks.AckedWriteCount);
     }
 
     /// <summary>
@@ -212,78 +212,78 @@ internal sealed partial class CacheCore
     /// </summary>
     private void Invalidate(List<CacheInvalidation> invalidations)
     {
-        Table.DropAll(CacheInvalidation.MatcherOf(invalidations));
+        Table.DropWithoutTombstones(CacheInvalidation.CreateMatcher(invalidations));
         foreach (var invalidation in invalidations)
-            _writers.OnDropped(invalidation.Version);
-        _lookups.OnMissed(invalidations.Max(static i => i.Version.Timestamp));
+            _writers.OnWriteDropped(invalidation.Version);
+        _lookups.OnMissedWrites(invalidations.Max(static i => i.Version.Timestamp));
     }
 
-    private void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
+    private void Put(CacheEntry entry, CacheEntry? replacedEntry, TimeSpan now)
     {
-        Table.Put(entry, replaced, now);
+        Table.Put(entry, replacedEntry, now);
         _lookups.OnEntry(entry, now);
     }
 
     /// <summary>Times out a silent writer and requests its missing writes. Skips the missing writes if they do not arrive in time.</summary>
-    private void CheckWriter(Writer writer, long clock)
+    private void CheckWriter(RemoteWriter writer, long clock)
     {
-        if (_tick - writer.LastReceivedAt > _settings.SilenceTicks)
-            writer.LastReceivedAt = null;
-        _isHeartbeatDue |= writer is { LastReceivedAt: not null, ReceivesFromUs: false };
-        writer.WasResendRequested = false;
+        if (_tick - writer.LastReceivedTick > _settings.SilenceTimeoutTicks)
+            writer.LastReceivedTick = null;
+        _isHeartbeatDue |= writer is { LastReceivedTick: not null, IsReceivingOurMessages: false };
+        writer.WasResendRequestedThisTick = false;
 
         // Acknowledge the writes received so far. Otherwise, the writer could time out this node while it waits for the acknowledgement of
         // a later write that is still queued.
-        if (writer.HasUnacknowledged)
+        if (writer.NeedsAck)
             ScheduleReply(writer);
-        if (writer.Announced.Number <= writer.Known.Number)
+        if (writer.AnnouncedWatermark.Sequence <= writer.KnownWatermark.Sequence)
             return;
 
         // After a long partition, the two directions of a connection can recover at different times, and the writer cannot resend until
         // this node's requests reach it. Allow extra time, because skipping the writes would make both sides invalidate all their older
         // entries.
-        var isReconnecting = writer is { LastReceivedAt: not null, ReceivesFromUs: false } || (writer.Node is not null && clock - writer.Clock > TombstoneRetention);
-        if (isReconnecting && writer.ReconnectingFor < CacheSettings.ReconnectTicks)
-            writer.ReconnectingFor++;
+        var isReconnecting = writer is { LastReceivedTick: not null, IsReceivingOurMessages: false } || (writer.Node is not null && clock - writer.LastMessageTimestamp > TombstoneRetention);
+        if (isReconnecting && writer.ReconnectingTicks < CacheSettings.ReconnectTimeoutTicks)
+            writer.ReconnectingTicks++;
         else
-            writer.StalledFor++;
-        if (writer.StalledFor > _settings.SilenceTicks)
-            SkipWrites(writer, writer.Announced);
-        else if ((writer.StalledFor + writer.ReconnectingFor) % 2 == 0)
+            writer.StalledTicks++;
+        if (writer.StalledTicks > _settings.SilenceTimeoutTicks)
+            SkipWrites(writer, writer.AnnouncedWatermark);
+        else if ((writer.StalledTicks + writer.ReconnectingTicks) % 2 == 0)
             RequestResend(writer);
     }
 
     /// <summary>
     /// Stops waiting for missing writes. Their keys are unknown, so all values up to their latest timestamp are marked as possibly stale.
     /// </summary>
-    private void SkipWrites(Writer writer, WriteWatermark writes)
+    private void SkipWrites(RemoteWriter writer, WriteWatermark watermark)
     {
-        MarkKnown(writer, writes);
-        _writers.OnDropped(new CacheVersion(writes.Timestamp, writer.Id, writes.Number));
-        Table.MarkStaleUpTo(writes.Timestamp);
-        _lookups.OnMissed(writes.Timestamp);
+        MarkKnown(writer, watermark);
+        _writers.OnWriteDropped(new CacheVersion(watermark.Timestamp, writer.Id, watermark.Sequence));
+        Table.MarkStaleUpTo(watermark.Timestamp);
+        _lookups.OnMissedWrites(watermark.Timestamp);
     }
 
-    private static void MarkKnown(Writer writer, WriteWatermark writes)
+    private static void MarkKnown(RemoteWriter writer, WriteWatermark watermark)
     {
-        writer.Known = writes;
-        writer.StalledFor = writer.ReconnectingFor = 0;
+        writer.KnownWatermark = watermark;
+        writer.StalledTicks = writer.ReconnectingTicks = 0;
         writer.NeedsResendRequest = false;
     }
 
-    private void RequestResend(Writer writer)
+    private void RequestResend(RemoteWriter writer)
     {
-        if (!writer.WasResendRequested)
-            writer.WasResendRequested = writer.NeedsResendRequest = _isHeartbeatDue = true;
+        if (!writer.WasResendRequestedThisTick)
+            writer.WasResendRequestedThisTick = writer.NeedsResendRequest = _isHeartbeatDue = true;
     }
 
     private void Advance()
     {
-        _transfers.Advance();
+        _chunkSender.AdvanceWindow();
         if (!AreKnownPeersConnected)
             return;
         AdvanceAcks();
-        _refill.Advance(_tick);
-        IsWarm |= (HasFoundAllMembers && _refill.IsIdle) || _tick >= CacheSettings.WarmupTicks;
+        _refill.StartIfNeeded(_tick);
+        IsWarm |= (HasFoundAllMembers && _refill.IsIdle) || _tick >= CacheSettings.WarmupTimeoutTicks;
     }
 }

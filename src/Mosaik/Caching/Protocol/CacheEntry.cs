@@ -10,9 +10,9 @@ namespace Mosaik.Caching.Protocol;
 internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : IIntrusiveNode<CacheEntry>
 {
     /// <summary>The bytes used by the entry object, its array headers and its dictionary node.</summary>
-    public const int Overhead = 224;
+    public const int OverheadBytes = 224;
 
-    private const int MaxUses = 3;
+    private const int MaxUseCount = 3;
 
     public byte[] Key => key;
 
@@ -23,7 +23,7 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
     public TimeSpan ExpiresAt { get; set; }
 
     /// <summary>The sliding expiration, or zero for none.</summary>
-    public TimeSpan Sliding { get; init; }
+    public TimeSpan SlidingExpiration { get; init; }
 
     /// <summary>The time of the last write or read on any node. Maintained only with a sliding expiration.</summary>
     public TimeSpan UsedAt { get; set; }
@@ -35,18 +35,18 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
     public bool MayBeStale { get; set; }
 
     /// <summary>The CLOCK counter: how many more eviction passes the entry survives.</summary>
-    public byte Uses { get; set; }
+    public byte UseCount { get; set; }
 
     /// <summary>The number of the last outgoing message that included this entry. It prevents duplicates within one message.</summary>
-    public int SentIn { get; set; }
+    public int LastSentMessageNumber { get; set; }
 
     public CacheEntry? Previous { get; set; }
 
     public CacheEntry? Next { get; set; }
 
-    public int Bytes => Overhead + key.Length + (value?.Length ?? 0);
+    public int Bytes => OverheadBytes + key.Length + (value?.Length ?? 0);
 
-    public bool IsLiveAt(TimeSpan now) => value is not null && now < ExpiresAt && (Sliding == TimeSpan.Zero || now - UsedAt < Sliding);
+    public bool IsLiveAt(TimeSpan now) => value is not null && now < ExpiresAt && (SlidingExpiration == TimeSpan.Zero || now - UsedAt < SlidingExpiration);
 
     /// <summary>Counts a read.</summary>
     /// <returns>
@@ -55,11 +55,11 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
     /// </returns>
     public bool RecordRead(TimeSpan now)
     {
-        if (Uses < MaxUses)
-            Uses++;
-        if (Sliding == TimeSpan.Zero)
+        if (UseCount < MaxUseCount)
+            UseCount++;
+        if (SlidingExpiration == TimeSpan.Zero)
             return false;
         UsedAt = now;
-        return (now - AnnouncedUsedAt).Ticks >= Sliding.Ticks / 4;
+        return (now - AnnouncedUsedAt).Ticks >= SlidingExpiration.Ticks / 4;
     }
 }

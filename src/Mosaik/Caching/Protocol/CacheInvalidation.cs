@@ -31,13 +31,13 @@ internal readonly record struct CacheInvalidation(KeyMatch Match, byte[] Pattern
 
     private const int DigestBytes = 16;
 
-    public static byte[] DigestOf(ReadOnlySpan<byte> key) => SHA256.HashData(key)[..DigestBytes];
+    public static byte[] ComputeDigest(ReadOnlySpan<byte> key) => SHA256.HashData(key)[..DigestBytes];
 
     /// <summary>Returns a predicate that tests whether an entry is removed by at least one of the invalidations.</summary>
-    public static Predicate<CacheEntry> MatcherOf(List<CacheInvalidation> invalidations)
+    public static Predicate<CacheEntry> CreateMatcher(List<CacheInvalidation> invalidations)
     {
         var prefixes = invalidations.FindAll(static i => i.Match == KeyMatch.Prefix);
-        var digests = new Dictionary<byte[], CacheVersion>(KeyBytes.Comparer);
+        var digests = new Dictionary<byte[], CacheVersion>(EncodedKeyComparer.Instance);
         foreach (var (match, pattern, version) in invalidations)
         {
             if (match == KeyMatch.Digest && version.IsAfter(digests.GetValueOrDefault(pattern)))
@@ -48,15 +48,15 @@ internal readonly record struct CacheInvalidation(KeyMatch Match, byte[] Pattern
         {
             foreach (var prefix in prefixes)
             {
-                if (prefix.Version.IsAfter(entry.Version) && TextOf(entry.Key).StartsWith(prefix.Pattern))
+                if (prefix.Version.IsAfter(entry.Version) && StripLengthPrefix(entry.Key).StartsWith(prefix.Pattern))
                     return true;
             }
 
             return digests.Count > 0 && entry.Key.Length > MaxShortKeyBytes
-                && digests.TryGetValue(DigestOf(entry.Key), out var version) && version.IsAfter(entry.Version);
+                && digests.TryGetValue(ComputeDigest(entry.Key), out var version) && version.IsAfter(entry.Version);
         };
     }
 
     /// <summary>Returns the UTF-8 bytes of an encoded string, without its varint length prefix.</summary>
-    private static ReadOnlySpan<byte> TextOf(ReadOnlySpan<byte> key) => key[(key.IndexOfAnyInRange((byte)0, (byte)0x7F) + 1)..];
+    private static ReadOnlySpan<byte> StripLengthPrefix(ReadOnlySpan<byte> key) => key[(key.IndexOfAnyInRange((byte)0, (byte)0x7F) + 1)..];
 }

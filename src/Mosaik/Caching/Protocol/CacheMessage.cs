@@ -10,26 +10,26 @@ namespace Mosaik.Caching.Protocol;
 /// </summary>
 internal sealed class CacheMessage
 {
-    public ulong From { get; init; }
+    public ulong SenderId { get; init; }
 
     /// <summary>
     /// The send time on the sender's <see cref="CacheClock"/>. All other timestamps in the message are at or before this time.
     /// </summary>
-    public long Clock { get; init; }
+    public long Timestamp { get; init; }
 
     /// <summary>The number of valid values that the sender has.</summary>
     public int ValueCount { get; init; }
 
-    public bool WantsAck { get; set; }
+    public bool IsAckRequested { get; set; }
 
     /// <summary>The watermark up to which the sender has discarded its writes and can no longer resend them.</summary>
-    public WriteWatermark Lost { get; set; }
+    public WriteWatermark DiscardedWatermark { get; set; }
 
-    public WriteWatermark Before { get; set; }
+    public WriteWatermark WatermarkBeforeWrites { get; set; }
 
-    public WriteWatermark After { get; set; }
+    public WriteWatermark WatermarkAfterWrites { get; set; }
 
-    public List<WriterStatus> Writers { get; } = [];
+    public List<WriterStatus> WriterStatuses { get; } = [];
 
     /// <summary>The sender's current entries for the keys that were written.</summary>
     public List<CacheRecord> Writes { get; } = [];
@@ -46,19 +46,19 @@ internal sealed class CacheMessage
     public CachePage? Page { get; set; }
 
     /// <summary>Whether the sender supports the properties below. Early Mosaik releases do not.</summary>
-    public bool IsExtended { get; set; }
+    public bool SupportsExtensions { get; set; }
 
     /// <summary>The recipient's writer id, or 0 for a broadcast.</summary>
-    public ulong To { get; set; }
+    public ulong RecipientId { get; set; }
 
     /// <summary>The recipient's peer id. It is used for routing and is not serialized.</summary>
-    public PeerId? Recipient { get; set; }
+    public PeerId? RecipientPeer { get; set; }
 
     /// <summary>The send time of the latest message that the sender has received from the recipient. It acknowledges that message.</summary>
-    public long Echo { get; set; }
+    public long AckedTimestamp { get; set; }
 
     /// <summary>
-    /// Whether <see cref="Writers"/> omits all writers except the recipient, which keeps the message size independent of the number of
+    /// Whether <see cref="WriterStatuses"/> omits all writers except the recipient, which keeps the message size independent of the number of
     /// nodes.
     /// </summary>
     public bool OmitsWatermarks { get; set; }
@@ -75,16 +75,16 @@ internal sealed class CacheMessage
     /// The reassembled and validated record, if <see cref="Chunk"/> was the last chunk of its value. The receiver sets this property; it is
     /// not serialized.
     /// </summary>
-    public CacheRecord? Assembled { get; set; }
+    public CacheRecord? AssembledRecord { get; set; }
 
     /// <summary>Whether the message carries data, as opposed to only a heartbeat or an acknowledgement.</summary>
-    public bool HasData => After != Before || Chunk is not null || Page is not null || LookupResponses.Count > 0;
+    public bool HasData => WatermarkAfterWrites != WatermarkBeforeWrites || Chunk is not null || Page is not null || LookupResponses.Count > 0;
 
-    public WriterStatus StatusOf(ulong writer)
+    public WriterStatus GetStatusOrDefault(ulong writerId)
     {
-        foreach (var status in Writers)
+        foreach (var status in WriterStatuses)
         {
-            if (status.Id == writer)
+            if (status.Id == writerId)
                 return status;
         }
 
@@ -97,34 +97,34 @@ internal sealed class CacheMessage
 /// receiving messages from that writer.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct WriterStatus(ulong Id, WriteWatermark Known, bool IsReceiving);
+internal readonly record struct WriterStatus(ulong Id, WriteWatermark KnownWatermark, bool IsReceiving);
 
 /// <summary>A cache entry in a message. Its durations are relative to the message's send time.</summary>
 /// <param name="Key">The key.</param>
 /// <param name="Version">The version of the latest write to the key.</param>
 /// <param name="Value">The value, or null if it was removed or is not included.</param>
 /// <param name="Lifetime">The remaining time to live.</param>
-/// <param name="Sliding">The sliding expiration, or zero for none.</param>
-/// <param name="Idle">The time since the last read, if the expiration is sliding.</param>
+/// <param name="SlidingExpiration">The sliding expiration, or zero for none.</param>
+/// <param name="IdleTime">The time since the last read, if the expiration is sliding.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheRecord(
-    byte[] Key, CacheVersion Version, byte[]? Value = null, TimeSpan Lifetime = default, TimeSpan Sliding = default, TimeSpan Idle = default)
+    byte[] Key, CacheVersion Version, byte[]? Value = null, TimeSpan Lifetime = default, TimeSpan SlidingExpiration = default, TimeSpan IdleTime = default)
 {
     /// <summary>The approximate encoded size without the key and the value.</summary>
-    public const int Overhead = 32;
+    public const int OverheadBytes = 32;
 
-    public int Bytes => Overhead + Key.Length + (Value?.Length ?? 0);
+    public int Bytes => OverheadBytes + Key.Length + (Value?.Length ?? 0);
 
-    public static CacheRecord Of(CacheEntry entry, TimeSpan now)
+    public static CacheRecord FromEntry(CacheEntry entry, TimeSpan now)
     {
         // A reader on another thread may have set UsedAt to a later time than now.
-        var idle = entry.Sliding == TimeSpan.Zero ? 0 : Math.Max(0, (now - entry.UsedAt).Ticks);
-        return new CacheRecord(entry.Key, entry.Version, entry.Value, entry.ExpiresAt - now, entry.Sliding, TimeSpan.FromTicks(idle));
+        var idleTicks = entry.SlidingExpiration == TimeSpan.Zero ? 0 : Math.Max(0, (now - entry.UsedAt).Ticks);
+        return new CacheRecord(entry.Key, entry.Version, entry.Value, entry.ExpiresAt - now, entry.SlidingExpiration, TimeSpan.FromTicks(idleTicks));
     }
 }
 
 /// <summary>One chunk of a large value. <paramref name="Record"/> holds the bytes from <paramref name="Offset"/>.</summary>
-internal sealed record CacheChunk(CacheRecord Record, int Offset, int Length);
+internal sealed record CacheChunk(CacheRecord Record, int Offset, int TotalLength);
 
 /// <summary>Extends the sliding expiration of an entry. It is not a write, so it cannot restore a removed entry.</summary>
 [StructLayout(LayoutKind.Auto)]
@@ -141,14 +141,14 @@ internal readonly record struct LookupRequest(long Id, byte[] Key, long ClaimTim
 /// computing the value, or has priority to compute it.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct LookupResponse(ulong To, long Id, bool IsBusy, CacheRecord? Record);
+internal readonly record struct LookupResponse(ulong RecipientId, long Id, bool IsBusy, CacheRecord? Record);
 
 /// <summary>
 /// A request to one writer. If <c>IsForPage</c> is true, it requests page <c>Number</c> of a <see cref="Refill"/>. Otherwise, it requests a
 /// resend of the writes after sequence number <c>Number</c>.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct CacheRequest(ulong To, bool IsForPage, long Number);
+internal readonly record struct CacheRequest(ulong RecipientId, bool IsForPage, long Number);
 
 /// <summary>One page of the sender's values for a <see cref="Refill"/>. Page 0 starts a new copy.</summary>
-internal sealed record CachePage(ulong To, long Number, bool IsLast, List<CacheRecord> Records);
+internal sealed record CachePage(ulong RecipientId, long Number, bool IsLast, List<CacheRecord> Records);

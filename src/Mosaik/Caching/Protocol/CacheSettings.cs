@@ -12,46 +12,46 @@ internal sealed record CacheSettings
     public const int MaxValueBytes = 16 * 1024 * 1024;
 
     /// <summary>Limits pending lookups, queued lookup responses and queued expiration renewals, each separately.</summary>
-    public const int MaxPending = 65_536;
+    public const int MaxPendingCount = 65_536;
 
-    public const int HeartbeatTicks = 4;
+    public const int HeartbeatIntervalTicks = 4;
 
     /// <summary>How long a new node looks for members before it assumes that it has found them all.</summary>
-    public const int DiscoveryTicks = 20;
+    public const int DiscoveryTimeoutTicks = 20;
 
     /// <summary>
     /// The additional time that a node waits for missed writes after a network partition. It is long enough for one connection attempt to
     /// time out.
     /// </summary>
-    public const int ReconnectTicks = 48;
+    public const int ReconnectTimeoutTicks = 48;
 
     /// <summary>The time after which a new node is considered warm, even if it has not finished copying the other nodes' entries.</summary>
-    public const int WarmupTicks = 240;
+    public const int WarmupTimeoutTicks = 240;
 
     public static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(250);
 
-    public static readonly TimeSpan Forever = TimeSpan.FromDays(36_500);
+    public static readonly TimeSpan InfiniteLifetime = TimeSpan.FromDays(36_500);
 
     public required long MaxBytes { get; init; }
 
-    public required int ResponseTicks { get; init; }
+    public required int ResponseTimeoutTicks { get; init; }
 
     /// <summary>How long to wait for a value factory on another node.</summary>
-    public required int FactoryTicks { get; init; }
+    public required int FactoryTimeoutTicks { get; init; }
 
     /// <summary>The period over which possibly stale entries expire after missed writes.</summary>
     public required TimeSpan InvalidationSpread { get; init; }
 
     /// <summary>The number of local writes that are kept for resending.</summary>
-    public int LoggedWrites { get; init; } = 65_536;
+    public int MaxLoggedWrites { get; init; } = 65_536;
 
     /// <summary>The target size of a message. The last entry that is added may take the message over this size.</summary>
-    public int MessageBytes { get; init; } = 32 * 1024;
+    public int TargetMessageBytes { get; init; } = 32 * 1024;
 
     public int ChunkBytes { get; init; } = 64 * 1024;
 
     /// <summary>How long to wait for a silent node or for missing writes.</summary>
-    public int SilenceTicks => ResponseTicks + (2 * HeartbeatTicks);
+    public int SilenceTimeoutTicks => ResponseTimeoutTicks + (2 * HeartbeatIntervalTicks);
 
     /// <summary>The maximum combined size of an entry's key and value.</summary>
     public int MaxEntryBytes => (int)Math.Min(MaxValueBytes, MaxBytes / 4);

@@ -9,25 +9,25 @@ namespace Mosaik.Caching.Protocol;
 /// use count is zero. Otherwise, the count is decremented and the entry moves to the back. A read only increments the count, so it does not
 /// modify the queue. Tombstones have a separate queue, and are evicted before values once they exceed a small share of the limit.
 /// </summary>
-/// <remarks><see cref="Find"/> and <see cref="Entries"/> are thread-safe. Calls to other methods must be serialized.</remarks>
+/// <remarks><see cref="Find"/> and <see cref="GetEntries"/> are thread-safe. Calls to other methods must be serialized.</remarks>
 internal sealed class CacheTable
 {
-    private const int TicksPerSweep = 40, MinSweptPerTick = 1024, TombstoneShare = 64;
+    private const int TicksPerSweep = 40, MinSweptPerTick = 1024, TombstoneShareDivisor = 64;
 
-    private readonly ConcurrentDictionary<byte[], CacheEntry> _entries = new(concurrencyLevel: 1, capacity: 31, KeyBytes.Comparer);
-    private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
+    private readonly ConcurrentDictionary<byte[], CacheEntry> _entries = new(concurrencyLevel: 1, capacity: 31, EncodedKeyComparer.Instance);
+    private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _spanLookup;
     private readonly long _maxBytes;
     private readonly Action<CacheVersion> _onDropped;
     private IntrusiveList<CacheEntry> _values, _tombstones;
-    private CacheEntry? _nextSwept;
-    private long _tombstoneBytes, _limit;
-    private long _staleUpTo = -1;
+    private CacheEntry? _sweepCursor;
+    private long _tombstoneBytes, _currentMaxBytes;
+    private long _staleUpToTimestamp = -1;
 
     /// <summary>Creates an empty table.</summary>
     /// <param name="maxBytes">The memory limit.</param>
     /// <param name="onDropped">Called for each entry that is removed without a tombstone.</param>
     public CacheTable(long maxBytes, Action<CacheVersion> onDropped) =>
-        (_bySpan, _maxBytes, _limit, _onDropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, maxBytes, onDropped);
+        (_spanLookup, _maxBytes, _currentMaxBytes, _onDropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, maxBytes, onDropped);
 
     public long Bytes { get; private set; }
 
@@ -35,33 +35,33 @@ internal sealed class CacheTable
     public int ValueCount { get; private set; }
 
     /// <summary>The number of values that are not marked as possibly stale. Other nodes can copy only these values.</summary>
-    public int ValidValues { get; private set; }
+    public int ValidValueCount { get; private set; }
 
     /// <summary>The total number of live values evicted.</summary>
-    public long Evictions { get; private set; }
+    public long EvictionCount { get; private set; }
 
     /// <summary>A lower bound on the timestamps of the values that are not marked as possibly stale.</summary>
     public long EarliestTimestamp { get; private set; } = long.MaxValue;
 
-    public CacheEntry? Find(ReadOnlySpan<byte> key) => _bySpan.TryGetValue(key, out var entry) ? entry : null;
+    public CacheEntry? Find(ReadOnlySpan<byte> key) => _spanLookup.TryGetValue(key, out var entry) ? entry : null;
 
     /// <summary>Whether an entry may be sent to other nodes: it has an unexpired value that no missed write can have changed.</summary>
-    public bool CanServe(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.MayBeStale && entry.Version.Timestamp > _staleUpTo;
+    public bool CanServe(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.MayBeStale && entry.Version.Timestamp > _staleUpToTimestamp;
 
     /// <summary>Sets how much memory the node can spare for this cache, and evicts entries until the table fits.</summary>
-    public void Limit(long bytes, TimeSpan now)
+    public void SetMemoryLimit(long bytes, TimeSpan now)
     {
-        _limit = Math.Min(bytes, _maxBytes);
+        _currentMaxBytes = Math.Min(bytes, _maxBytes);
         EvictToFit(0, isTombstone: false, now);
     }
 
     /// <summary>Adds or replaces the entry of a key, and evicts other entries as needed.</summary>
-    public void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
+    public void Put(CacheEntry entry, CacheEntry? replacedEntry, TimeSpan now)
     {
-        if (replaced is not null)
+        if (replacedEntry is not null)
         {
-            Unlink(replaced);
-            entry.Uses = entry.Value is null ? default : replaced.Uses;
+            Unlink(replacedEntry);
+            entry.UseCount = entry.Value is null ? default : replacedEntry.UseCount;
         }
 
         EvictToFit(entry.Bytes, entry.Value is null, now);
@@ -78,30 +78,30 @@ internal sealed class CacheTable
     public void MarkStaleUpTo(long timestamp)
     {
         if (timestamp >= EarliestTimestamp)
-            _staleUpTo = Math.Max(_staleUpTo, timestamp);
+            _staleUpToTimestamp = Math.Max(_staleUpToTimestamp, timestamp);
     }
 
     /// <summary>
     /// Marks values as possibly stale if a missed write may have changed them, and spreads their expiration times evenly over the period
-    /// <paramref name="within"/>.
+    /// <paramref name="spread"/>.
     /// </summary>
     /// <returns>The number of values marked.</returns>
-    public int ExpireStale(TimeSpan now, TimeSpan within)
+    public int ExpireStale(TimeSpan now, TimeSpan spread)
     {
         const double GoldenRatio = 0.6180339887498949;
-        if (_staleUpTo < 0)
+        if (_staleUpToTimestamp < 0)
             return 0;
         var count = 0;
         for (var entry = _values.First; entry is not null; entry = entry.Next)
         {
-            if (entry.MayBeStale || entry.Version.Timestamp > _staleUpTo)
+            if (entry.MayBeStale || entry.Version.Timestamp > _staleUpToTimestamp)
                 continue;
-            var end = now + (within * (++count * GoldenRatio % 1));
-            (entry.MayBeStale, entry.ExpiresAt) = (true, end < entry.ExpiresAt ? end : entry.ExpiresAt);
+            var expiresAt = now + (spread * (++count * GoldenRatio % 1));
+            (entry.MayBeStale, entry.ExpiresAt) = (true, expiresAt < entry.ExpiresAt ? expiresAt : entry.ExpiresAt);
         }
 
-        ValidValues -= count;
-        (EarliestTimestamp, _staleUpTo) = (_staleUpTo + 1, -1);
+        ValidValueCount -= count;
+        (EarliestTimestamp, _staleUpToTimestamp) = (_staleUpToTimestamp + 1, -1);
         return count;
     }
 
@@ -112,10 +112,10 @@ internal sealed class CacheTable
     {
         while (_tombstones.First is { } tombstone && tombstone.Version.Timestamp < tombstoneCutoff)
             Drop(tombstone);
-        _nextSwept ??= _values.First;
-        for (var left = Math.Max(MinSweptPerTick, ValueCount / TicksPerSweep); left > 0 && _nextSwept is { } entry; left--)
+        _sweepCursor ??= _values.First;
+        for (var remainingCount = Math.Max(MinSweptPerTick, ValueCount / TicksPerSweep); remainingCount > 0 && _sweepCursor is { } entry; remainingCount--)
         {
-            _nextSwept = entry.Next;
+            _sweepCursor = entry.Next;
             if (entry.IsLiveAt(now))
                 continue;
             if (entry.Version.Timestamp < tombstoneCutoff)
@@ -126,7 +126,7 @@ internal sealed class CacheTable
     }
 
     /// <summary>Returns the keys that have a value, in eviction order.</summary>
-    public Queue<byte[]> Keys()
+    public Queue<byte[]> GetKeys()
     {
         var keys = new Queue<byte[]>(ValueCount);
         for (var entry = _values.First; entry is not null; entry = entry.Next)
@@ -135,34 +135,34 @@ internal sealed class CacheTable
     }
 
     /// <summary>All entries, including tombstones. Any thread may enumerate them while the table changes.</summary>
-    public IEnumerable<CacheEntry> Entries() => _entries.Select(static pair => pair.Value);
+    public IEnumerable<CacheEntry> GetEntries() => _entries.Select(static pair => pair.Value);
 
-    public void DropAll(Predicate<CacheEntry> matches)
+    public void DropWithoutTombstones(Predicate<CacheEntry> predicate)
     {
         for (CacheEntry? entry = _values.First, next; entry is not null; entry = next)
         {
             next = entry.Next;
-            if (matches(entry))
+            if (predicate(entry))
                 Drop(entry);
         }
     }
 
     private void EvictToFit(int bytes, bool isTombstone, TimeSpan now)
     {
-        while (Bytes + bytes > _limit)
+        while (Bytes + bytes > _currentMaxBytes)
         {
-            var hasTooManyTombstones = _tombstoneBytes + (isTombstone ? bytes : 0) > _limit / TombstoneShare;
+            var hasTooManyTombstones = _tombstoneBytes + (isTombstone ? bytes : 0) > _currentMaxBytes / TombstoneShareDivisor;
             if ((hasTooManyTombstones ? _tombstones.First ?? _values.First : _values.First ?? _tombstones.First) is not { } oldest)
                 break;
-            if (oldest.Uses > 0 && oldest.IsLiveAt(now))
+            if (oldest.UseCount > 0 && oldest.IsLiveAt(now))
             {
-                oldest.Uses--;
+                oldest.UseCount--;
                 Unlink(oldest);
                 Link(oldest);
                 continue;
             }
 
-            Evictions += oldest.IsLiveAt(now) ? 1 : 0;
+            EvictionCount += oldest.IsLiveAt(now) ? 1 : 0;
             Drop(oldest);
         }
     }
@@ -176,25 +176,25 @@ internal sealed class CacheTable
 
     private void Link(CacheEntry entry)
     {
-        QueueOf(entry).Add(entry);
+        GetQueue(entry).Add(entry);
         UpdateTotals(entry, 1);
     }
 
     private void Unlink(CacheEntry entry)
     {
-        if (_nextSwept == entry)
-            _nextSwept = entry.Next;
-        QueueOf(entry).Remove(entry);
+        if (_sweepCursor == entry)
+            _sweepCursor = entry.Next;
+        GetQueue(entry).Remove(entry);
         UpdateTotals(entry, -1);
     }
 
-    private ref IntrusiveList<CacheEntry> QueueOf(CacheEntry entry) => ref entry.Value is null ? ref _tombstones : ref _values;
+    private ref IntrusiveList<CacheEntry> GetQueue(CacheEntry entry) => ref entry.Value is null ? ref _tombstones : ref _values;
 
     private void UpdateTotals(CacheEntry entry, int sign)
     {
         _tombstoneBytes += entry.Value is null ? sign * entry.Bytes : 0;
         Bytes += sign * entry.Bytes;
         ValueCount += entry.Value is null ? 0 : sign;
-        ValidValues += entry.Value is null || entry.MayBeStale ? 0 : sign;
+        ValidValueCount += entry.Value is null || entry.MayBeStale ? 0 : sign;
     }
 }

@@ -12,48 +12,48 @@ internal static class CacheWire
     /// <summary>The limit on the length of one list in a message. Senders stay far below it.</summary>
     private const int MaxItems = 65_536;
 
-    private delegate void ItemWriter<T>(ref Output output, T item);
+    private delegate void ItemWriter<T>(ref CacheFieldWriter output, T item);
 
-    private delegate T ItemReader<T>(ref Input input);
+    private delegate T ItemReader<T>(ref CacheFieldReader input);
 
     public static void Encode(CacheMessage message, IBufferWriter<byte> writer)
     {
-        var output = new Output(message.Clock);
+        var output = new CacheFieldWriter(message.Timestamp);
         try
         {
             output.Reserve(message.Writes.Sum(static record => record.Bytes));
-            output.WriteId(message.From);
-            output.WriteNumber(message.Clock);
+            output.WriteId(message.SenderId);
+            output.WriteNumber(message.Timestamp);
             output.WriteNumber(message.ValueCount);
-            output.WriteFlag(message.WantsAck);
+            output.WriteFlag(message.IsAckRequested);
 
             // Older nodes cannot read invalidations, so the base fields report these writes as lost. An older node then treats all entries
             // that the writes may have changed as stale. The actual watermarks are sent in the extension fields.
             var hasInvalidations = message.Invalidations.Count > 0;
-            output.WriteWatermark(hasInvalidations ? message.After : message.Lost);
-            output.WriteWatermark(hasInvalidations ? message.After : message.Before);
-            output.WriteWatermark(message.After);
-            output.WriteList(message.Writers, static (ref o, status) =>
+            output.WriteWatermark(hasInvalidations ? message.WatermarkAfterWrites : message.DiscardedWatermark);
+            output.WriteWatermark(hasInvalidations ? message.WatermarkAfterWrites : message.WatermarkBeforeWrites);
+            output.WriteWatermark(message.WatermarkAfterWrites);
+            output.WriteList(message.WriterStatuses, static (ref o, status) =>
             {
                 o.WriteId(status.Id);
-                o.WriteWatermark(status.Known);
+                o.WriteWatermark(status.KnownWatermark);
                 o.WriteFlag(status.IsReceiving);
             });
             output.WriteList(message.Writes, static (ref o, record) => o.WriteRecord(record));
             output.WriteList(message.Renewals, static (ref o, renewal) =>
             {
-                o.Bytes(renewal.Key);
+                o.WriteBytes(renewal.Key);
                 o.WriteVersion(renewal.Version);
             });
             output.WriteList(message.LookupRequests, static (ref o, lookup) =>
             {
                 o.WriteNumber(lookup.Id);
-                o.Bytes(lookup.Key);
+                o.WriteBytes(lookup.Key);
                 o.WriteTimestamp(lookup.ClaimTimestamp);
             });
             output.WriteList(message.LookupResponses, static (ref o, response) =>
             {
-                o.WriteId(response.To);
+                o.WriteId(response.RecipientId);
                 o.WriteNumber(response.Id);
                 o.WriteFlag(response.IsBusy);
                 o.WriteFlag(response.Record is not null);
@@ -62,22 +62,22 @@ internal static class CacheWire
             });
             output.WriteList(message.Requests, static (ref o, request) =>
             {
-                o.WriteId(request.To);
+                o.WriteId(request.RecipientId);
                 o.WriteFlag(request.IsForPage);
                 o.WriteNumber(request.Number);
             });
             output.WriteFlag(message.Page is not null);
             if (message.Page is { } page)
             {
-                output.WriteId(page.To);
+                output.WriteId(page.RecipientId);
                 output.WriteNumber(page.Number);
                 output.WriteFlag(page.IsLast);
                 output.WriteList(page.Records, static (ref o, record) => o.WriteRecord(record));
             }
 
-            if (message.IsExtended)
+            if (message.SupportsExtensions)
                 WriteExtension(ref output, message);
-            writer.Write(output.Written);
+            writer.Write(output.WrittenSpan);
         }
         finally
         {
@@ -87,31 +87,31 @@ internal static class CacheWire
 
     /// <summary>Decodes a message. Trailing bytes are ignored, for forward compatibility.</summary>
     /// <param name="bytes">The received bytes.</param>
-    /// <param name="values">
+    /// <param name="valueCodec">
     /// The codec that validates values. A value that fails validation is omitted from its record. If the codec is null, all values are
     /// omitted.
     /// </param>
     /// <param name="message">The message.</param>
-    /// <param name="rejectedValues">The number of values that were omitted.</param>
-    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec? values, [NotNullWhen(true)] out CacheMessage? message, out int rejectedValues)
+    /// <param name="rejectedValueCount">The number of values that were omitted.</param>
+    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec? valueCodec, [NotNullWhen(true)] out CacheMessage? message, out int rejectedValueCount)
     {
-        var input = new Input(bytes, values);
+        var input = new CacheFieldReader(bytes, valueCodec);
         message = new CacheMessage
         {
-            From = input.ReadId(),
-            Clock = input.Clock(),
+            SenderId = input.ReadId(),
+            Timestamp = input.ReadSendTime(),
             ValueCount = (int)input.ReadNumber(int.MaxValue),
-            WantsAck = input.ReadFlag(),
-            Lost = input.ReadWatermark(),
-            Before = input.ReadWatermark(),
-            After = input.ReadWatermark(),
+            IsAckRequested = input.ReadFlag(),
+            DiscardedWatermark = input.ReadWatermark(),
+            WatermarkBeforeWrites = input.ReadWatermark(),
+            WatermarkAfterWrites = input.ReadWatermark(),
         };
-        input.ReadList(message.Writers, static (ref i) => new WriterStatus(i.ReadId(), i.ReadWatermark(), i.ReadFlag()), WriterSet.MaxWriters);
+        input.ReadList(message.WriterStatuses, static (ref i) => new WriterStatus(i.ReadId(), i.ReadWatermark(), i.ReadFlag()), RemoteWriterSet.MaxWriters);
         input.ReadList(message.Writes, static (ref i) => i.ReadRecord());
-        input.ReadList(message.Renewals, static (ref i) => new CacheRenewal(i.Key(), i.ReadVersion()));
-        input.ReadList(message.LookupRequests, static (ref i) => new LookupRequest(i.ReadNumber(), i.Key(), i.ReadTimestamp()));
+        input.ReadList(message.Renewals, static (ref i) => new CacheRenewal(i.ReadKey(), i.ReadVersion()));
+        input.ReadList(message.LookupRequests, static (ref i) => new LookupRequest(i.ReadNumber(), i.ReadKey(), i.ReadTimestamp()));
         input.ReadList(message.LookupResponses, static (ref i) => new LookupResponse(i.ReadId(), i.ReadNumber(), i.ReadFlag(), i.ReadFlag() ? i.ReadRecord() : null));
-        input.ReadList(message.Requests, static (ref i) => new CacheRequest(i.ReadId(), i.ReadFlag(), i.ReadNumber()), WriterSet.MaxWriters + 1);
+        input.ReadList(message.Requests, static (ref i) => new CacheRequest(i.ReadId(), i.ReadFlag(), i.ReadNumber()), RemoteWriterSet.MaxWriters + 1);
         if (input.ReadFlag())
         {
             message.Page = new CachePage(input.ReadId(), input.ReadNumber(), input.ReadFlag(), []);
@@ -120,33 +120,33 @@ internal static class CacheWire
 
         if (!input.IsAtEnd)
             ReadExtension(ref input, message);
-        rejectedValues = input.RejectedValues;
-        if (input.HasFailed || message.Lost.Number > message.Before.Number || message.Before.Number > message.After.Number)
+        rejectedValueCount = input.RejectedValueCount;
+        if (input.HasFailed || message.DiscardedWatermark.Sequence > message.WatermarkBeforeWrites.Sequence || message.WatermarkBeforeWrites.Sequence > message.WatermarkAfterWrites.Sequence)
             message = null;
         return message is not null;
     }
 
-    private static void WriteExtension(ref Output output, CacheMessage message)
+    private static void WriteExtension(ref CacheFieldWriter output, CacheMessage message)
     {
         output.WriteFlag(message.OmitsWatermarks);
         output.WriteFlag(message.IsTransferring);
-        output.WriteFlag(message.To != 0);
-        if (message.To != 0)
+        output.WriteFlag(message.RecipientId != 0);
+        if (message.RecipientId != 0)
         {
-            output.WriteId(message.To);
-            output.WriteTimestamp(message.Echo);
+            output.WriteId(message.RecipientId);
+            output.WriteTimestamp(message.AckedTimestamp);
         }
 
         output.WriteList(message.Invalidations, static (ref o, invalidation) =>
         {
             o.WriteFlag(invalidation.Match == KeyMatch.Prefix);
-            o.Bytes(invalidation.Pattern);
+            o.WriteBytes(invalidation.Pattern);
             o.WriteVersion(invalidation.Version);
         });
         if (message.Invalidations.Count > 0)
         {
-            output.WriteWatermark(message.Lost);
-            output.WriteWatermark(message.Before);
+            output.WriteWatermark(message.DiscardedWatermark);
+            output.WriteWatermark(message.WatermarkBeforeWrites);
         }
 
         output.WriteFlag(message.Chunk is not null);
@@ -154,36 +154,36 @@ internal static class CacheWire
             return;
         output.WriteRecord(chunk.Record);
         output.WriteNumber(chunk.Offset);
-        output.WriteNumber(chunk.Length);
+        output.WriteNumber(chunk.TotalLength);
     }
 
-    private static void ReadExtension(ref Input input, CacheMessage message)
+    private static void ReadExtension(ref CacheFieldReader input, CacheMessage message)
     {
-        (message.IsExtended, message.OmitsWatermarks, message.IsTransferring) = (true, input.ReadFlag(), input.ReadFlag());
+        (message.SupportsExtensions, message.OmitsWatermarks, message.IsTransferring) = (true, input.ReadFlag(), input.ReadFlag());
         if (input.ReadFlag())
-            (message.To, message.Echo) = (input.ReadId(), input.ReadTimestamp());
+            (message.RecipientId, message.AckedTimestamp) = (input.ReadId(), input.ReadTimestamp());
         input.ReadList(
             message.Invalidations,
-            static (ref i) => new CacheInvalidation(i.ReadFlag() ? KeyMatch.Prefix : KeyMatch.Digest, i.Key(), i.ReadVersion()),
+            static (ref i) => new CacheInvalidation(i.ReadFlag() ? KeyMatch.Prefix : KeyMatch.Digest, i.ReadKey(), i.ReadVersion()),
             CacheInvalidation.MaxPerMessage);
         if (message.Invalidations.Count > 0)
-            (message.Lost, message.Before) = (input.ReadWatermark(), input.ReadWatermark());
+            (message.DiscardedWatermark, message.WatermarkBeforeWrites) = (input.ReadWatermark(), input.ReadWatermark());
         if (!input.ReadFlag())
             return;
         var chunk = message.Chunk = new CacheChunk(
             input.ReadRecord(isChunk: true), (int)input.ReadNumber(CacheSettings.MaxValueBytes), (int)input.ReadNumber(CacheSettings.MaxValueBytes));
-        input.Check(chunk.Offset + (chunk.Record.Value?.Length ?? 0) <= chunk.Length);
+        input.Validate(chunk.Offset + (chunk.Record.Value?.Length ?? 0) <= chunk.TotalLength);
     }
 
     /// <summary>
     /// Writes the fields of a message. A timestamp is encoded as its age at the message's send time. This is compact, and rules out
     /// timestamps later than the send time.
     /// </summary>
-    private ref struct Output(long clock) : IDisposable
+    private ref struct CacheFieldWriter(long sendTime) : IDisposable
     {
         private PostcardWriter _writer = new([]);
 
-        public readonly ReadOnlySpan<byte> Written => _writer.Written;
+        public readonly ReadOnlySpan<byte> WrittenSpan => _writer.Written;
 
         public void Dispose() => _writer.Dispose();
 
@@ -195,34 +195,34 @@ internal static class CacheWire
 
         public void WriteFlag(bool flag) => _writer.WriteBool(flag);
 
-        public void Bytes(byte[] bytes) => _writer.WriteBytes(bytes);
+        public void WriteBytes(byte[] bytes) => _writer.WriteBytes(bytes);
 
-        public void WriteTimestamp(long timestamp) => WriteNumber(clock - timestamp);
+        public void WriteTimestamp(long timestamp) => WriteNumber(sendTime - timestamp);
 
-        public void WriteWatermark(WriteWatermark mark)
+        public void WriteWatermark(WriteWatermark watermark)
         {
-            WriteNumber(mark.Number);
-            WriteTimestamp(mark.Timestamp);
+            WriteNumber(watermark.Sequence);
+            WriteTimestamp(watermark.Timestamp);
         }
 
         public void WriteVersion(CacheVersion version)
         {
             WriteTimestamp(version.Timestamp);
-            WriteId(version.Writer);
-            WriteNumber(version.Number);
+            WriteId(version.WriterId);
+            WriteNumber(version.Sequence);
         }
 
         public void WriteRecord(CacheRecord record)
         {
-            Bytes(record.Key);
+            WriteBytes(record.Key);
             WriteVersion(record.Version);
             WriteFlag(record.Value is not null);
             if (record.Value is null)
                 return;
-            Bytes(record.Value);
+            WriteBytes(record.Value);
             WriteNumber(record.Lifetime.Ticks);
-            WriteNumber(record.Sliding.Ticks);
-            WriteNumber(record.Idle.Ticks);
+            WriteNumber(record.SlidingExpiration.Ticks);
+            WriteNumber(record.IdleTime.Ticks);
         }
 
         public void WriteList<T>(List<T> items, ItemWriter<T> write)
@@ -236,28 +236,28 @@ internal static class CacheWire
     /// <summary>
     /// Reads the fields of a message. After the first error, all reads return default values and no further list items are read.
     /// </summary>
-    private ref struct Input(ReadOnlySpan<byte> bytes, ValueCodec? values)
+    private ref struct CacheFieldReader(ReadOnlySpan<byte> bytes, ValueCodec? valueCodec)
     {
         private PostcardReader _reader = new(bytes);
-        private long _clock;
+        private long _sendTime;
 
         public bool HasFailed { get; private set; }
 
         public readonly bool IsAtEnd => _reader.IsAtEnd;
 
-        public int RejectedValues { get; private set; }
+        public int RejectedValueCount { get; private set; }
 
-        public ulong ReadId() => Check(_reader.TryReadRaw(sizeof(ulong), out var id)) ? BinaryPrimitives.ReadUInt64LittleEndian(id) : 0;
+        public ulong ReadId() => Validate(_reader.TryReadRaw(sizeof(ulong), out var id)) ? BinaryPrimitives.ReadUInt64LittleEndian(id) : 0;
 
-        public long ReadNumber(long max = CacheClock.MaxTimestamp) => Check(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
+        public long ReadNumber(long max = CacheClock.MaxTimestamp) => Validate(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
 
-        public bool ReadFlag() => Check(_reader.TryReadBool(out var flag)) && flag;
+        public bool ReadFlag() => Validate(_reader.TryReadBool(out var flag)) && flag;
 
-        public long Clock() => _clock = ReadNumber();
+        public long ReadSendTime() => _sendTime = ReadNumber();
 
-        public long ReadTimestamp() => _clock - ReadNumber(_clock);
+        public long ReadTimestamp() => _sendTime - ReadNumber(_sendTime);
 
-        public byte[] Key() => Check(_reader.TryReadBytes(CacheSettings.MaxKeyBytes, out var key)) ? key.ToArray() : [];
+        public byte[] ReadKey() => Validate(_reader.TryReadBytes(CacheSettings.MaxKeyBytes, out var key)) ? key.ToArray() : [];
 
         public WriteWatermark ReadWatermark() => new(ReadNumber(), ReadTimestamp());
 
@@ -265,24 +265,24 @@ internal static class CacheWire
 
         public CacheRecord ReadRecord(bool isChunk = false)
         {
-            var withoutValue = new CacheRecord(Key(), ReadVersion());
-            if (!ReadFlag() || !Check(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
-                return withoutValue;
-            var (lifetime, sliding, idle) = (Time(), Time(), Time());
-            if (values is not null && (isChunk || values.CanDecode(value)))
-                return withoutValue with { Value = value.ToArray(), Lifetime = lifetime, Sliding = sliding, Idle = idle };
-            RejectedValues++;
-            return withoutValue;
+            var recordWithoutValue = new CacheRecord(ReadKey(), ReadVersion());
+            if (!ReadFlag() || !Validate(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
+                return recordWithoutValue;
+            var (lifetime, sliding, idle) = (ReadDuration(), ReadDuration(), ReadDuration());
+            if (valueCodec is not null && (isChunk || valueCodec.CanDecode(value)))
+                return recordWithoutValue with { Value = value.ToArray(), Lifetime = lifetime, SlidingExpiration = sliding, IdleTime = idle };
+            RejectedValueCount++;
+            return recordWithoutValue;
         }
 
         public void ReadList<T>(List<T> items, ItemReader<T> read, int max = MaxItems)
         {
-            for (var left = ReadNumber(max); left > 0 && !HasFailed; left--)
+            for (var remainingCount = ReadNumber(max); remainingCount > 0 && !HasFailed; remainingCount--)
                 items.Add(read(ref this));
         }
 
-        public bool Check(bool isValid) => !(HasFailed |= !isValid);
+        public bool Validate(bool isValid) => !(HasFailed |= !isValid);
 
-        private TimeSpan Time() => TimeSpan.FromTicks(ReadNumber(CacheSettings.Forever.Ticks));
+        private TimeSpan ReadDuration() => TimeSpan.FromTicks(ReadNumber(CacheSettings.InfiniteLifetime.Ticks));
     }
 }

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>The expiration settings of a cache entry.</summary>
-/// <param name="Lifetime">The time to live, at most <see cref="CacheSettings.Forever"/>.</param>
-/// <param name="Sliding">The sliding expiration, or zero for none.</param>
+/// <param name="Lifetime">The time to live, at most <see cref="CacheSettings.InfiniteLifetime"/>.</param>
+/// <param name="SlidingExpiration">The sliding expiration, or zero for none.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct Expiry(TimeSpan Lifetime, TimeSpan Sliding = default);
+internal readonly record struct Expiry(TimeSpan Lifetime, TimeSpan SlidingExpiration = default);

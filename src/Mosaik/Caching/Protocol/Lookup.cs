@@ -16,26 +16,26 @@ internal sealed class Lookup(long id, byte[] key, long claimTimestamp, long tick
 
     public long ClaimTimestamp => claimTimestamp;
 
-    public long StartedAt { get; } = tick;
+    public long StartTick { get; } = tick;
 
     public LookupState State { get; set; }
 
-    public CacheEntry? Entry { get; set; }
+    public CacheEntry? FoundEntry { get; set; }
 
     /// <summary>
     /// The time at which the value factory started, on the <see cref="CacheClock"/>. The computed value is stored with this timestamp, so
     /// any write made during the computation overrides it.
     /// </summary>
-    public long ComputingSince { get; set; }
+    public long FactoryStartTimestamp { get; set; }
 
     /// <summary>The members that responded that they do not have the value and will not compute it.</summary>
-    public List<ulong> Declined { get; } = [];
+    public List<ulong> DecliningMembers { get; } = [];
 
     /// <summary>The members that are computing the value or have an earlier claim, according to their responses in the current round.</summary>
-    public List<ulong> Busy { get; } = [];
+    public List<ulong> BusyMembers { get; } = [];
 
     /// <summary>The timer tick at which the current round of requests started. A round lasts for one response timeout.</summary>
-    public long RoundStartedAt { get; set; } = tick;
+    public long RoundStartTick { get; set; } = tick;
 
     public bool IsRequestQueued { get; set; }
 }

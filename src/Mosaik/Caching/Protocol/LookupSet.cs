@@ -8,16 +8,16 @@ namespace Mosaik.Caching.Protocol;
 /// to compute it. A member responds "busy" instead if it is computing the value or has an earlier claim.
 /// </summary>
 /// <remarks>Enumeration is deterministic, because dictionaries enumerate in slot order, which does not depend on hash codes.</remarks>
-internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet writers, CacheClock clock)
+internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, RemoteWriterSet writers, CacheClock clock)
 {
-    private readonly Dictionary<long, Lookup> _pending = [];
-    private readonly Dictionary<byte[], Lookup> _reads = new(KeyBytes.Comparer);
-    private readonly Dictionary<byte[], Lookup> _claims = new(KeyBytes.Comparer);
-    private readonly Queue<Lookup> _due = [];
+    private readonly Dictionary<long, Lookup> _pendingById = [];
+    private readonly Dictionary<byte[], Lookup> _readsByKey = new(EncodedKeyComparer.Instance);
+    private readonly Dictionary<byte[], Lookup> _claimsByKey = new(EncodedKeyComparer.Instance);
+    private readonly Queue<Lookup> _sendQueue = [];
     private long _lastId;
 
     /// <summary>The lookups that are no longer waiting for responses. The driver drains this queue.</summary>
-    public Queue<Lookup> Completed { get; } = [];
+    public Queue<Lookup> CompletedLookups { get; } = [];
 
     /// <summary>
     /// Whether this node has connected to the peers discovered so far, or has timed out. Until then, a lookup cannot conclude that no node
@@ -25,20 +25,20 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     /// </summary>
     public bool AreKnownPeersConnected { get; set; }
 
-    public bool HasPending => _pending.Count > 0;
+    public bool HasPending => _pendingById.Count > 0;
 
-    public bool HasDue => _due.Count > 0;
+    public bool HasRequestsToSend => _sendQueue.Count > 0;
 
     /// <summary>Starts a lookup, or returns the pending lookup for the key.</summary>
     public Lookup Start(byte[] key, bool hasFactory, long tick, TimeSpan now)
     {
-        var table = hasFactory ? _claims : _reads;
-        if (table.TryGetValue(key, out var lookup))
+        var lookupsByKey = hasFactory ? _claimsByKey : _readsByKey;
+        if (lookupsByKey.TryGetValue(key, out var lookup))
             return lookup;
-        lookup = new Lookup(++_lastId, key, hasFactory ? clock.Next(now) : 0, tick);
-        table.Add(key, lookup);
-        _pending.Add(lookup.Id, lookup);
-        if (_pending.Count > CacheSettings.MaxPending)
+        lookup = new Lookup(++_lastId, key, hasFactory ? clock.IssueTimestamp(now) : 0, tick);
+        lookupsByKey.Add(key, lookup);
+        _pendingById.Add(lookup.Id, lookup);
+        if (_pendingById.Count > CacheSettings.MaxPendingCount)
             CompleteAsMiss(lookup, now);
         else if (!TryCompleteAsMiss(lookup, now))
             QueueRequest(lookup);
@@ -48,25 +48,25 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     /// <summary>Removes a lookup that has finished or has no more waiters.</summary>
     public void Remove(Lookup lookup)
     {
-        _pending.Remove(lookup.Id);
-        var table = lookup.ClaimTimestamp == 0 ? _reads : _claims;
-        if (table.TryGetValue(lookup.Key, out var current) && current == lookup)
-            table.Remove(lookup.Key);
+        _pendingById.Remove(lookup.Id);
+        var lookupsByKey = lookup.ClaimTimestamp == 0 ? _readsByKey : _claimsByKey;
+        if (lookupsByKey.TryGetValue(lookup.Key, out var current) && current == lookup)
+            lookupsByKey.Remove(lookup.Key);
     }
 
     /// <summary>Whether this node's claim on a key has priority over another node's claim.</summary>
-    public bool HasPriority(byte[] key, long claim, ulong claimant) =>
-        claim != 0 && _claims.TryGetValue(key, out var own)
-        && (own.State == LookupState.Computing || (own.ClaimTimestamp != claim ? own.ClaimTimestamp < claim : self < claimant));
+    public bool HasPriority(byte[] key, long claim, ulong claimantId) =>
+        claim != 0 && _claimsByKey.TryGetValue(key, out var localClaim)
+        && (localClaim.State == LookupState.Computing || (localClaim.ClaimTimestamp != claim ? localClaim.ClaimTimestamp < claim : localWriterId < claimantId));
 
     /// <summary>
     /// Handles a new entry: completes the lookups that wait for its key, or marks a running computation for that key as superseded.
     /// </summary>
     public void OnEntry(CacheEntry entry, TimeSpan now)
     {
-        if (_reads.Count > 0 && _reads.TryGetValue(entry.Key, out var read) && entry.IsLiveAt(now))
+        if (_readsByKey.Count > 0 && _readsByKey.TryGetValue(entry.Key, out var read) && entry.IsLiveAt(now))
             CompleteWithEntry(read, entry);
-        if (_claims.Count == 0 || !_claims.TryGetValue(entry.Key, out var claim))
+        if (_claimsByKey.Count == 0 || !_claimsByKey.TryGetValue(entry.Key, out var claim))
             return;
         if (claim.State == LookupState.Computing)
             Supersede(claim, entry.Version.Timestamp);
@@ -78,9 +78,9 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     /// Handles missed writes up to <paramref name="timestamp"/>. Their keys are unknown, so all computations that had started by then are
     /// marked as superseded.
     /// </summary>
-    public void OnMissed(long timestamp)
+    public void OnMissedWrites(long timestamp)
     {
-        foreach (var claim in _claims.Values)
+        foreach (var claim in _claimsByKey.Values)
         {
             if (claim.State == LookupState.Computing)
                 Supersede(claim, timestamp);
@@ -88,13 +88,13 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     }
 
     /// <summary>Records a response that did not contain a value.</summary>
-    public void OnResponse(ulong from, long id, bool isBusy, TimeSpan now)
+    public void OnResponse(ulong senderId, long id, bool isBusy, TimeSpan now)
     {
-        if (!_pending.TryGetValue(id, out var lookup) || lookup.Declined.Contains(from))
+        if (!_pendingById.TryGetValue(id, out var lookup) || lookup.DecliningMembers.Contains(senderId))
             return;
-        var responders = isBusy && lookup.ClaimTimestamp != 0 ? lookup.Busy : lookup.Declined;
-        if (!responders.Contains(from) && responders.Count < WriterSet.MaxWriters)
-            responders.Add(from);
+        var responders = isBusy && lookup.ClaimTimestamp != 0 ? lookup.BusyMembers : lookup.DecliningMembers;
+        if (!responders.Contains(senderId) && responders.Count < RemoteWriterSet.MaxWriters)
+            responders.Add(senderId);
         TryCompleteAsMiss(lookup, now);
     }
 
@@ -104,7 +104,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     /// </summary>
     public void OnMembersChanged(TimeSpan now)
     {
-        foreach (var lookup in _pending.Values)
+        foreach (var lookup in _pendingById.Values)
         {
             if (!TryCompleteAsMiss(lookup, now))
                 QueueRequest(lookup);
@@ -114,28 +114,28 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     /// <summary>Resends lookup requests, and times out unresponsive members and remote value factories.</summary>
     public void OnTick(long tick, TimeSpan now)
     {
-        foreach (var lookup in _pending.Values)
+        foreach (var lookup in _pendingById.Values)
         {
             if (!AreKnownPeersConnected)
-                lookup.RoundStartedAt = tick;
-            else if (tick - lookup.RoundStartedAt > settings.ResponseTicks)
+                lookup.RoundStartTick = tick;
+            else if (tick - lookup.RoundStartTick > settings.ResponseTimeoutTicks)
                 EndRound(lookup, tick);
-            if (lookup.Busy.Count > 0 && tick - lookup.StartedAt > settings.FactoryTicks)
+            if (lookup.BusyMembers.Count > 0 && tick - lookup.StartTick > settings.FactoryTimeoutTicks)
                 CompleteAsMiss(lookup, now);
-            else if (!TryCompleteAsMiss(lookup, now) && tick - lookup.StartedAt > 1)
+            else if (!TryCompleteAsMiss(lookup, now) && tick - lookup.StartTick > 1)
                 QueueRequest(lookup);
         }
     }
 
-    public void TakeDue(List<LookupRequest> requests)
+    public void DequeueRequests(List<LookupRequest> requests)
     {
-        for (var bytes = 0; bytes < settings.MessageBytes && _due.TryDequeue(out var lookup);)
+        for (var bytes = 0; bytes < settings.TargetMessageBytes && _sendQueue.TryDequeue(out var lookup);)
         {
             lookup.IsRequestQueued = false;
-            if (!_pending.ContainsKey(lookup.Id))
+            if (!_pendingById.ContainsKey(lookup.Id))
                 continue;
             requests.Add(new LookupRequest(lookup.Id, lookup.Key, lookup.ClaimTimestamp));
-            bytes += lookup.Key.Length + CacheRecord.Overhead;
+            bytes += lookup.Key.Length + CacheRecord.OverheadBytes;
         }
     }
 
@@ -143,25 +143,25 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     {
         foreach (var writer in writers.All)
         {
-            if (writer.IsMember && !lookup.Declined.Contains(writer.Id) && !lookup.Busy.Contains(writer.Id))
-                writer.SuspectIfStalled(tick, settings.ResponseTicks);
+            if (writer.IsMember && !lookup.DecliningMembers.Contains(writer.Id) && !lookup.BusyMembers.Contains(writer.Id))
+                writer.DisconnectIfStalled(tick, settings.ResponseTimeoutTicks);
         }
 
-        lookup.Busy.Clear();
-        lookup.RoundStartedAt = tick;
+        lookup.BusyMembers.Clear();
+        lookup.RoundStartTick = tick;
     }
 
     private void QueueRequest(Lookup lookup)
     {
-        if (lookup.IsRequestQueued || _due.Count >= CacheSettings.MaxPending)
+        if (lookup.IsRequestQueued || _sendQueue.Count >= CacheSettings.MaxPendingCount)
             return;
         lookup.IsRequestQueued = true;
-        _due.Enqueue(lookup);
+        _sendQueue.Enqueue(lookup);
     }
 
     private bool TryCompleteAsMiss(Lookup lookup, TimeSpan now)
     {
-        if (!AreKnownPeersConnected || writers.All.Any(w => w.IsMember && !lookup.Declined.Contains(w.Id)))
+        if (!AreKnownPeersConnected || writers.All.Any(w => w.IsMember && !lookup.DecliningMembers.Contains(w.Id)))
             return false;
         CompleteAsMiss(lookup, now);
         return true;
@@ -176,23 +176,23 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         }
         else
         {
-            (lookup.State, lookup.ComputingSince) = (LookupState.Computing, clock.Next(now));
-            _pending.Remove(lookup.Id);
+            (lookup.State, lookup.FactoryStartTimestamp) = (LookupState.Computing, clock.IssueTimestamp(now));
+            _pendingById.Remove(lookup.Id);
         }
 
-        Completed.Enqueue(lookup);
+        CompletedLookups.Enqueue(lookup);
     }
 
     private void CompleteWithEntry(Lookup lookup, CacheEntry entry)
     {
-        (lookup.State, lookup.Entry) = (LookupState.Found, entry);
+        (lookup.State, lookup.FoundEntry) = (LookupState.Found, entry);
         Remove(lookup);
-        Completed.Enqueue(lookup);
+        CompletedLookups.Enqueue(lookup);
     }
 
     private void Supersede(Lookup lookup, long timestamp)
     {
-        if (timestamp < lookup.ComputingSince)
+        if (timestamp < lookup.FactoryStartTimestamp)
             return;
         lookup.State = LookupState.Superseded;
         Remove(lookup); // later callers must not receive the possibly stale value

@@ -5,7 +5,7 @@ namespace Mosaik.Caching.Protocol;
 /// and after the node has invalidated possibly stale values. Without refills, a rolling restart would lose every entry that is not read
 /// during the restart.
 /// </summary>
-internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTable table)
+internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, CacheTable table)
 {
     /// <summary>
     /// The maximum number of times that a copy is repeated because the source lost values during the copy. The limit is needed because
@@ -14,36 +14,36 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
     private const int MaxExtraCopies = 2;
 
     private bool _isScheduled;
-    private Writer? _source;
-    private int _announcedValues, _extraCopies;
+    private RemoteWriter? _source;
+    private int _initialSourceValueCount, _extraCopyCount;
     private bool _hasSourceShrunk;
-    private long _page;
+    private long _pageNumber;
     private long _requestedAt;
 
     /// <summary>The request to send with the next message.</summary>
-    public CacheRequest? Request { get; set; }
+    public CacheRequest? PendingRequest { get; set; }
 
     public bool IsIdle => !_isScheduled && _source is null;
 
     /// <summary>Schedules a copy, which starts after any copy in progress.</summary>
-    public void Schedule() => (_isScheduled, _extraCopies) = (true, 0);
+    public void Schedule() => (_isScheduled, _extraCopyCount) = (true, 0);
 
     /// <summary>Starts a scheduled copy, or restarts a copy whose source has failed.</summary>
-    public void Advance(long tick)
+    public void StartIfNeeded(long tick)
     {
         if (_source is { IsTransferring: true })
             _requestedAt = tick;
-        if (_source is not null && (!_source.IsMember || tick - _requestedAt > settings.SilenceTicks))
+        if (_source is not null && (!_source.IsMember || tick - _requestedAt > settings.SilenceTimeoutTicks))
             (_source, _isScheduled) = (null, true);
         if (_source is not null || !(_isScheduled || _hasSourceShrunk))
             return;
 
         // Nodes that miss the same writes invalidate their values at the same time. They may then choose each other as the source, based on
         // outdated value counts. So if the source has shrunk, copy again from a member that has more values than this node.
-        var threshold = _isScheduled ? 0 : table.ValidValues;
-        (_isScheduled, _hasSourceShrunk, _page) = (false, false, 0);
-        _source = writers.All.Where(w => w.IsMember && w.ValueCount > threshold).MaxBy(static w => w.ValueCount);
-        _announcedValues = _source?.ValueCount ?? 0;
+        var threshold = _isScheduled ? 0 : table.ValidValueCount;
+        (_isScheduled, _hasSourceShrunk, _pageNumber) = (false, false, 0);
+        _source = writers.All.Where(w => w.IsMember && w.ValidValueCount > threshold).MaxBy(static w => w.ValidValueCount);
+        _initialSourceValueCount = _source?.ValidValueCount ?? 0;
         RequestPage(tick);
     }
 
@@ -51,14 +51,14 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
     /// Handles a received page. If the sender has missed writes, the page is ignored, and the copy restarts after the timeout.
     /// </summary>
     /// <returns>Whether to apply the page's records.</returns>
-    public bool OnPage(Writer from, CachePage page, bool isSenderUpToDate, long tick)
+    public bool TryAcceptPage(RemoteWriter sender, CachePage page, bool isSenderUpToDate, long tick)
     {
-        if (from != _source || page.Number != _page || !isSenderUpToDate)
+        if (sender != _source || page.Number != _pageNumber || !isSenderUpToDate)
             return false;
-        _page++;
+        _pageNumber++;
         if (page.IsLast)
         {
-            _hasSourceShrunk = from.ValueCount < _announcedValues && _extraCopies++ < MaxExtraCopies;
+            _hasSourceShrunk = sender.ValidValueCount < _initialSourceValueCount && _extraCopyCount++ < MaxExtraCopies;
             _source = null;
         }
 
@@ -66,5 +66,5 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
         return true;
     }
 
-    private void RequestPage(long tick) => (_requestedAt, Request) = (tick, _source is null ? null : new CacheRequest(_source.Id, IsForPage: true, _page));
+    private void RequestPage(long tick) => (_requestedAt, PendingRequest) = (tick, _source is null ? null : new CacheRequest(_source.Id, IsForPage: true, _pageNumber));
 }

@@ -4,80 +4,80 @@ namespace Mosaik.Caching.Protocol;
 /// Serves pages of values to other nodes that are copying this cache (<see cref="Refill"/>). Each copy covers the keys that existed when
 /// its first page was sent.
 /// </summary>
-internal sealed class RefillServer(CacheSettings settings, CacheTable table, ChunkSender transfers)
+internal sealed class RefillServer(CacheSettings settings, CacheTable table, ChunkSender chunkSender)
 {
     /// <summary>The maximum number of concurrent copies. Further requests are ignored, and their senders retry.</summary>
     private const int MaxCopies = 16;
 
     private const int MessagesPerPage = 8;
 
-    private readonly List<Copy> _copies = [];
+    private readonly List<CopySession> _copies = [];
 
     /// <summary>
     /// The node that should receive the next page, or null if no page is ready. Large values are sent separately in chunks, and the next
     /// page is held back until those transfers are complete.
     /// </summary>
-    public Writer? Recipient => _copies.Find(static c => c.IsDue && c.To.QueuedTransfers == 0)?.To;
+    public RemoteWriter? NextRecipient => _copies.Find(static c => c.IsPageRequested && c.Recipient.QueuedTransferCount == 0)?.Recipient;
 
-    public void OnRequest(Writer from, long page, long tick)
+    public void OnRequest(RemoteWriter requester, long pageNumber, long tick)
     {
-        if (page == 0)
+        if (pageNumber == 0)
         {
-            _copies.RemoveAll(c => c.To == from);
+            _copies.RemoveAll(c => c.Recipient == requester);
             if (_copies.Count < MaxCopies)
-                _copies.Add(new Copy(from));
+                _copies.Add(new CopySession(requester));
         }
 
-        if (_copies.Find(c => c.To == from) is { } copy && copy.Page == page)
-            (copy.IsDue, copy.RequestedAt) = (true, tick);
+        if (_copies.Find(c => c.Recipient == requester) is { } copy && copy.PageNumber == pageNumber)
+            (copy.IsPageRequested, copy.RequestedAt) = (true, tick);
     }
 
     public void OnTick(long tick)
     {
         foreach (var copy in _copies)
         {
-            if (copy.To.QueuedTransfers > 0)
+            if (copy.Recipient.QueuedTransferCount > 0)
                 copy.RequestedAt = tick;
         }
 
-        _copies.RemoveAll(c => tick - c.RequestedAt > settings.SilenceTicks);
+        _copies.RemoveAll(c => tick - c.RequestedAt > settings.SilenceTimeoutTicks);
     }
 
     /// <summary>Builds the page that a node has requested, or returns null if no page is ready for that node.</summary>
-    public CachePage? TakeDue(Writer to, TimeSpan now)
+    public CachePage? BuildRequestedPage(RemoteWriter recipient, TimeSpan now)
     {
-        if (_copies.Count == 0 || to.QueuedTransfers > 0 || _copies.Find(c => c.IsDue && c.To == to) is not { } copy)
+        if (_copies.Count == 0 || recipient.QueuedTransferCount > 0 || _copies.Find(c => c.IsPageRequested && c.Recipient == recipient) is not { } copy)
             return null;
-        var (keys, records) = (copy.Keys ??= table.Keys(), new List<CacheRecord>());
-        for (var bytes = 0; bytes < MessagesPerPage * settings.MessageBytes && keys.TryDequeue(out var key); bytes += CacheRecord.Overhead)
+        var (keys, records) = (copy.RemainingKeys ??= table.GetKeys(), new List<CacheRecord>());
+        for (var bytes = 0; bytes < MessagesPerPage * settings.TargetMessageBytes && keys.TryDequeue(out var key); bytes += CacheRecord.OverheadBytes)
         {
             if (table.Find(key) is not { } entry || !table.CanServe(entry, now))
                 continue;
-            var record = CacheRecord.Of(entry, now);
-            if (!to.IsExtended || entry.Value?.Length <= settings.ChunkBytes || !transfers.TryAdd(to, entry))
+            var record = CacheRecord.FromEntry(entry, now);
+            if (!recipient.SupportsExtensions || entry.Value?.Length <= settings.ChunkBytes || !chunkSender.TryAdd(recipient, entry))
                 records.Add(record);
             bytes += record.Bytes;
         }
 
         // Move the copy to the back, so that recipients are served round-robin.
-        copy.IsDue = false;
+        copy.IsPageRequested = false;
         _copies.Remove(copy);
-        var isLast = keys.Count == 0 && to.QueuedTransfers == 0;
+        var isLast = keys.Count == 0 && recipient.QueuedTransferCount == 0;
         if (!isLast)
             _copies.Add(copy);
-        return new CachePage(to.Id, copy.Page++, isLast, records);
+        return new CachePage(recipient.Id, copy.PageNumber++, isLast, records);
     }
 
-    private sealed class Copy(Writer to)
+    private sealed class CopySession(RemoteWriter recipient)
     {
-        public Writer To => to;
+        public RemoteWriter Recipient => recipient;
 
-        public Queue<byte[]>? Keys { get; set; }
+        public Queue<byte[]>? RemainingKeys { get; set; }
 
-        public long Page { get; set; }
+        public long PageNumber { get; set; }
 
         public long RequestedAt { get; set; }
 
-        public bool IsDue { get; set; }
+        public bool IsPageRequested { get; set; }
     }
 }

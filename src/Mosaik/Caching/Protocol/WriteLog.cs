@@ -16,24 +16,24 @@ internal sealed class WriteLog(int maxWrites)
 {
     private const int MaxLongKeyBytes = 4 * 1024 * 1024, MinCapacity = 16;
 
-    private Item[] _ring = new Item[MinCapacity];
-    private long _longKeyBytes, _awaitedKeyBytes, _awaitedWrites;
-    private long _compacted, _released;
+    private LoggedWrite[] _ring = new LoggedWrite[MinCapacity];
+    private long _longKeyBytes, _awaitedKeyBytes, _awaitedWriteCount;
+    private long _compactedSequence, _releasedSequence;
 
     /// <summary>The position up to which writes have been discarded and can no longer be resent.</summary>
-    public WriteWatermark Lost { get; private set; }
+    public WriteWatermark DiscardedWatermark { get; private set; }
 
-    public WriteWatermark Written { get; private set; }
+    public WriteWatermark WrittenWatermark { get; private set; }
 
     /// <summary>The position up to which writes have been sent. <see cref="Rewind"/> moves it back.</summary>
-    public WriteWatermark Sent { get; private set; }
+    public WriteWatermark SentWatermark { get; private set; }
 
-    public long HighestSent { get; private set; }
+    public long HighestSentSequence { get; private set; }
 
-    public bool HasUnsent => Sent.Number < Written.Number;
+    public bool HasUnsent => SentWatermark.Sequence < WrittenWatermark.Sequence;
 
     /// <summary>Whether the next write to send holds a key, a digest or a prefix. <see cref="HasUnsent"/> must be true.</summary>
-    public KeyMatch NextMatch => At(Sent.Number + 1).Match;
+    public KeyMatch NextKeyMatch => GetSlot(SentWatermark.Sequence + 1).Match;
 
     /// <summary>Adds the next write.</summary>
     /// <param name="key">The key or key prefix that was written.</param>
@@ -45,38 +45,38 @@ internal sealed class WriteLog(int maxWrites)
     /// <param name="isAwaited">Whether a caller waits until the write is acknowledged.</param>
     public void Append(byte[] key, CacheVersion version, long clock, KeyMatch match = KeyMatch.Exact, bool isAwaited = false)
     {
-        if (Written.Number - Lost.Number == _ring.Length)
+        if (WrittenWatermark.Sequence - DiscardedWatermark.Sequence == _ring.Length)
             Resize(_ring.Length * 2);
-        Written = new WriteWatermark(version.Number, clock);
-        At(version.Number) = new Item(key, version.Timestamp, clock, match, isAwaited);
-        UpdateTotals(At(version.Number), 1);
+        WrittenWatermark = new WriteWatermark(version.Sequence, clock);
+        GetSlot(version.Sequence) = new LoggedWrite(key, version.Timestamp, clock, match, isAwaited);
+        UpdateTotals(GetSlot(version.Sequence), 1);
         Trim();
     }
 
-    /// <summary>Records that callers no longer await the writes up to <paramref name="number"/>.</summary>
-    public void Release(long number)
+    /// <summary>Records that callers no longer await the writes up to <paramref name="sequence"/>.</summary>
+    public void Release(long sequence)
     {
-        if (number <= _released)
+        if (sequence <= _releasedSequence)
             return;
-        for (var next = Math.Max(_released, Lost.Number) + 1; next <= number; next++)
-            Replace(next, At(next) with { IsAwaited = false });
-        _released = number;
+        for (var next = Math.Max(_releasedSequence, DiscardedWatermark.Sequence) + 1; next <= sequence; next++)
+            Replace(next, GetSlot(next) with { IsAwaited = false });
+        _releasedSequence = sequence;
     }
 
     /// <summary>Returns the next write to send, and advances the send position. <see cref="HasUnsent"/> must be true.</summary>
-    public (byte[] Key, long Stamp, long Number) Take()
+    public (byte[] Key, long Stamp, long Number) TakeNextToSend()
     {
-        Sent = WatermarkOf(Sent.Number + 1);
-        HighestSent = Math.Max(HighestSent, Sent.Number);
-        var item = At(Sent.Number);
-        return (item.Key, item.Timestamp, Sent.Number);
+        SentWatermark = GetWatermark(SentWatermark.Sequence + 1);
+        HighestSentSequence = Math.Max(HighestSentSequence, SentWatermark.Sequence);
+        var item = GetSlot(SentWatermark.Sequence);
+        return (item.Key, item.Timestamp, SentWatermark.Sequence);
     }
 
-    /// <summary>Moves the send position back, so that all retained writes after <paramref name="number"/> are resent.</summary>
-    public void Rewind(long number)
+    /// <summary>Moves the send position back, so that all retained writes after <paramref name="sequence"/> are resent.</summary>
+    public void Rewind(long sequence)
     {
-        if (number < Sent.Number)
-            Sent = number <= Lost.Number ? Lost : WatermarkOf(number);
+        if (sequence < SentWatermark.Sequence)
+            SentWatermark = sequence <= DiscardedWatermark.Sequence ? DiscardedWatermark : GetWatermark(sequence);
     }
 
     /// <summary>
@@ -85,57 +85,57 @@ internal sealed class WriteLog(int maxWrites)
     /// </summary>
     public void Trim()
     {
-        while (Written.Number - Lost.Number > maxWrites + _awaitedWrites)
+        while (WrittenWatermark.Sequence - DiscardedWatermark.Sequence > maxWrites + _awaitedWriteCount)
         {
-            Lost = WatermarkOf(Lost.Number + 1);
-            UpdateTotals(At(Lost.Number), -1);
-            At(Lost.Number) = default;
+            DiscardedWatermark = GetWatermark(DiscardedWatermark.Sequence + 1);
+            UpdateTotals(GetSlot(DiscardedWatermark.Sequence), -1);
+            GetSlot(DiscardedWatermark.Sequence) = default;
         }
 
-        if (Sent.Number < Lost.Number)
-            Sent = Lost;
-        for (_compacted = Math.Max(_compacted, Lost.Number); _longKeyBytes > MaxLongKeyBytes + _awaitedKeyBytes;)
+        if (SentWatermark.Sequence < DiscardedWatermark.Sequence)
+            SentWatermark = DiscardedWatermark;
+        for (_compactedSequence = Math.Max(_compactedSequence, DiscardedWatermark.Sequence); _longKeyBytes > MaxLongKeyBytes + _awaitedKeyBytes;)
         {
-            var item = At(++_compacted);
+            var item = GetSlot(++_compactedSequence);
             if (item.Key.Length <= CacheInvalidation.MaxShortKeyBytes)
                 continue;
 
             // A prefix cannot be hashed, so truncate it. The shorter prefix may remove additional entries, which only causes cache misses.
-            Replace(_compacted, item.Match == KeyMatch.Prefix
+            Replace(_compactedSequence, item.Match == KeyMatch.Prefix
                 ? item with { Key = item.Key[..CacheInvalidation.MaxShortKeyBytes] }
-                : item with { Key = CacheInvalidation.DigestOf(item.Key), Match = KeyMatch.Digest });
+                : item with { Key = CacheInvalidation.ComputeDigest(item.Key), Match = KeyMatch.Digest });
         }
 
-        if (_ring.Length > MinCapacity && Written.Number - Lost.Number < _ring.Length / 4)
+        if (_ring.Length > MinCapacity && WrittenWatermark.Sequence - DiscardedWatermark.Sequence < _ring.Length / 4)
             Resize(_ring.Length / 2);
     }
 
-    private void Replace(long number, Item item)
+    private void Replace(long sequence, LoggedWrite item)
     {
-        UpdateTotals(At(number), -1);
-        UpdateTotals(At(number) = item, 1);
+        UpdateTotals(GetSlot(sequence), -1);
+        UpdateTotals(GetSlot(sequence) = item, 1);
     }
 
-    private void UpdateTotals(Item item, int sign)
+    private void UpdateTotals(LoggedWrite item, int sign)
     {
         var bytes = item.Key.Length > CacheInvalidation.MaxShortKeyBytes ? sign * item.Key.Length : 0;
         _longKeyBytes += bytes;
         if (item.IsAwaited)
-            (_awaitedWrites, _awaitedKeyBytes) = (_awaitedWrites + sign, _awaitedKeyBytes + bytes);
+            (_awaitedWriteCount, _awaitedKeyBytes) = (_awaitedWriteCount + sign, _awaitedKeyBytes + bytes);
     }
 
-    private WriteWatermark WatermarkOf(long number) => new(number, At(number).Clock);
+    private WriteWatermark GetWatermark(long sequence) => new(sequence, GetSlot(sequence).AppendedAt);
 
-    private ref Item At(long number) => ref _ring[number & (_ring.Length - 1)];
+    private ref LoggedWrite GetSlot(long sequence) => ref _ring[sequence & (_ring.Length - 1)];
 
     private void Resize(int capacity)
     {
-        var ring = new Item[capacity];
-        for (var number = Lost.Number + 1; number <= Written.Number; number++)
-            ring[number & (capacity - 1)] = At(number);
+        var ring = new LoggedWrite[capacity];
+        for (var sequence = DiscardedWatermark.Sequence + 1; sequence <= WrittenWatermark.Sequence; sequence++)
+            ring[sequence & (capacity - 1)] = GetSlot(sequence);
         _ring = ring;
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Item(byte[] Key, long Timestamp, long Clock, KeyMatch Match, bool IsAwaited);
+    private readonly record struct LoggedWrite(byte[] Key, long Timestamp, long AppendedAt, KeyMatch Match, bool IsAwaited);
 }

@@ -14,18 +14,18 @@ internal static class Immutability
 
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Trimming removes only unused fields, and Native AOT does not reach the call.")]
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Trimming removes only unused fields, and Native AOT does not reach the call.")]
-    private static bool IsImmutable(Type type, HashSet<Type> visited)
+    private static bool IsImmutable(Type type, HashSet<Type> visitedTypes)
     {
-        if (type.IsPrimitive || type == typeof(string) || type == typeof(Uri) || !visited.Add(type))
+        if (type.IsPrimitive || type == typeof(string) || type == typeof(Uri) || !visitedTypes.Add(type))
             return true;
         if (type is { Namespace: "System.Collections.Immutable", IsNested: false })
-            return type.GenericTypeArguments.All(argument => IsImmutable(argument, visited));
+            return type.GenericTypeArguments.All(argument => IsImmutable(argument, visitedTypes));
         if (type.IsArray || type.IsAbstract || type == typeof(object) || !RuntimeFeature.IsDynamicCodeSupported || DeclaresSubclasses(type))
             return false;
-        for (var level = type; level is not null; level = level.BaseType)
+        for (var currentType = type; currentType is not null; currentType = currentType.BaseType)
         {
             // Every reader gets its own copy of a struct, so the fields of a struct may be writable.
-            if (!level.GetFields(DeclaredFields).All(field => (field.IsInitOnly || type.IsValueType) && IsImmutable(field.FieldType, visited)))
+            if (!currentType.GetFields(DeclaredFields).All(field => (field.IsInitOnly || type.IsValueType) && IsImmutable(field.FieldType, visitedTypes)))
                 return false;
         }
 

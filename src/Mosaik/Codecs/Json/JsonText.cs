@@ -48,7 +48,7 @@ internal static class JsonText
 
     /// <summary>The text of a JSON string.</summary>
     /// <exception cref="FormatException">The value is not a string, or escapes half of a surrogate pair.</exception>
-    public static string StringOf(JsonElement json)
+    public static string GetString(JsonElement json)
     {
         try
         {
@@ -61,5 +61,5 @@ internal static class JsonText
     }
 
     /// <summary>Returns the content of a JSON string, or the raw JSON text of any other value.</summary>
-    public static string Unquote(JsonElement json) => json.ValueKind == JsonValueKind.String ? StringOf(json) : json.GetRawText();
+    public static string Unquote(JsonElement json) => json.ValueKind == JsonValueKind.String ? GetString(json) : json.GetRawText();
 }

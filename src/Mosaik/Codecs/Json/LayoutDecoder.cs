@@ -15,47 +15,47 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
     /// <summary>The encoding of a null string inside a sequence or map.</summary>
     public static ReadOnlySpan<byte> NullString => [0x01, 0xff];
 
-    private long _stepsLeft;
+    private long _remainingSteps;
     private int _depth;
 
     public static bool IsScalar(LayoutNode node, string name) => node.Kind == NodeKind.Scalar && node.Name == name;
 
     /// <summary>Writes the value.</summary>
     /// <exception cref="FormatException">The layout does not describe all of the bytes.</exception>
-    public void Decode(ReadOnlySpan<byte> bytes, int type)
+    public void Decode(ReadOnlySpan<byte> bytes, int typeIndex)
     {
         // Limits the work, because zero-length elements could otherwise produce unbounded output.
-        _stepsLeft = (4L * PostcardReader.MaxEmptyElements) + (16L * bytes.Length);
-        DecodeAll(bytes, type, isOutermost: true);
+        _remainingSteps = (4L * PostcardReader.MaxEmptyElements) + (16L * bytes.Length);
+        DecodeAll(bytes, typeIndex, isOutermost: true);
     }
 
-    private static void Require(bool isRead)
+    private static void Require(bool condition)
     {
-        if (!isRead)
+        if (!condition)
             throw new FormatException("The bytes do not match the layout.");
     }
 
-    private static string? NameOf(LayoutNode node, ulong value)
+    private static string? FindEnumName(LayoutNode node, ulong value)
     {
-        if (node.Members.FirstOrDefault(member => member.Tag == value) is { } named)
-            return named.Name;
-        var bits = node.Members.Where(member => (member.Tag & value) != 0).ToList();
-        return node.Kind == NodeKind.Flags && value != 0 && bits.Aggregate(0UL, static (all, bit) => all | bit.Tag) == value
-            ? string.Join(", ", bits.Select(static bit => bit.Name))
+        if (node.Members.FirstOrDefault(member => member.Tag == value) is { } exactMember)
+            return exactMember.Name;
+        var flags = node.Members.Where(member => (member.Tag & value) != 0).ToList();
+        return node.Kind == NodeKind.Flags && value != 0 && flags.Aggregate(0UL, static (mask, bit) => mask | bit.Tag) == value
+            ? string.Join(", ", flags.Select(static bit => bit.Name))
             : null;
     }
 
-    private void DecodeAll(ReadOnlySpan<byte> bytes, int type, bool isOutermost)
+    private void DecodeAll(ReadOnlySpan<byte> bytes, int typeIndex, bool isOutermost)
     {
         var reader = new PostcardReader(bytes);
-        Decode(ref reader, type, isOutermost);
+        Decode(ref reader, typeIndex, isOutermost);
         Require(reader.IsAtEnd);
     }
 
-    private void Decode(ref PostcardReader reader, int type, bool isOutermost = false)
+    private void Decode(ref PostcardReader reader, int typeIndex, bool isOutermost = false)
     {
-        Require(--_stepsLeft > 0 && ++_depth < JsonText.MaxDepth);
-        var node = layout.Nodes[type];
+        Require(--_remainingSteps > 0 && ++_depth < JsonText.MaxDepth);
+        var node = layout.Nodes[typeIndex];
         switch (node.Kind)
         {
             case NodeKind.Signed:
@@ -68,7 +68,7 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
                 break;
             case NodeKind.Enum or NodeKind.Flags:
                 Require(reader.TryReadUInt64(out var value));
-                json.WriteStringValue(NameOf(node, value) ?? LayoutText.Number(value));
+                json.WriteStringValue(FindEnumName(node, value) ?? LayoutText.FormatTag(value));
                 break;
             case NodeKind.Option:
                 DecodeOption(ref reader, node);
@@ -86,7 +86,7 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
                 DecodeUnion(ref reader, node, isOutermost);
                 break;
             default:
-                Require(JsonScalar.Of(node) is { } scalar && scalar.TryDecode(ref reader, json));
+                Require(JsonScalarConverter.Find(node) is { } scalar && scalar.TryDecode(ref reader, json));
                 break;
         }
 
@@ -102,12 +102,12 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
             json.WriteNullValue();
     }
 
-    private void DecodeElement(ref PostcardReader reader, int type)
+    private void DecodeElement(ref PostcardReader reader, int typeIndex)
     {
-        if (IsScalar(layout.Nodes[type], "string") && reader.Unread.StartsWith(NullString) && reader.TryReadRaw(NullString.Length, out _))
+        if (IsScalar(layout.Nodes[typeIndex], "string") && reader.Unread.StartsWith(NullString) && reader.TryReadRaw(NullString.Length, out _))
             json.WriteNullValue();
         else
-            Decode(ref reader, type);
+            Decode(ref reader, typeIndex);
     }
 
     private void DecodeElements(ref PostcardReader reader, LayoutNode node)
@@ -162,7 +162,7 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
         for (var i = 0; i < node.Members.Length; i++)
         {
             var member = node.Members[i];
-            if (isOutermost && reader.IsAtEnd && node.Members.Skip(i).All(static rest => rest.IsRemoved))
+            if (isOutermost && reader.IsAtEnd && node.Members.Skip(i).All(static laterMember => laterMember.IsRemoved))
                 break;
             json.WritePropertyName(member.Name);
             if (isOutermost && reader.IsAtEnd && member.Default is { } bytes)

@@ -9,8 +9,8 @@ namespace Mosaik.Codecs.Json;
 /// Converts JSON to one postcard value, using a layout (schema) instead of a .NET type. It is the inverse of <see cref="LayoutDecoder"/>.
 /// </summary>
 /// <param name="layout">The layout, which is untrusted.</param>
-/// <param name="allowsRemoved">Whether to accept enum members and union cases that only other application releases can read.</param>
-internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
+/// <param name="allowsRemovedMembers">Whether to accept enum members and union cases that only other application releases can read.</param>
+internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = false)
 {
     // The field names from the root to the current value. An exception leaves the path in place, so that the error message can include it.
     private readonly List<string> _path = [];
@@ -18,12 +18,12 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
 
     /// <summary>Encodes the value.</summary>
     /// <exception cref="FormatException">The JSON is not a value of the type. The message names the invalid field.</exception>
-    public byte[] Encode(JsonElement json, int type)
+    public byte[] Encode(JsonElement json, int typeIndex)
     {
         var writer = new PostcardWriter([]);
         try
         {
-            Encode(json, type, ref writer, isOutermost: true);
+            Encode(json, typeIndex, ref writer, isOutermost: true);
             return writer.Written.ToArray();
         }
         catch (Exception error) when (error is FormatException or PostcardEncodeException or InvalidOperationException)
@@ -36,24 +36,24 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
         }
     }
 
-    private static LayoutMember Find(LayoutNode node, string name) =>
+    private static LayoutMember GetMember(LayoutNode node, string name) =>
         node.Members.FirstOrDefault(member => member.Name == name)
         ?? node.Members.FirstOrDefault(member => member.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
         ?? throw new FormatException($"{node.Name} has no member '{name}'; it has {string.Join(", ", node.Members.Select(static member => member.Name))}");
 
-    private static ulong ValueOf(LayoutNode node, string text)
+    private static ulong ParseEnumValue(LayoutNode node, string text)
     {
         if (!long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
         {
             return node.Kind == NodeKind.Enum
-                ? Find(node, text).Tag
-                : text.Split(',', StringSplitOptions.TrimEntries).Aggregate(0UL, (all, name) => all | Find(node, name).Tag);
+                ? GetMember(node, text).Tag
+                : text.Split(',', StringSplitOptions.TrimEntries).Aggregate(0UL, (mask, name) => mask | GetMember(node, name).Tag);
         }
 
         var value = unchecked((ulong)number);
         var isKnown = node.Kind == NodeKind.Enum
             ? value == 0 || node.Members.Any(member => member.Tag == value)
-            : (value & ~node.Members.Aggregate(0UL, static (all, bit) => all | bit.Tag)) == 0;
+            : (value & ~node.Members.Aggregate(0UL, static (mask, bit) => mask | bit.Tag)) == 0;
         return isKnown ? value : throw new FormatException($"{node.Name} has no value {text}");
     }
 
@@ -65,34 +65,34 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
         else if (node.Kind == NodeKind.Unsigned && ScalarText.TryParseInteger(json, out UInt128 unsigned) && unsigned >> (node.Size - 1) <= 1)
             writer.WriteUInt128(unsigned);
         else
-            throw NotA(node.Name, json);
+            throw CreateInvalidValueException(node.Name, json);
     }
 
     private static void EncodeScalar(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
-        var scalar = JsonScalar.Of(node) ?? throw new FormatException($"{node.Name} has a custom converter, so the whole value must be given in Base64");
+        var scalar = JsonScalarConverter.Find(node) ?? throw new FormatException($"{node.Name} has a custom converter, so the whole value must be given in Base64");
         try
         {
             scalar.Encode(json, ref writer);
         }
         catch (Exception error) when (error is FormatException or OverflowException)
         {
-            throw NotA(node.Name, json);
+            throw CreateInvalidValueException(node.Name, json);
         }
     }
 
-    private static FormatException NotA(string what, JsonElement json) =>
-        new($"{(json.GetRawText() is { Length: <= 60 } text ? text : "the value")} is not a valid {what}");
+    private static FormatException CreateInvalidValueException(string expectedType, JsonElement json) =>
+        new($"{(json.GetRawText() is { Length: <= 60 } text ? text : "the value")} is not a valid {expectedType}");
 
-    private static JsonElement Expect(JsonValueKind kind, JsonElement json) =>
-        json.ValueKind == kind ? json : throw NotA(kind == JsonValueKind.Array ? "JSON array" : "JSON object", json);
+    private static JsonElement RequireKind(JsonValueKind kind, JsonElement json) =>
+        json.ValueKind == kind ? json : throw CreateInvalidValueException(kind == JsonValueKind.Array ? "JSON array" : "JSON object", json);
 
-    private void Encode(JsonElement json, int type, ref PostcardWriter writer, bool isOutermost = false)
+    private void Encode(JsonElement json, int typeIndex, ref PostcardWriter writer, bool isOutermost = false)
     {
         if (++_depth >= JsonText.MaxDepth)
             throw new FormatException("the value is nested too deeply");
-        var node = layout.Nodes[type];
-        if (!allowsRemoved && node.IsTagged)
+        var node = layout.Nodes[typeIndex];
+        if (!allowsRemovedMembers && node.IsTagged)
             node = node with { Members = node.Members.RemoveAll(static member => member.IsRemoved) };
 
         // Count the nesting levels as the application's converters do, because they refuse to read beyond their limit.
@@ -105,7 +105,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
                 EncodeInteger(json, node, ref writer);
                 break;
             case NodeKind.Enum or NodeKind.Flags:
-                writer.WriteUInt64(ValueOf(node, JsonText.Unquote(json)));
+                writer.WriteUInt64(ParseEnumValue(node, JsonText.Unquote(json)));
                 break;
             case NodeKind.Option:
                 writer.WriteOption(json.ValueKind != JsonValueKind.Null);
@@ -119,10 +119,10 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
                 EncodeMap(json, node, ref writer);
                 break;
             case NodeKind.Record:
-                EncodeRecord(Expect(JsonValueKind.Object, json), node, ref writer, isOutermost);
+                EncodeRecord(RequireKind(JsonValueKind.Object, json), node, ref writer, isOutermost);
                 break;
             case NodeKind.Union:
-                EncodeUnion(Expect(JsonValueKind.Object, json), node, ref writer, isOutermost);
+                EncodeUnion(RequireKind(JsonValueKind.Object, json), node, ref writer, isOutermost);
                 break;
             default:
                 EncodeScalar(json, node, ref writer);
@@ -134,21 +134,21 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
         _depth--;
     }
 
-    private void EncodeElement(JsonElement json, int type, ref PostcardWriter writer)
+    private void EncodeElement(JsonElement json, int typeIndex, ref PostcardWriter writer)
     {
-        if (json.ValueKind == JsonValueKind.Null && layout.Nodes[type] is { Kind: NodeKind.Scalar, Name: "string", Size: BuiltInLayouts.NullableString })
+        if (json.ValueKind == JsonValueKind.Null && layout.Nodes[typeIndex] is { Kind: NodeKind.Scalar, Name: "string", Size: BuiltInLayouts.NullableString })
             writer.WriteRaw(LayoutDecoder.NullString);
         else
-            Encode(json, type, ref writer);
+            Encode(json, typeIndex, ref writer);
     }
 
     private void EncodeElements(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
-        var type = node.Members[0].Type;
-        var bytes = node.Kind == NodeKind.Set || !LayoutDecoder.IsScalar(layout.Nodes[type], "byte") ? null
+        var typeIndex = node.Members[0].Type;
+        var bytes = node.Kind == NodeKind.Set || !LayoutDecoder.IsScalar(layout.Nodes[typeIndex], "byte") ? null
             : json.ValueKind == JsonValueKind.String && json.TryGetBytesFromBase64(out var decoded) ? decoded
-            : throw NotA("Base64 string", json);
-        var count = bytes?.Length ?? Expect(JsonValueKind.Array, json).GetArrayLength();
+            : throw CreateInvalidValueException("Base64 string", json);
+        var count = bytes?.Length ?? RequireKind(JsonValueKind.Array, json).GetArrayLength();
         if (node.Kind != NodeKind.Array)
             writer.WriteCount(count);
         else if (count != node.Size)
@@ -160,15 +160,15 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
         }
 
         foreach (var element in json.EnumerateArray())
-            EncodeElement(element, type, ref writer);
+            EncodeElement(element, typeIndex, ref writer);
     }
 
     private void EncodeMap(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
-        var (key, value) = (node.Members[0].Type, node.Members[1].Type);
-        if (LayoutDecoder.IsScalar(layout.Nodes[key], "string"))
+        var (keyType, value) = (node.Members[0].Type, node.Members[1].Type);
+        if (LayoutDecoder.IsScalar(layout.Nodes[keyType], "string"))
         {
-            writer.WriteCount(Expect(JsonValueKind.Object, json).GetPropertyCount());
+            writer.WriteCount(RequireKind(JsonValueKind.Object, json).GetPropertyCount());
             foreach (var entry in json.EnumerateObject())
             {
                 writer.WriteString(entry.Name);
@@ -178,32 +178,32 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
             return;
         }
 
-        writer.WriteCount(Expect(JsonValueKind.Array, json).GetArrayLength());
+        writer.WriteCount(RequireKind(JsonValueKind.Array, json).GetArrayLength());
         foreach (var pair in json.EnumerateArray())
         {
             if (pair.ValueKind != JsonValueKind.Array || pair.GetArrayLength() != 2)
-                throw NotA("pair of a key and a value", pair);
-            Encode(pair[0], key, ref writer);
+                throw CreateInvalidValueException("pair of a key and a value", pair);
+            Encode(pair[0], keyType, ref writer);
             EncodeElement(pair[1], value, ref writer);
         }
     }
 
     private void EncodeRecord(JsonElement json, LayoutNode node, ref PostcardWriter writer, bool isOutermost)
     {
-        Dictionary<string, JsonElement> given = new(StringComparer.Ordinal);
+        Dictionary<string, JsonElement> properties = new(StringComparer.Ordinal);
         foreach (var property in json.EnumerateObject())
         {
-            if (!given.TryAdd(Find(node, property.Name).Name, property.Value))
+            if (!properties.TryAdd(GetMember(node, property.Name).Name, property.Value))
                 throw new FormatException($"'{property.Name}' is given twice");
         }
 
         for (var i = 0; i < node.Members.Length; i++)
         {
             var member = node.Members[i];
-            if (isOutermost && given.Count == 0 && node.Members.Skip(i).All(static rest => rest.IsRemoved))
+            if (isOutermost && properties.Count == 0 && node.Members.Skip(i).All(static laterMember => laterMember.IsRemoved))
                 break;
             _path.Add(member.Name);
-            if (given.Remove(member.Name, out var value))
+            if (properties.Remove(member.Name, out var value))
                 Encode(value, member.Type, ref writer);
             else if (member.Default is { } bytes)
                 writer.WriteRaw(bytes);
@@ -220,7 +220,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
         if (json.GetPropertyCount() != 1)
             throw new FormatException($"expected an object with one property, which names a case of {node.Name}");
         var property = json.EnumerateObject().First();
-        var member = Find(node, property.Name);
+        var member = GetMember(node, property.Name);
         writer.WriteUInt64(member.Tag);
         Encode(property.Value, member.Type, ref writer, isOutermost);
     }

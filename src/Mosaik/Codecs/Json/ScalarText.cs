@@ -32,7 +32,7 @@ internal static class ScalarText
     {
         if (json.ValueKind != JsonValueKind.String)
             return null;
-        var iso = JsonElement.Parse(JsonText.Quote(NormalizeOffset(JsonText.StringOf(json)).Replace(' ', 'T').Replace('/', '-').ToUpperInvariant()));
+        var iso = JsonElement.Parse(JsonText.Quote(NormalizeOffset(JsonText.GetString(json)).Replace(' ', 'T').Replace('/', '-').ToUpperInvariant()));
         return iso.TryGetDateTime(out var time) && (!needsZone || time.Kind != DateTimeKind.Unspecified) ? iso : null;
     }
 }

@@ -14,7 +14,7 @@ internal abstract class ValueCodec(DatumFormat format)
     public DatumFormat Format => format;
 
     /// <summary>The node's cache for the decoded keys and values of this collection; null if they are not cached.</summary>
-    public DecodedValues? Cache { get; set; }
+    public DecodedValueCache? Cache { get; set; }
 
     public abstract Type Type { get; }
 
@@ -23,23 +23,23 @@ internal abstract class ValueCodec(DatumFormat format)
     /// set for postcard types whose values can have several encodings or additional trailing fields. Normalizing gives the same comparison
     /// results as on Rust nodes and older Mosaik versions.
     /// </summary>
-    public virtual ValueForm? ComparedForm => null;
+    public virtual CanonicalCodec? ComparisonNormalizer => null;
 
     /// <summary>The postcard converter of the values; null for any other format.</summary>
     public virtual PostcardConverter? Converter => null;
 
     /// <summary>Returns the layout (schema) of the key and value types, or null if the types need none.</summary>
-    public virtual Layout? LayoutWith((string, LayoutUse, PostcardConverter)[] keys) =>
-        Layout.OfTypesWithMembers(Converter is { } converter ? [.. keys, ("value", LayoutUse.Value, converter)] : keys);
+    public virtual Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) =>
+        Layout.CreateForCompositeTypes(Converter is { } converter ? [.. keys, ("value", LayoutUse.Value, converter)] : keys);
 
     /// <summary>Creates the codec of a collection or cache.</summary>
     /// <exception cref="NotSupportedException">The format cannot serialize the type.</exception>
     public static ValueCodec<T> Create<T>(DatumFormat format, StoreId store) => format.GetCodec<T>() switch
     {
-        _ when format.IsPostcard => new PostcardValues<T>(store),
-        JsonDatumCodec<T> json => new JsonValues<T>(format, json, store),
-        null => throw new NotSupportedException($"The format \"{format.Name}\" returned no codec for {typeof(T).DisplayName()}."),
-        var codec => new CustomValues<T>(format, codec, store),
+        _ when format.IsPostcard => new PostcardValueCodec<T>(store),
+        JsonDatumCodec<T> json => new JsonValueCodec<T>(format, json, store),
+        null => throw new NotSupportedException($"The format \"{format.Name}\" returned no codec for {typeof(T).GetDisplayName()}."),
+        var codec => new CustomValueCodec<T>(format, codec, store),
     };
 
     public abstract bool CanDecode(ReadOnlySpan<byte> bytes);
@@ -57,14 +57,14 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <summary>
     /// Whether every value has exactly one encoding in all application versions, so that values can be compared by their bytes.
     /// </summary>
-    public virtual bool HasOneEncoding => false;
+    public virtual bool HasUniqueEncoding => false;
 
     /// <summary>Encodes a value, and throws if the bytes cannot be decoded to the same value.</summary>
     public virtual byte[] Encode(T value)
     {
         if (value is null && !typeof(T).IsValueType)
             throw new InvalidDataException("A value must not be null.");
-        var bytes = Write(value);
+        var bytes = Serialize(value);
         if (TryDecode(bytes, out var copy))
         {
             VerifyRoundTrip(value, copy, bytes);
@@ -79,11 +79,11 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
 
     /// <summary>Decodes a value into a new object.</summary>
     /// <exception cref="CollectionDecodingException">The bytes cannot be decoded as the value type.</exception>
-    public T Decode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out var value) ? value : throw Undecodable(bytes, null);
+    public T Decode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, null);
 
     /// <summary>Decodes the value of a key into a new object.</summary>
     /// <exception cref="CollectionDecodingException">The bytes cannot be decoded as the value type.</exception>
-    public T Decode<TKey>(ReadOnlySpan<byte> bytes, TKey key) => TryDecode(bytes, out var value) ? value : throw Undecodable(bytes, key);
+    public T Decode<TKey>(ReadOnlySpan<byte> bytes, TKey key) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, key);
 
     /// <inheritdoc/>
     public override bool CanDecode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out _);
@@ -91,7 +91,7 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <summary>Creates the exception for bytes that <see cref="TryDecode"/> has rejected.</summary>
     /// <param name="bytes">The stored value.</param>
     /// <param name="key">The value's key or index, or null if the collection holds a single value.</param>
-    public CollectionDecodingException Undecodable(ReadOnlySpan<byte> bytes, object? key) =>
+    public CollectionDecodingException CreateDecodingException(ReadOnlySpan<byte> bytes, object? key) =>
         new(store, key, typeof(T), Format, GetDecodeError(bytes));
 
     /// <summary>
@@ -101,21 +101,21 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <param name="stored">The stored bytes, which any application version may have written.</param>
     /// <param name="encoded">A result of <see cref="Encode"/>.</param>
     public bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => stored.SequenceEqual(encoded)
-        || (!HasOneEncoding && TryDecode(stored, out var value) && IsEquivalent(value, stored, encoded));
+        || (!HasUniqueEncoding && TryDecode(stored, out var value) && IsEquivalent(value, stored, encoded));
 
     /// <summary>Copies unknown fields, which another application version has written, from the stored value into its replacement.</summary>
     /// <param name="stored">The value that is being replaced.</param>
     /// <param name="replacement">A result of <see cref="Encode"/>.</param>
-    public virtual byte[] KeepUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement) => replacement;
+    public virtual byte[] PreserveUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement) => replacement;
 
     /// <summary>Whether two values have the same runtime type. Unknown fields must not be copied between different derived types.</summary>
-    protected static bool HaveSameType(T one, T other) => one is not null && one.GetType() == other?.GetType();
+    protected static bool HaveSameType(T first, T second) => first is not null && first.GetType() == second?.GetType();
 
     /// <summary>Throws if the decoded copy differs from the original value.</summary>
-    protected virtual void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTrip.Require(value, copy, bytes, Write);
+    protected virtual void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, bytes, Serialize);
 
     /// <summary>Unlike <see cref="Encode"/>, does not verify the result.</summary>
-    protected abstract byte[] Write(T value);
+    protected abstract byte[] Serialize(T value);
 
     /// <summary>
     /// Whether <paramref name="value"/>, which was decoded from <paramref name="stored"/>, equals the value in <paramref name="encoded"/>.

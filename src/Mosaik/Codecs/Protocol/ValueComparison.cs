@@ -10,24 +10,24 @@ internal static class ValueComparison
     /// A byte appended to a compare-exchange command to indicate that the expected value is complete: the writer has not dropped unknown
     /// trailing fields.
     /// </summary>
-    public const byte CompleteMark = 0x1A;
+    public const byte CompleteValueMarker = 0x1A;
 
     /// <summary>Whether the stored value equals the expected value.</summary>
     /// <param name="stored">The stored bytes.</param>
     /// <param name="expected">The expected bytes from the command.</param>
-    /// <param name="form">Normalizes both values (<see cref="ValueCodec.ComparedForm"/>). If null, only identical bytes match.</param>
-    /// <param name="isComplete">Whether the command has <see cref="CompleteMark"/>.</param>
-    public static bool Matches(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> expected, ValueForm? form, bool isComplete)
+    /// <param name="normalizer">Normalizes both values (<see cref="ValueCodec.ComparisonNormalizer"/>). If null, only identical bytes match.</param>
+    /// <param name="isComplete">Whether the command has <see cref="CompleteValueMarker"/>.</param>
+    public static bool Matches(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> expected, CanonicalCodec? normalizer, bool isComplete)
     {
         if (stored.SequenceEqual(expected))
             return true;
-        if (form is null)
+        if (normalizer is null)
             return false;
 
         // Rust nodes serialize hash maps in arbitrary order, and older .NET nodes sort the entries before comparing. Normalize to get the
         // same result. Values written by .NET are already normalized.
-        stored = form.Normalize(stored);
-        expected = form.Normalize(expected);
+        stored = normalizer.Normalize(stored);
+        expected = normalizer.Normalize(expected);
 
         // Older nodes drop unknown trailing fields before they compare, so a matching prefix is enough for their commands.
         return isComplete ? stored.SequenceEqual(expected) : stored.StartsWith(expected) || expected.StartsWith(stored);

@@ -18,7 +18,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 {
     // Counts the open writer handles that allow this node to lead, keyed by LeadershipPreference.Factor. A lower factor means more willing
     // to lead.
-    private readonly SortedDictionary<int, int> _writersByFactor = [];
+    private readonly SortedDictionary<int, int> _writerCountsByFactor = [];
     private CollectionState _state = CollectionState.Empty;
     private int _lowestFactor;
 
@@ -28,12 +28,12 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public Group<byte[], Unit, Unit, bool> Group { get; set; } = null!; // set before the instance is shared
 
     /// <summary>The codec of the values; null for a set.</summary>
-    public ValueCodec? Values { get; init; }
+    public ValueCodec? Codec { get; init; }
 
     /// <summary>Creates an empty state machine of this kind; null for a table.</summary>
     public Func<CollectionCore>? CreateCore { get; init; }
 
-    public required Lazy<ItemTable> Table { get; init; }
+    public required Lazy<ItemRenderer> Renderer { get; init; }
 
     public ReadBarrier Barrier { get; set; } = null!; // set before the instance is shared
 
@@ -41,7 +41,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public MigrationGate? Gate { get; init; }
 
     /// <summary>The custom state machine of a data type such as a table, or null for an ordinary collection.</summary>
-    public ICustomMachine? Custom { get; set; }
+    public ICustomStateMachine? CustomStateMachine { get; set; }
 
     /// <summary>Runs the migration; null if there is none.</summary>
     public Migrator? Migrator { get; set; }
@@ -54,10 +54,10 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public bool IsLoading => RejectsEarlyReads && !Group.HasBeenOnline;
 
     /// <summary>The latest state, which may be <see cref="CollectionState.Unloaded"/>.</summary>
-    public CollectionState Published => Volatile.Read(ref _state);
+    public CollectionState PublishedState => Volatile.Read(ref _state);
 
     /// <exception cref="CollectionOfflineException">The state is unloaded.</exception>
-    public CollectionState State => Published is var state && state != CollectionState.Unloaded ? state : ThrowUnloaded();
+    public CollectionState State => PublishedState is var state && state != CollectionState.Unloaded ? state : ThrowUnloaded();
 
     /// <summary>
     /// The node's leadership preference, taken from the writer handle that is most willing to lead. Without such a handle, the node leads
@@ -65,7 +65,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// </summary>
     public LeadershipPreference Preference => options.Safety.Digest is not null ? LeadershipPreference.Normal
         : Volatile.Read(ref _lowestFactor) is > 0 and var factor ? LeadershipPreference.Reluctant(factor)
-        : LeadershipPreference.StandIn;
+        : LeadershipPreference.LastResort;
 
     public CollectionMetrics Metrics { get; set; } = null!; // set before the instance is shared
 
@@ -79,33 +79,33 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// </summary>
     public GroupSuspension? BlockingSuspension =>
         Group.When.Status.Current.Suspension is { } suspension
-        && (suspension is not { Kind: SuspensionKind.Rejoining, LacksState: false } || Published.Items.Count == 0) ? suspension : null;
+        && (suspension is not { Kind: SuspensionKind.Rejoining, LacksState: false } || PublishedState.Items.Count == 0) ? suspension : null;
 
-    public override int? Count => Published.Items.Count;
+    public override int? Count => PublishedState.Items.Count;
 
-    public override ExportedState? Export() => Published is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
+    public override ExportedState? Export() => PublishedState is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
 
     public override ValueTask CatchUpAsync(GroupId baseId, CancellationToken cancellationToken) =>
         Group.Definition.BaseId == baseId ? Barrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken) : default;
 
-    public override Task BeforeLeavingAsync() => Custom?.BeforeLeavingAsync() ?? Task.CompletedTask;
+    public override Task PrepareToLeaveAsync() => CustomStateMachine?.BeforeLeavingAsync() ?? Task.CompletedTask;
 
     public override async ValueTask CloseAsync()
     {
         Warnings.Dispose();
         await Group.DisposeAsync().ConfigureAwait(false);
-        await (Custom?.Completion ?? Task.CompletedTask).ConfigureAwait(false);
+        await (CustomStateMachine?.Completion ?? Task.CompletedTask).ConfigureAwait(false);
         await Merger.WhenStoppedAsync().ConfigureAwait(false);
         if (Migrator is { } migrator)
             await migrator.DisposeAsync().ConfigureAwait(false);
     }
 
     /// <summary>Returns the state for an application read. Logs a warning if no state has arrived yet.</summary>
-    public CollectionState Read()
+    public CollectionState ReadState()
     {
         ThrowIfFailed();
         if (Gate is { IsOpen: false } gate)
-            throw gate.PendingError(default(Unit));
+            throw gate.CreatePendingException(default(Unit));
         var isLoading = IsLoading; // read this first, because the collection may come online after the state has been read
         var state = State;
         if (BlockingSuspension is { } suspension)
@@ -125,7 +125,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public void ThrowIfFailed()
     {
         if (Group.Failure is { } failure)
-            throw CollectionClosedException.Failed(StoreId, failure);
+            throw CollectionClosedException.FromFailure(StoreId, failure);
     }
 
     /// <summary>Runs on the group's loop.</summary>
@@ -141,19 +141,19 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// Whether this replica contains the write with the given revision. Comparing revisions is not enough, because a restore skips the
     /// revisions of the writes that it discards.
     /// </summary>
-    public bool Includes(ulong revision) => revision == 0
-        || (Published.Revision >= revision && Group.When.Status.Current.Core is { Committed.IsZero: false } status && status.History?.HasSkipped(revision) != true);
+    public bool ContainsRevision(ulong revision) => revision == 0
+        || (PublishedState.Revision >= revision && Group.When.Status.Current.Core is { Committed.IsZero: false } status && status.History?.HasSkipped(revision) != true);
 
     /// <summary>Records that a handle with a preference was opened (1) or closed (-1).</summary>
-    public void CountWriter(LeadershipPreference? preference, int delta)
+    public void AdjustWriterCount(LeadershipPreference? preference, int delta)
     {
         if (preference is not { Factor: var factor })
             return;
-        lock (_writersByFactor)
+        lock (_writerCountsByFactor)
         {
-            if ((_writersByFactor[factor] = _writersByFactor.GetValueOrDefault(factor) + delta) == 0)
-                _writersByFactor.Remove(factor);
-            Volatile.Write(ref _lowestFactor, _writersByFactor.Keys.FirstOrDefault());
+            if ((_writerCountsByFactor[factor] = _writerCountsByFactor.GetValueOrDefault(factor) + delta) == 0)
+                _writerCountsByFactor.Remove(factor);
+            Volatile.Write(ref _lowestFactor, _writerCountsByFactor.Keys.FirstOrDefault());
         }
 
         Group?.Loop.Wake(); // the first writer is counted before Group is set

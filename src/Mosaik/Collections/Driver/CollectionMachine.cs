@@ -14,7 +14,7 @@ namespace Mosaik.Collections.Driver;
 /// </summary>
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
-    UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> preference)
+    UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> getPreference)
     : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<byte[]>
 {
     /// <inheritdoc/>
@@ -31,7 +31,7 @@ internal sealed class CollectionMachine(
     public IStateSync StateSync => sync;
 
     /// <inheritdoc/>
-    public LeadershipPreference Preference => preference();
+    public LeadershipPreference Preference => getPreference();
 
     /// <inheritdoc/>
     public bool RequiresExtendedPeers => requiresExtendedPeers;
@@ -42,9 +42,9 @@ internal sealed class CollectionMachine(
     /// <inheritdoc/>
     public bool Apply(byte[] command, in ApplyContext context)
     {
-        var isDone = false;
-        ApplyInPlace([command], new Span<bool>(ref isDone), context);
-        return isDone;
+        var conditionHeld = false;
+        ApplyInPlace([command], new Span<bool>(ref conditionHeld), context);
+        return conditionHeld;
     }
 
     /// <inheritdoc/>
@@ -53,7 +53,7 @@ internal sealed class CollectionMachine(
 
     /// <inheritdoc/>
     /// <remarks>Called only for a collection with a quorum, when this member discards its log history to adopt a different history.</remarks>
-    public void Reset() => replica.Install(default, LogCursor.Zero, new Installation(default, []));
+    public void Reset() => replica.Install(default, LogCursor.Zero, new PendingSnapshotInstall(default, []));
 
     /// <inheritdoc/>
     public void SkipNumbers(NumberSkip skip) => replica.Publish?.Invoke(replica.Core.Freeze(skip.Target.Index.Value));
@@ -62,7 +62,7 @@ internal sealed class CollectionMachine(
     public bool TryUnload() => replica.TryUnload();
 
     /// <inheritdoc/>
-    public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var variant, ..] && variant == replica.Core.SnapshotVariant;
+    public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var tag, ..] && tag == replica.Core.SnapshotCommandTag;
 
     /// <inheritdoc/>
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => 1; // level 2 adds a read-only mode, but no commands

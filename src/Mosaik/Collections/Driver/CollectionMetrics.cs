@@ -11,12 +11,12 @@ namespace Mosaik.Collections.Driver;
 internal sealed class CollectionMetrics : ISnapshotSyncObserver
 {
     private readonly GuardedGauge _size;
-    private readonly GuardedCounter _offered;
-    private readonly GuardedCounter _sessions;
-    private readonly GuardedCounter _bytes;
-    private readonly GuardedCounter _merged;
+    private readonly GuardedCounter _offeredSnapshots;
+    private readonly GuardedCounter _syncSessions;
+    private readonly GuardedCounter _syncBytes;
+    private readonly GuardedCounter _mergedChanges;
     private readonly GuardedCounter _mergeConflicts;
-    private readonly GuardedHistogram _duration;
+    private readonly GuardedHistogram _syncDuration;
     private readonly ILogger _logger;
     private TagList _labels;
     private GroupId _group;
@@ -27,18 +27,18 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
         _labels = new TagList { { "network", network.ToString("S", null) }, { "group", group.ToString("S", null) }, { "name", name ?? "" } };
         _size = meter.CreateGauge<long>(
             $"mosaik.collections.{(kind == "depq" ? "priority_queue" : kind)}.size", null, "Number of items in the collection.");
-        _offered = meter.CreateCounter<long>("mosaik.collections.syncs.started", null, "Snapshots offered to other members.");
-        _sessions = meter.CreateCounter<long>(
+        _offeredSnapshots = meter.CreateCounter<long>("mosaik.collections.syncs.started", null, "Snapshots offered to other members.");
+        _syncSessions = meter.CreateCounter<long>(
             "mosaik.collections.sync.sessions", null, "Times this node fell behind and requested a snapshot.");
-        _bytes = meter.CreateCounter<long>(
+        _syncBytes = meter.CreateCounter<long>(
             "mosaik.collections.sync.bytes", "By", "Size of the items received in snapshots.");
-        _merged = meter.CreateCounter<long>(
+        _mergedChanges = meter.CreateCounter<long>(
             "mosaik.collections.merged", null, "Changes from this side of a network partition that were merged.");
         _mergeConflicts = meter.CreateCounter<long>(
             "mosaik.collections.merge.conflicts", null, "Changes discarded after a network partition because of a conflict.");
-        _duration = meter.CreateHistogram(
-            "mosaik.collections.sync.duration", "s", "Time to fetch a snapshot.", tags: null, GuardedHistogram.Seconds);
-        GuardedCounter.Initialize(_labels, _offered, _sessions, _bytes, _merged, _mergeConflicts);
+        _syncDuration = meter.CreateHistogram(
+            "mosaik.collections.sync.duration", "s", "Time to fetch a snapshot.", tags: null, GuardedHistogram.SecondsBuckets);
+        GuardedCounter.Initialize(_labels, _offeredSnapshots, _syncSessions, _syncBytes, _mergedChanges, _mergeConflicts);
     }
 
     /// <summary>Registers an additional counter, and returns a function that increments it with this collection's labels.</summary>
@@ -59,28 +59,28 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
 
     public void RecordSize(int items) => _size.Record(items, _labels);
 
-    public void Merged(int merged, int conflicts)
+    public void RecordMerge(int mergedCount, int conflictCount)
     {
-        _merged.Add(merged, _labels);
-        _mergeConflicts.Add(conflicts, _labels);
+        _mergedChanges.Add(mergedCount, _labels);
+        _mergeConflicts.Add(conflictCount, _labels);
     }
 
     /// <inheritdoc/>
-    public void OnOffered() => _offered.Add(1, _labels);
+    public void OnSnapshotOffered() => _offeredSnapshots.Add(1, _labels);
 
     /// <inheritdoc/>
-    public void OnStarted() => _sessions.Add(1, _labels);
+    public void OnCatchUpStarted() => _syncSessions.Add(1, _labels);
 
     /// <inheritdoc/>
-    public void OnReceived(long bytes) => _bytes.Add(bytes, _labels);
+    public void OnChunkReceived(long bytes) => _syncBytes.Add(bytes, _labels);
 
     /// <inheritdoc/>
-    public void OnMismatch() => CollectionsLog.SnapshotMismatch(_logger, _group);
+    public void OnChunkMismatch() => CollectionsLog.SnapshotMismatch(_logger, _group);
 
     /// <inheritdoc/>
-    public void OnInstalled(TimeSpan duration, int items)
+    public void OnSnapshotInstalled(TimeSpan duration, int itemCount)
     {
-        _duration.Record(duration.TotalSeconds, _labels);
-        CollectionsLog.Installed(_logger, _group, items, duration);
+        _syncDuration.Record(duration.TotalSeconds, _labels);
+        CollectionsLog.SnapshotInstalled(_logger, _group, itemCount, duration);
     }
 }

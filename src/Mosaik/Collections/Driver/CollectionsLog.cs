@@ -13,11 +13,11 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5020, LogLevel.Warning,
         "Collection {Store:N} is already open on this node with different Sync or Format options. The new "
-        + "options are ignored, and those of the first handle stay in effect.")]
-    public static partial void OpenedAgain(ILogger logger, StoreId store);
+        + "options are ignored, and those of the first handle stay in effect.", EventName = "OpenedAgain")]
+    public static partial void ReopenedWithDifferentOptions(ILogger logger, StoreId store);
 
-    [LoggerMessage(5001, LogLevel.Information, "Group {Group:N}: fetched a snapshot of {Items} items in {Duration}.")]
-    public static partial void Installed(ILogger logger, GroupId group, int items, TimeSpan duration);
+    [LoggerMessage(5001, LogLevel.Information, "Group {Group:N}: fetched a snapshot of {Items} items in {Duration}.", EventName = "Installed")]
+    public static partial void SnapshotInstalled(ILogger logger, GroupId group, int items, TimeSpan duration);
 
     [LoggerMessage(5002, LogLevel.Warning,
         "Group {Group:N}: members sent different snapshots for the same log position. Fetching the snapshot again "
@@ -69,8 +69,8 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5010, LogLevel.Warning,
         "Collection {Store:N} was closed during a merge after a network partition. The remaining changes from this "
-        + "side are lost unless another member of this side completes the merge.")]
-    public static partial void LeftWhileMerging(ILogger logger, StoreId store);
+        + "side are lost unless another member of this side completes the merge.", EventName = "LeftWhileMerging")]
+    public static partial void ClosedWhileMerging(ILogger logger, StoreId store);
 
     [LoggerMessage(5011, LogLevel.Warning,
         "Priority queue {Store:N} ignores the IComparable implementation of {Type} and orders priorities by their "
@@ -86,11 +86,11 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5013, LogLevel.Warning,
         "Priority queue {Store:N} has a capacity of 0 and drops every entry. Omit the capacity for an unbounded "
-        + "queue.")]
-    public static partial void NoCapacity(ILogger logger, StoreId store);
+        + "queue.", EventName = "NoCapacity")]
+    public static partial void ZeroCapacity(ILogger logger, StoreId store);
 
-    [LoggerMessage(5030, LogLevel.Information, "Collection {Store:N} cannot be used yet: {Reason}.")]
-    public static partial void MigrationWaits(ILogger logger, StoreId store, string reason);
+    [LoggerMessage(5030, LogLevel.Information, "Collection {Store:N} cannot be used yet: {Reason}.", EventName = "MigrationWaits")]
+    public static partial void MigrationPending(ILogger logger, StoreId store, string reason);
 
     [LoggerMessage(EventId = 5031, Message = "Collection {Store:N}: the migration is complete, and {Items} items were copied from {Source:N}. "
         + "If you expected more, check the name and the secret of the source.")]

@@ -53,7 +53,7 @@ internal sealed class OfflineWarnings : IDisposable
         if (!_isDelayExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var count)
         {
             _isDelayExtended = true;
-            if (_context.LogLimiter.TryPass(nameof(CollectionsLog.ManyStarting), out _))
+            if (_context.LogLimiter.ShouldLog(nameof(CollectionsLog.ManyStarting), out _))
                 CollectionsLog.ManyStarting(_logger, _instance.StoreId, count, _context.Data?.Workers.Backlog ?? 0);
             _timer.Change(count * DelayPerGroup, Timeout.InfiniteTimeSpan);
         }

@@ -20,13 +20,13 @@ namespace Mosaik.Collections.Driver;
 internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext context)
 {
     // Each caller has its own timeout, so the shared query waits for a leader until the collection is closed.
-    private static readonly CallOptions UntilAnswered = new() { Timeout = Timeout.InfiniteTimeSpan };
+    private static readonly CallOptions NoTimeoutOptions = new() { Timeout = Timeout.InfiniteTimeSpan };
 
     private readonly Lock _lock = new();
     private Completion<LogIndex>? _nextRound;
     private bool _isRunning;
 
-    public long Rounds { get; private set; }
+    public long RoundCount { get; private set; }
 
     private ObservedValue<GroupStatus> Status => instance.Group.When.Status;
 
@@ -57,7 +57,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {
             instance.ThrowIfFailed();
-            throw error is GroupTerminatedException ended ? new CollectionClosedException(instance.StoreId, ended) : new CollectionClosedException(instance.StoreId);
+            throw error is GroupTerminatedException termination ? new CollectionClosedException(instance.StoreId, termination) : new CollectionClosedException(instance.StoreId);
         }
     }
 
@@ -89,7 +89,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     {
         using var handOff = ContinuationChain.BeginHandOff();
 #pragma warning disable MA0100 // The scope covers only the submission of the query, and must end on this thread.
-        return instance.Group.QueryAsync(default, Consistency.Strong, UntilAnswered);
+        return instance.Group.QueryAsync(default, Consistency.Strong, NoTimeoutOptions);
 #pragma warning restore MA0100
     }
 
@@ -97,7 +97,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     {
         while (TakeRound() is { } round)
         {
-            Rounds++;
+            RoundCount++;
             try
             {
                 round.TrySetResult((await QueryAsync().ConfigureAwait(false)).Position);

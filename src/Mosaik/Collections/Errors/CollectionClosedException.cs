@@ -11,7 +11,7 @@ namespace Mosaik.Collections;
 public sealed class CollectionClosedException : NetworkClosedException
 {
     internal CollectionClosedException(StoreId store, GroupTerminatedException cause)
-        : base($"The collection {store:N} was closed on this node, or the node is stopping.{TextOf(cause.Outcome)}", cause) =>
+        : base($"The collection {store:N} was closed on this node, or the node is stopping.{DescribeOutcome(cause.Outcome)}", cause) =>
         (StoreId, Outcome) = (store, cause.Outcome);
 
     /// <summary>Creates the exception without an inner group exception, for example for a cache.</summary>
@@ -30,10 +30,10 @@ public sealed class CollectionClosedException : NetworkClosedException
     /// <summary>Gets whether the write may have been applied, or null if the call was not a write.</summary>
     public OfflineOutcome? Outcome { get; }
 
-    internal static CollectionClosedException Failed(StoreId store, Exception cause) =>
+    internal static CollectionClosedException FromFailure(StoreId store, Exception cause) =>
         new(store, $"The collection {store:N} cannot be read, because it has failed on this node: {(cause.InnerException ?? cause).Message}", cause);
 
-    private static string TextOf(OfflineOutcome? outcome) => outcome switch
+    private static string DescribeOutcome(OfflineOutcome? outcome) => outcome switch
     {
         OfflineOutcome.NotSubmitted => " Nothing was written.",
         OfflineOutcome.Unknown => " The write was in flight: it may have been applied, or may still be. Read the value "

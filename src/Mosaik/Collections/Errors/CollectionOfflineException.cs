@@ -17,20 +17,20 @@ public abstract class CollectionOfflineException : MosaikException
                 ? $"The collection {store:N} applied the write, but its result is not available on this node. Read the "
                     + "value before you retry."
                 : $"The collection {store:N} could not complete the write ({cause.Reason}): "
-                    + $"{OfflineText.Of(cause.Reason, cause.MissingVoters)}. {OfflineText.Of(cause.Outcome, cause.Reason)}",
+                    + $"{OfflineMessages.Describe(cause.Reason, cause.MissingVoters)}. {OfflineMessages.Describe(cause.Outcome, cause.Reason)}",
             cause) =>
         (StoreId, Outcome, Reason) = (store, cause.Outcome, cause.Reason);
 
     private protected CollectionOfflineException(StoreId store, OfflineReason reason, string? missingVoters, Exception cause)
-        : base($"The collection {store:N} could not confirm that its state is current ({reason}): {OfflineText.Of(reason, missingVoters)}.", cause) =>
+        : base($"The collection {store:N} could not confirm that its state is current ({reason}): {OfflineMessages.Describe(reason, missingVoters)}.", cause) =>
         (StoreId, Outcome, Reason) = (store, OfflineOutcome.NotSubmitted, reason);
 
-    private protected CollectionOfflineException(StoreId store, string suspension)
-        : base($"The collection {store:N} cannot be read, because it is suspended on this node: {suspension}.", null) =>
+    private protected CollectionOfflineException(StoreId store, string suspensionReason)
+        : base($"The collection {store:N} cannot be read, because it is suspended on this node: {suspensionReason}.", null) =>
         (StoreId, Outcome, Reason) = (store, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
 
-    private protected CollectionOfflineException(StoreId store, OfflineReason reason, string obstacle)
-        : base($"The collection {store:N} cannot be used yet ({reason}): {obstacle}.", null) =>
+    private protected CollectionOfflineException(StoreId store, OfflineReason reason, string blocker)
+        : base($"The collection {store:N} cannot be used yet ({reason}): {blocker}.", null) =>
         (StoreId, Outcome, Reason) = (store, OfflineOutcome.NotSubmitted, reason);
 
     /// <summary>Gets the id of the collection, which is derived from its name.</summary>

@@ -17,11 +17,11 @@ public sealed class CollectionOfflineException<TArguments> : CollectionOfflineEx
     internal CollectionOfflineException(StoreId store, TArguments arguments, OfflineReason reason, string? missingVoters, Exception cause)
         : base(store, reason, missingVoters, cause) => Arguments = arguments;
 
-    internal CollectionOfflineException(StoreId store, TArguments arguments, string suspension)
-        : base(store, suspension) => Arguments = arguments;
+    internal CollectionOfflineException(StoreId store, TArguments arguments, string suspensionReason)
+        : base(store, suspensionReason) => Arguments = arguments;
 
-    internal CollectionOfflineException(StoreId store, TArguments arguments, OfflineReason reason, string obstacle)
-        : base(store, reason, obstacle) => Arguments = arguments;
+    internal CollectionOfflineException(StoreId store, TArguments arguments, OfflineReason reason, string blocker)
+        : base(store, reason, blocker) => Arguments = arguments;
 
     /// <summary>Gets the arguments of the failed call, for a retry.</summary>
     public TArguments Arguments { get; }

@@ -8,100 +8,100 @@ namespace Mosaik.Collections.Persistent;
 /// </summary>
 internal sealed class InnerNode(object owner) : TreeNode(owner)
 {
-    private NodeCounts _counts;
-    private int _count;
+    private NodeCounts _subtreeCounts;
+    private int _itemCount;
 
     /// <inheritdoc/>
-    public override int Count => _count;
+    public override int Count => _itemCount;
 
-    public TreeNode Child(int at) => Unsafe.As<TreeNode>(this[at]); // the slots of an inner node hold only nodes
+    public TreeNode GetChild(int slotIndex) => Unsafe.As<TreeNode>(this[slotIndex]); // the slots of an inner node hold only nodes
 
     /// <summary>Returns a child that may be modified. A child that is shared with another version of the tree is copied first.</summary>
-    public TreeNode MutableChild(int at)
+    public TreeNode GetMutableChild(int slotIndex)
     {
-        var child = Child(at);
-        var mutable = child.MutableFor(Owner!); // an inner node always has an owner
-        if (mutable != child)
-            Set(at, Ranks[at], mutable);
-        return mutable;
+        var child = GetChild(slotIndex);
+        var mutableChild = child.GetOrCreateMutable(Owner!); // an inner node always has an owner
+        if (mutableChild != child)
+            Set(slotIndex, Ranks[slotIndex], mutableChild);
+        return mutableChild;
     }
 
     /// <summary>Returns the slot of the child that contains an item, and makes <paramref name="index"/> relative to that child.</summary>
     /// <param name="index">The item's index in this subtree, or <see cref="Count"/> for the end.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public int Seek(ref int index)
+    public int FindChildSlot(ref int index)
     {
-        var at = 0;
-        while (index >= _counts[at] && at < Length - 1)
-            index -= _counts[at++];
-        return at;
+        var slotIndex = 0;
+        while (index >= _subtreeCounts[slotIndex] && slotIndex < Length - 1)
+            index -= _subtreeCounts[slotIndex++];
+        return slotIndex;
     }
 
     /// <summary>Returns the number of items in the children before a slot.</summary>
-    public int CountBefore(int at)
+    public int CountBefore(int slotIndex)
     {
         var count = 0;
-        foreach (var childCount in ((ReadOnlySpan<int>)_counts)[..at])
+        foreach (var childCount in ((ReadOnlySpan<int>)_subtreeCounts)[..slotIndex])
             count += childCount;
         return count;
     }
 
     public void Add(TreeNode child) => Insert(Length, child.Ranks[0], child);
 
-    public void AdjustCount(int at, int count)
+    public void AdjustCount(int slotIndex, int count)
     {
-        _counts[at] += count;
-        _count += count;
+        _subtreeCounts[slotIndex] += count;
+        _itemCount += count;
     }
 
     /// <summary>Updates the cached rank and item count of a child that has changed.</summary>
-    public void Refresh(int at)
+    public void RefreshChild(int slotIndex)
     {
-        var child = Child(at);
-        Set(at, child.Length > 0 ? child.Ranks[0] : 0, child);
-        OnSet(at);
+        var child = GetChild(slotIndex);
+        Set(slotIndex, child.Length > 0 ? child.Ranks[0] : 0, child);
+        OnSlotFilled(slotIndex);
     }
 
     /// <inheritdoc/>
     public override TreeNode CreateEmpty(object owner) => new InnerNode(owner);
 
     /// <inheritdoc/>
-    public override void InsertGap(int at, int length)
+    public override void InsertGap(int slotIndex, int length)
     {
-        Span<int> counts = _counts;
-        counts[at..Length].CopyTo(counts[(at + length)..]);
-        counts.Slice(at, length).Clear();
-        base.InsertGap(at, length);
+        Span<int> counts = _subtreeCounts;
+        counts[slotIndex..Length].CopyTo(counts[(slotIndex + length)..]);
+        counts.Slice(slotIndex, length).Clear();
+        base.InsertGap(slotIndex, length);
     }
 
     /// <inheritdoc/>
-    public override void RemoveSlots(int at, int length)
+    public override void RemoveSlots(int slotIndex, int length)
     {
-        Span<int> counts = _counts;
-        foreach (var removed in counts.Slice(at, length))
-            _count -= removed;
-        counts[(at + length)..Length].CopyTo(counts[at..]);
-        base.RemoveSlots(at, length);
+        Span<int> counts = _subtreeCounts;
+        foreach (var removedCount in counts.Slice(slotIndex, length))
+            _itemCount -= removedCount;
+        counts[(slotIndex + length)..Length].CopyTo(counts[slotIndex..]);
+        base.RemoveSlots(slotIndex, length);
     }
 
     /// <inheritdoc/>
-    public override void InsertFrom(int at, TreeNode source, int start, int length)
+    public override void InsertFrom(int slotIndex, TreeNode source, int start, int length)
     {
-        base.InsertFrom(at, source, start, length);
-        var counts = ((ReadOnlySpan<int>)((InnerNode)source)._counts).Slice(start, length);
-        counts.CopyTo(((Span<int>)_counts)[at..]);
+        base.InsertFrom(slotIndex, source, start, length);
+        var counts = ((ReadOnlySpan<int>)((InnerNode)source)._subtreeCounts).Slice(start, length);
+        counts.CopyTo(((Span<int>)_subtreeCounts)[slotIndex..]);
         foreach (var count in counts)
-            _count += count;
+            _itemCount += count;
     }
 
     /// <inheritdoc/>
-    protected override TreeNode CreateCopy(object owner) => new InnerNode(owner) { _counts = _counts, _count = _count };
+    protected override TreeNode CreateCopy(object owner) => new InnerNode(owner) { _subtreeCounts = _subtreeCounts, _itemCount = _itemCount };
 
     /// <inheritdoc/>
-    protected override void OnSet(int at)
+    protected override void OnSlotFilled(int slotIndex)
     {
-        var count = Child(at).Count;
-        _count += count - _counts[at];
-        _counts[at] = count;
+        var count = GetChild(slotIndex).Count;
+        _itemCount += count - _subtreeCounts[slotIndex];
+        _subtreeCounts[slotIndex] = count;
     }
 }

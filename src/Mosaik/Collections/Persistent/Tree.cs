@@ -26,7 +26,7 @@ internal readonly struct Tree<T>(TreeNode root)
         get
         {
             ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)index, (uint)Count, nameof(index));
-            var leaf = LeafOf(ref index);
+            var leaf = FindLeaf(ref index);
             return Unsafe.As<T>(leaf[index]); // leaves hold only items
         }
     }
@@ -37,22 +37,22 @@ internal readonly struct Tree<T>(TreeNode root)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
         Unsafe.SkipInit(out TreePath path); // each level is written before it is read
-        var leaf = TreeSearch<T>.Find(Root, in probe, ref path, out var at, out var isFound);
-        item = isFound ? Unsafe.As<T>(leaf[at]) : null;
+        var leaf = TreeSearch<T>.FindLeaf(Root, in probe, ref path, out var slotIndex, out var isFound);
+        item = isFound ? Unsafe.As<T>(leaf[slotIndex]) : null;
         return isFound;
     }
 
     /// <summary>Returns the index of the matching item, or the index at which it would be inserted.</summary>
     [SkipLocalsInit]
-    public int PositionOf<TProbe>(scoped in TProbe probe, out bool isFound)
+    public int FindPosition<TProbe>(scoped in TProbe probe, out bool isFound)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
         Unsafe.SkipInit(out TreePath path); // each level is written before it is read
-        TreeSearch<T>.Find(Root, in probe, ref path, out var at, out isFound);
+        TreeSearch<T>.FindLeaf(Root, in probe, ref path, out var slotIndex, out isFound);
         var (index, level, node) = (0, 0, Root);
-        for (; node is InnerNode inner; node = inner.Child(path[level++]))
+        for (; node is InnerNode inner; node = inner.GetChild(path[level++]))
             index += inner.CountBefore(path[level]);
-        return index + at;
+        return index + slotIndex;
     }
 
     /// <summary>Returns the index of the first item that has the rank and satisfies the predicate, or -1. This is a linear scan.</summary>
@@ -60,8 +60,8 @@ internal readonly struct Tree<T>(TreeNode root)
     {
         for (var start = 0; start < Count;)
         {
-            var at = start;
-            var leaf = LeafOf(ref at);
+            var slotIndex = start;
+            var leaf = FindLeaf(ref slotIndex);
             for (var slot = leaf.Ranks.IndexOf(rank); (uint)slot < (uint)leaf.Length; slot++)
             {
                 if (leaf.Ranks[slot] == rank && predicate(Unsafe.As<T>(leaf[slot]))) // leaves hold only items
@@ -74,19 +74,19 @@ internal readonly struct Tree<T>(TreeNode root)
         return -1;
     }
 
-    public TreeRange<T> Range(int start, int length) => new(this, start, length, 1);
+    public TreeRange<T> GetRange(int start, int length) => new(this, start, length, 1);
 
-    public TreeRange<T> Reversed() => new(this, Count - 1, Count, -1);
+    public TreeRange<T> Reverse() => new(this, Count - 1, Count, -1);
 
-    public TreeRange<T>.Enumerator GetEnumerator() => Range(0, Count).GetEnumerator();
+    public TreeRange<T>.Enumerator GetEnumerator() => GetRange(0, Count).GetEnumerator();
 
     /// <summary>Returns the leaf that contains an item, and makes <paramref name="index"/> relative to that leaf.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    internal TreeNode LeafOf(ref int index)
+    internal TreeNode FindLeaf(ref int index)
     {
         var node = Root;
         while (node is InnerNode inner)
-            node = inner.Child(inner.Seek(ref index));
+            node = inner.GetChild(inner.FindChildSlot(ref index));
         return node;
     }
 }

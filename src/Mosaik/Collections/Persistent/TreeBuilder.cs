@@ -21,7 +21,7 @@ internal sealed class TreeBuilder<T>
 
     public int Count { get; private set; }
 
-    /// <summary>Appends an item with its rank (sort key). A null item reserves a slot, which <see cref="Pack"/> fills later.</summary>
+    /// <summary>Appends an item with its rank (sort key). A null item reserves a slot, which <see cref="SetPackedItems"/> fills later.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Add(ulong rank, T? item)
     {
@@ -38,21 +38,21 @@ internal sealed class TreeBuilder<T>
     /// <summary>
     /// Supplies the serialized items for the reserved slots of the current leaf. Call it when that leaf is full, and after the last item.
     /// </summary>
-    public void Pack(IPackedItems items) => _leaf.Pack(items);
+    public void SetPackedItems(IPackedItems items) => _leaf.SetPackedItems(items);
 
     /// <summary>Returns the tree. No items can be added afterwards.</summary>
     public Tree<T> Build()
     {
         if (Count == 0)
             return default;
-        var last = _leaf;
+        var rightmostNode = _leaf;
         for (var level = 0; level < _rightEdge.Count; level++)
         {
-            AddToParent(last, level);
-            last = _rightEdge[level];
+            AddToParent(rightmostNode, level);
+            rightmostNode = _rightEdge[level];
         }
 
-        return new Tree<T>(last);
+        return new Tree<T>(rightmostNode);
     }
 
     private void AddToParent(TreeNode node, int level)

@@ -8,5 +8,5 @@ internal readonly record struct TreeChange<T>(T? Before, T? After)
     where T : class
 {
     /// <summary>The new item, or the old item if it was removed.</summary>
-    public T Either => After ?? Before!; // at most one is null
+    public T LatestItem => After ?? Before!; // at most one is null
 }

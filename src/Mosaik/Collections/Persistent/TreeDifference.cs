@@ -6,100 +6,100 @@ namespace Mosaik.Collections.Persistent;
 internal static class TreeDifference
 {
     /// <summary>Returns the differences between two sorted trees, in sort order.</summary>
-    /// <param name="before">The old tree.</param>
-    /// <param name="after">The new tree.</param>
-    /// <param name="order">
+    /// <param name="oldTree">The old tree.</param>
+    /// <param name="newTree">The new tree.</param>
+    /// <param name="tieBreaker">
     /// Orders items that have the same rank (64-bit sort key). An old and a new item that compare as equal are reported as one replacement.
     /// </param>
     /// <typeparam name="T">The items.</typeparam>
-    public static List<TreeChange<T>> Between<T>(Tree<T> before, Tree<T> after, Comparison<T> order)
-        where T : class => [.. Enumerate(before, after, order)];
+    public static List<TreeChange<T>> GetChanges<T>(Tree<T> oldTree, Tree<T> newTree, Comparison<T> tieBreaker)
+        where T : class => [.. EnumerateChanges(oldTree, newTree, tieBreaker)];
 
     /// <summary>Enumerates the differences lazily.</summary>
-    /// <inheritdoc cref="Between"/>
-    public static IEnumerable<TreeChange<T>> Enumerate<T>(Tree<T> before, Tree<T> after, Comparison<T> order)
+    /// <inheritdoc cref="GetChanges"/>
+    public static IEnumerable<TreeChange<T>> EnumerateChanges<T>(Tree<T> oldTree, Tree<T> newTree, Comparison<T> tieBreaker)
         where T : class
     {
-        var (old, current) = (new TreeWalk<T>(before), new TreeWalk<T>(after));
-        while (!old.IsAtEnd || !current.IsAtEnd)
+        var (oldCursor, newCursor) = (new TreeCursor<T>(oldTree), new TreeCursor<T>(newTree));
+        while (!oldCursor.IsAtEnd || !newCursor.IsAtEnd)
         {
-            if (!old.IsAtEnd && !current.IsAtEnd && ReferenceEquals(old.Head, current.Head))
+            if (!oldCursor.IsAtEnd && !newCursor.IsAtEnd && ReferenceEquals(oldCursor.Head, newCursor.Head))
             {
-                old.Skip();
-                current.Skip();
+                oldCursor.Skip();
+                newCursor.Skip();
                 continue;
             }
 
-            var comparison = Compare(old, current, order);
-            if (comparison == 0 && old.Height != current.Height)
-                comparison = old.Height > current.Height ? -1 : 1; // the taller subtree may contain the shorter one
-            if (comparison <= 0 && old.Height > 0)
-                Descend(ref old, ref current, comparison);
-            else if (comparison >= 0 && current.Height > 0)
-                current.Descend();
+            var comparison = Compare(oldCursor, newCursor, tieBreaker);
+            if (comparison == 0 && oldCursor.Height != newCursor.Height)
+                comparison = oldCursor.Height > newCursor.Height ? -1 : 1; // the taller subtree may contain the shorter one
+            if (comparison <= 0 && oldCursor.Height > 0)
+                Descend(ref oldCursor, ref newCursor, comparison);
+            else if (comparison >= 0 && newCursor.Height > 0)
+                newCursor.Descend();
             else
-                yield return TakeChange(ref old, ref current, comparison);
+                yield return TakeChange(ref oldCursor, ref newCursor, comparison);
         }
     }
 
     /// <summary>Returns the first index at which two trees differ, or null if they are equal.</summary>
-    /// <param name="before">The old tree.</param>
-    /// <param name="after">The new tree.</param>
+    /// <param name="oldTree">The old tree.</param>
+    /// <param name="newTree">The new tree.</param>
     /// <param name="isEqual">Compares two items.</param>
     /// <typeparam name="T">The items.</typeparam>
-    public static int? FirstBetween<T>(Tree<T> before, Tree<T> after, Func<T, T, bool> isEqual)
+    public static int? FindFirstDifference<T>(Tree<T> oldTree, Tree<T> newTree, Func<T, T, bool> isEqual)
         where T : class
     {
         var position = 0;
-        var (old, current) = (new TreeWalk<T>(before), new TreeWalk<T>(after));
-        while (!old.IsAtEnd && !current.IsAtEnd)
+        var (oldCursor, newCursor) = (new TreeCursor<T>(oldTree), new TreeCursor<T>(newTree));
+        while (!oldCursor.IsAtEnd && !newCursor.IsAtEnd)
         {
-            var (oldHeight, newHeight) = (old.Height, current.Height);
-            if (ReferenceEquals(old.Head, current.Head) || (oldHeight == 0 && newHeight == 0 && isEqual(old.First, current.First)))
+            var (oldHeight, newHeight) = (oldCursor.Height, newCursor.Height);
+            if (ReferenceEquals(oldCursor.Head, newCursor.Head) || (oldHeight == 0 && newHeight == 0 && isEqual(oldCursor.FirstItem, newCursor.FirstItem)))
             {
-                position += old.Count;
-                old.Skip();
-                current.Skip();
+                position += oldCursor.ItemCount;
+                oldCursor.Skip();
+                newCursor.Skip();
                 continue;
             }
 
             if (oldHeight == 0 && newHeight == 0)
                 return position;
             if (oldHeight >= newHeight)
-                old.Descend();
+                oldCursor.Descend();
             if (newHeight >= oldHeight)
-                current.Descend();
+                newCursor.Descend();
         }
 
-        return old.IsAtEnd && current.IsAtEnd ? null : position;
+        return oldCursor.IsAtEnd && newCursor.IsAtEnd ? null : position;
     }
 
-    private static int Compare<T>(in TreeWalk<T> old, in TreeWalk<T> current, Comparison<T> order)
+    private static int Compare<T>(in TreeCursor<T> oldCursor, in TreeCursor<T> newCursor, Comparison<T> tieBreaker)
         where T : class
     {
-        if (old.IsAtEnd || current.IsAtEnd)
-            return old.IsAtEnd ? 1 : -1;
-        var comparison = old.Rank.CompareTo(current.Rank);
-        return comparison != 0 ? comparison : order(old.First, current.First);
+        if (oldCursor.IsAtEnd || newCursor.IsAtEnd)
+            return oldCursor.IsAtEnd ? 1 : -1;
+        var comparison = oldCursor.Rank.CompareTo(newCursor.Rank);
+        return comparison != 0 ? comparison : tieBreaker(oldCursor.FirstItem, newCursor.FirstItem);
     }
 
     // If both subtrees have the same height and the same first item, descend into both, so that the two cursors stay aligned.
-    private static void Descend<T>(ref TreeWalk<T> old, ref TreeWalk<T> current, int comparison)
+    private static void Descend<T>(ref TreeCursor<T> oldCursor, ref TreeCursor<T> newCursor, int comparison)
         where T : class
     {
-        old.Descend();
+        oldCursor.Descend();
         if (comparison == 0)
-            current.Descend();
+            newCursor.Descend();
     }
 
-    private static TreeChange<T> TakeChange<T>(ref TreeWalk<T> old, ref TreeWalk<T> current, int comparison)
+    private static TreeChange<T> TakeChange<T>(ref TreeCursor<T> oldCursor, ref TreeCursor<T> newCursor, int comparison)
         where T : class
     {
-        var change = new TreeChange<T>(comparison <= 0 ? old.First : null, comparison >= 0 ? current.First : null);
+        var change = new TreeChange<T>(comparison <= 0 ? oldCursor.FirstItem : null, comparison >= 0 ? newCursor.FirstItem : null);
         if (comparison <= 0)
-            old.Skip();
+            oldCursor.Skip();
         if (comparison >= 0)
-            current.Skip();
+            newCursor.Skip();
         return change;
     }
 }

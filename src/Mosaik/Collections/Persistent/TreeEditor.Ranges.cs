@@ -13,8 +13,8 @@ internal sealed partial class TreeEditor<T>
         if (length == 0)
             return;
         var (left, rest) = Split(new Tree<T>(FlushCounts()), start);
-        var (removed, right) = Split(rest, length);
-        var weight = _weight is null ? null : _weight - WeightOf(removed);
+        var (removedRange, right) = Split(rest, length);
+        var weight = _weight is null ? null : _weight - ComputeWeight(removedRange);
         Reset(Join(left, right));
         _weight = weight;
     }
@@ -35,20 +35,20 @@ internal sealed partial class TreeEditor<T>
             return right;
         if (right.Count == 0)
             return left;
-        var (a, b) = (left.Root, right.Root);
-        var difference = HeightOf(a) - HeightOf(b);
-        for (; difference > 0; difference--)
-            b = CreateParent(b);
-        for (; difference < 0; difference++)
-            a = CreateParent(a);
-        var (one, other) = JoinNodes(a, b);
-        return new Tree<T>(CollapseRoot(other is null ? one : CreateParent(one, other)));
+        var (leftNode, rightNode) = (left.Root, right.Root);
+        var heightDifference = GetHeight(leftNode) - GetHeight(rightNode);
+        for (; heightDifference > 0; heightDifference--)
+            rightNode = CreateParent(rightNode);
+        for (; heightDifference < 0; heightDifference++)
+            leftNode = CreateParent(leftNode);
+        var (joinedNode, overflowNode) = JoinNodes(leftNode, rightNode);
+        return new Tree<T>(CollapseRoot(overflowNode is null ? joinedNode : CreateParent(joinedNode, overflowNode)));
     }
 
-    private static int HeightOf(TreeNode node)
+    private static int GetHeight(TreeNode node)
     {
         var height = 0;
-        for (; node is InnerNode inner; node = inner.Child(0))
+        for (; node is InnerNode inner; node = inner.GetChild(0))
             height++;
         return height;
     }
@@ -75,18 +75,18 @@ internal sealed partial class TreeEditor<T>
             return (left, right);
         }
 
-        var at = inner.Seek(ref index);
-        left.InsertFrom(0, node, 0, at);
+        var slotIndex = inner.FindChildSlot(ref index);
+        left.InsertFrom(0, node, 0, slotIndex);
         if (index == 0)
         {
-            right.InsertFrom(0, node, at, node.Length - at);
+            right.InsertFrom(0, node, slotIndex, node.Length - slotIndex);
             return (left, right);
         }
 
-        var (first, second) = SplitNode(inner.Child(at), index);
+        var (first, second) = SplitNode(inner.GetChild(slotIndex), index);
         ((InnerNode)left).Add(first);
         ((InnerNode)right).Add(second);
-        right.InsertFrom(1, node, at + 1, node.Length - at - 1);
+        right.InsertFrom(1, node, slotIndex + 1, node.Length - slotIndex - 1);
         return (left, right);
     }
 
@@ -96,32 +96,32 @@ internal sealed partial class TreeEditor<T>
     /// </summary>
     private (TreeNode One, TreeNode? Other) JoinNodes(TreeNode left, TreeNode right)
     {
-        if (left is not InnerNode a || right is not InnerNode b)
+        if (left is not InnerNode leftNode || right is not InnerNode rightNode)
             return JoinLeaves(left, right);
         var children = new List<TreeNode>(2 * TreeNode.Capacity);
-        for (var i = 0; i < a.Length - 1; i++)
-            children.Add(a.Child(i));
+        for (var i = 0; i < leftNode.Length - 1; i++)
+            children.Add(leftNode.GetChild(i));
         var seam = children.Count;
-        var (one, other) = JoinNodes(a.Child(a.Length - 1), b.Child(0));
-        children.Add(one);
-        if (other is not null)
-            children.Add(other);
-        for (var i = 1; i < b.Length; i++)
-            children.Add(b.Child(i));
-        if (other is null && one.Length < TreeNode.MinLength && children.Count > 1)
+        var (joinedNode, overflowNode) = JoinNodes(leftNode.GetChild(leftNode.Length - 1), rightNode.GetChild(0));
+        children.Add(joinedNode);
+        if (overflowNode is not null)
+            children.Add(overflowNode);
+        for (var i = 1; i < rightNode.Length; i++)
+            children.Add(rightNode.GetChild(i));
+        if (overflowNode is null && joinedNode.Length < TreeNode.MinLength && children.Count > 1)
         {
-            var at = seam > 0 ? seam - 1 : seam;
-            (children[at], other) = JoinNodes(children[at], children[at + 1]);
-            if (other is null)
-                children.RemoveAt(at + 1);
+            var slotIndex = seam > 0 ? seam - 1 : seam;
+            (children[slotIndex], overflowNode) = JoinNodes(children[slotIndex], children[slotIndex + 1]);
+            if (overflowNode is null)
+                children.RemoveAt(slotIndex + 1);
             else
-                children[at + 1] = other;
+                children[slotIndex + 1] = overflowNode;
         }
 
-        var all = CollectionsMarshal.AsSpan(children);
-        if (all.Length <= TreeNode.Capacity)
-            return (CreateParent(all), null);
-        return (CreateParent(all[..(all.Length / 2)]), CreateParent(all[(all.Length / 2)..]));
+        var childSpan = CollectionsMarshal.AsSpan(children);
+        if (childSpan.Length <= TreeNode.Capacity)
+            return (CreateParent(childSpan), null);
+        return (CreateParent(childSpan[..(childSpan.Length / 2)]), CreateParent(childSpan[(childSpan.Length / 2)..]));
     }
 
     private (TreeNode One, TreeNode? Other) JoinLeaves(TreeNode left, TreeNode right)

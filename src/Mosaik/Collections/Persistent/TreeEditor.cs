@@ -11,8 +11,8 @@ namespace Mosaik.Collections.Persistent;
 /// completely.</para> <para>The editor is not thread-safe. Frozen versions are.</para>
 /// </remarks>
 /// <typeparam name="T">The items.</typeparam>
-/// <param name="weigh">Returns the weight of an item, such as its size in bytes. It may be null if <see cref="Weight"/> is not needed.</param>
-internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
+/// <param name="getWeight">Returns the weight of an item, such as its size in bytes. It may be null if <see cref="Weight"/> is not needed.</param>
+internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     where T : class
 {
     private TreeNode _root = TreeNode.Empty;
@@ -20,7 +20,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
 
     // Fast path for appends: items go directly into _lastLeaf, and updating the ancestors' counts is deferred.
     private TreeNode? _lastLeaf;
-    private int _uncounted;
+    private int _deferredCount;
     private long? _weight;
 
     /// <summary>
@@ -29,11 +29,11 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
     /// </summary>
     public long Weight
     {
-        get => _weight ??= WeightOf(Current);
+        get => _weight ??= ComputeWeight(Current);
         set => _weight = value;
     }
 
-    public int Count => _root.Count + _uncounted;
+    public int Count => _root.Count + _deferredCount;
 
     /// <summary>A view of the tree that is valid until the next change.</summary>
     public Tree<T> Current => new(FlushCounts());
@@ -50,7 +50,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
         return new Tree<T>(root);
     }
 
-    public void Reset(Tree<T> tree) => (_root, _lastLeaf, _uncounted, _weight) = (tree.Root, null, 0, null);
+    public void Reset(Tree<T> tree) => (_root, _lastLeaf, _deferredCount, _weight) = (tree.Root, null, 0, null);
 
     public void Clear() => Reset(default);
 
@@ -63,22 +63,22 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
         path = default;
-        var leaf = TreeSearch<T>.Find(FlushCounts(), in probe, ref path, out var at, out var isFound);
-        item = isFound ? Unsafe.As<T>(leaf[at]) : null; // leaves hold only items
+        var leaf = TreeSearch<T>.FindLeaf(FlushCounts(), in probe, ref path, out var slotIndex, out var isFound);
+        item = isFound ? Unsafe.As<T>(leaf[slotIndex]) : null; // leaves hold only items
         return isFound;
     }
 
     /// <summary>Returns the index of the matching item, or the index at which it would be inserted.</summary>
     public int PositionOf<TProbe>(scoped in TProbe probe)
-        where TProbe : struct, ITreeProbe<T>, allows ref struct => new Tree<T>(FlushCounts()).PositionOf(in probe, out _);
+        where TProbe : struct, ITreeProbe<T>, allows ref struct => new Tree<T>(FlushCounts()).FindPosition(in probe, out _);
 
     /// <summary>Returns the path to an index, which may equal <see cref="Count"/>.</summary>
-    public TreePath PathOf(int index)
+    public TreePath GetPath(int index)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)index, (uint)Count, nameof(index));
         var (path, level, node) = (default(TreePath), 0, FlushCounts());
-        for (; node is InnerNode inner; node = inner.Child(path[level++]))
-            path[level] = inner.Seek(ref index);
+        for (; node is InnerNode inner; node = inner.GetChild(path[level++]))
+            path[level] = inner.FindChildSlot(ref index);
         path[level] = index;
         return path;
     }
@@ -89,15 +89,15 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
         if (_lastLeaf is { Length: < TreeNode.Capacity } lastLeaf)
         {
             lastLeaf.Append(rank, item);
-            _uncounted++;
-            _weight += weigh?.Invoke(item);
+            _deferredCount++;
+            _weight += getWeight?.Invoke(item);
             return;
         }
 
-        Insert(PathOf(Count), rank, item);
+        Insert(GetPath(Count), rank, item);
         var node = _root;
         while (node is InnerNode inner)
-            node = inner.Child(inner.Length - 1);
+            node = inner.GetChild(inner.Length - 1);
         _lastLeaf = node == _root ? null : node; // a root leaf has no ancestor counts to defer
     }
 
@@ -107,23 +107,23 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
         if (index == Count)
             Add(rank, item);
         else
-            Insert(PathOf(index), rank, item);
+            Insert(GetPath(index), rank, item);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Insert(in TreePath path, ulong rank, T item)
     {
-        var root = MutableRoot();
-        _weight += weigh?.Invoke(item);
-        var (leaf, at) = LeafOf(root, path);
-        if (at > 0 && leaf.Length < TreeNode.Capacity)
+        var root = GetMutableRoot();
+        _weight += getWeight?.Invoke(item);
+        var (leaf, slotIndex) = GetLeaf(root, path);
+        if (slotIndex > 0 && leaf.Length < TreeNode.Capacity)
         {
             // Only the counts of the ancestors change.
-            PrepareLeafForInsert(root, path).Insert(at, rank, item);
+            PrepareLeafForInsert(root, path).Insert(slotIndex, rank, item);
             return;
         }
 
-        if (Insert(root, path, 0, rank, item, isFirst: true, isLast: true) is not { } right)
+        if (Insert(root, path, 0, rank, item, isLeftmost: true, isRightmost: true) is not { } right)
             return;
         var parent = new InnerNode(_owner);
         parent.Add(root);
@@ -133,23 +133,23 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
 
     public void Replace(in TreePath path, ulong rank, T item)
     {
-        _weight += weigh?.Invoke(item) - weigh?.Invoke(ItemAt(path));
-        Replace(MutableRoot(), path, 0, rank, item);
+        _weight += getWeight?.Invoke(item) - getWeight?.Invoke(GetItem(path));
+        Replace(GetMutableRoot(), path, 0, rank, item);
     }
 
     public void Remove(in TreePath path)
     {
-        var root = MutableRoot();
-        _weight -= weigh?.Invoke(ItemAt(path));
+        var root = GetMutableRoot();
+        _weight -= getWeight?.Invoke(GetItem(path));
         Remove(root, path, 0);
         _root = CollapseRoot(root);
     }
 
-    private static (TreeNode Leaf, int At) LeafOf(TreeNode node, in TreePath path)
+    private static (TreeNode Leaf, int At) GetLeaf(TreeNode node, in TreePath path)
     {
         var level = 0;
         while (node is InnerNode inner)
-            node = inner.Child(path[level++]);
+            node = inner.GetChild(path[level++]);
         return (node, path[level]);
     }
 
@@ -160,135 +160,135 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
         for (var level = 0; node is InnerNode inner; level++)
         {
             inner.AdjustCount(path[level], 1);
-            node = inner.MutableChild(path[level]);
+            node = inner.GetMutableChild(path[level]);
         }
 
         return node;
     }
 
-    private long WeightOf(Tree<T> tree) => weigh is null ? 0 : tree.Root.Weigh(weigh);
+    private long ComputeWeight(Tree<T> tree) => getWeight is null ? 0 : tree.Root.ComputeWeight(getWeight);
 
-    private T ItemAt(in TreePath path)
+    private T GetItem(in TreePath path)
     {
-        var (leaf, at) = LeafOf(_root, path);
-        return Unsafe.As<T>(leaf[at]); // leaves hold only items
+        var (leaf, slotIndex) = GetLeaf(_root, path);
+        return Unsafe.As<T>(leaf[slotIndex]); // leaves hold only items
     }
 
-    private TreeNode MutableRoot()
+    private TreeNode GetMutableRoot()
     {
         var root = FlushCounts();
         _lastLeaf = null;
-        return _root = root.MutableFor(_owner);
+        return _root = root.GetOrCreateMutable(_owner);
     }
 
     /// <summary>Adds the deferred appends to the ancestors' counts, and returns the root.</summary>
     private TreeNode FlushCounts()
     {
-        for (var node = _root; _uncounted > 0 && node is InnerNode inner; node = inner.Child(inner.Length - 1))
-            inner.AdjustCount(inner.Length - 1, _uncounted);
-        _uncounted = 0;
+        for (var node = _root; _deferredCount > 0 && node is InnerNode inner; node = inner.GetChild(inner.Length - 1))
+            inner.AdjustCount(inner.Length - 1, _deferredCount);
+        _deferredCount = 0;
         return _root;
     }
 
     private static TreeNode CollapseRoot(TreeNode root)
     {
         while (root is InnerNode { Length: 1 } inner)
-            root = inner.Child(0);
+            root = inner.GetChild(0);
         return root.Length == 0 ? TreeNode.Empty : root;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private static void Replace(TreeNode node, in TreePath path, int level, ulong rank, T item)
     {
-        var at = path[level];
+        var slotIndex = path[level];
         if (node is InnerNode inner)
         {
-            Replace(inner.MutableChild(at), path, level + 1, rank, item);
-            inner.Refresh(at);
+            Replace(inner.GetMutableChild(slotIndex), path, level + 1, rank, item);
+            inner.RefreshChild(slotIndex);
         }
         else
         {
-            node.Set(at, rank, item);
+            node.Set(slotIndex, rank, item);
         }
     }
 
     /// <summary>Inserts an item into the subtree of a mutable node. Returns the new right sibling if the node was split.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private TreeNode? Insert(TreeNode node, in TreePath path, int level, ulong rank, T item, bool isFirst, bool isLast)
+    private TreeNode? Insert(TreeNode node, in TreePath path, int level, ulong rank, T item, bool isLeftmost, bool isRightmost)
     {
-        var at = path[level];
+        var slotIndex = path[level];
         if (node is not InnerNode inner)
-            return InsertOrSplit(node, at, rank, item, isFirst, isLast);
-        isLast &= at == inner.Length - 1;
-        var right = Insert(inner.MutableChild(at), path, level + 1, rank, item, isFirst && at == 0, isLast);
-        inner.Refresh(at);
-        return right is null ? null : InsertOrSplit(inner, at + 1, right.Ranks[0], right, isFirst: false, isLast);
+            return InsertOrSplit(node, slotIndex, rank, item, isLeftmost, isRightmost);
+        isRightmost &= slotIndex == inner.Length - 1;
+        var right = Insert(inner.GetMutableChild(slotIndex), path, level + 1, rank, item, isLeftmost && slotIndex == 0, isRightmost);
+        inner.RefreshChild(slotIndex);
+        return right is null ? null : InsertOrSplit(inner, slotIndex + 1, right.Ranks[0], right, isLeftmost: false, isRightmost);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private TreeNode? InsertOrSplit(TreeNode node, int at, ulong rank, object slot, bool isFirst, bool isLast)
+    private TreeNode? InsertOrSplit(TreeNode node, int slotIndex, ulong rank, object content, bool isLeftmost, bool isRightmost)
     {
         if (node.Length < TreeNode.Capacity)
         {
-            node.Insert(at, rank, slot);
+            node.Insert(slotIndex, rank, content);
             return null;
         }
 
         // Normally, split the node in half. For an append or prepend, leave the existing items in one full node, because further appends or
         // prepends would never fill a half-empty node.
-        var kept = TreeNode.MinLength;
-        if (isLast && at == TreeNode.Capacity)
-            kept = TreeNode.Capacity;
-        else if (isFirst && at == 0)
-            kept = 0;
+        var splitIndex = TreeNode.MinLength;
+        if (isRightmost && slotIndex == TreeNode.Capacity)
+            splitIndex = TreeNode.Capacity;
+        else if (isLeftmost && slotIndex == 0)
+            splitIndex = 0;
         var right = node.CreateEmpty(_owner);
-        right.InsertFrom(0, node, kept, TreeNode.Capacity - kept);
-        node.RemoveSlots(kept, TreeNode.Capacity - kept);
-        if (at > kept || kept == TreeNode.Capacity)
-            right.Insert(at - kept, rank, slot);
+        right.InsertFrom(0, node, splitIndex, TreeNode.Capacity - splitIndex);
+        node.RemoveSlots(splitIndex, TreeNode.Capacity - splitIndex);
+        if (slotIndex > splitIndex || splitIndex == TreeNode.Capacity)
+            right.Insert(slotIndex - splitIndex, rank, content);
         else
-            node.Insert(at, rank, slot);
+            node.Insert(slotIndex, rank, content);
         return right;
     }
 
     private static void Remove(TreeNode node, in TreePath path, int level)
     {
-        var at = path[level];
+        var slotIndex = path[level];
         if (node is not InnerNode inner)
         {
-            node.RemoveSlots(at, 1);
+            node.RemoveSlots(slotIndex, 1);
             return;
         }
 
-        var child = inner.MutableChild(at);
+        var child = inner.GetMutableChild(slotIndex);
         Remove(child, path, level + 1);
-        inner.Refresh(at);
+        inner.RefreshChild(slotIndex);
         if (child.Length < TreeNode.MinLength)
-            Balance(inner, at);
+            Rebalance(inner, slotIndex);
     }
 
     /// <summary>Rebalances an underfull child by borrowing from a sibling or merging with it.</summary>
-    private static void Balance(InnerNode node, int at)
+    private static void Rebalance(InnerNode node, int slotIndex)
     {
         if (node.Length == 1)
         {
-            if (node.Child(0).Length == 0)
+            if (node.GetChild(0).Length == 0)
                 node.RemoveSlots(0, 1);
             return;
         }
 
-        var left = at > 0 ? at - 1 : at;
-        var (first, second) = (node.MutableChild(left), node.Child(left + 1));
+        var leftIndex = slotIndex > 0 ? slotIndex - 1 : slotIndex;
+        var (first, second) = (node.GetMutableChild(leftIndex), node.GetChild(leftIndex + 1));
         var total = first.Length + second.Length;
         if (total <= TreeNode.Capacity)
         {
             first.InsertFrom(first.Length, second, 0, second.Length);
-            node.Refresh(left);
-            node.RemoveSlots(left + 1, 1);
+            node.RefreshChild(leftIndex);
+            node.RemoveSlots(leftIndex + 1, 1);
             return;
         }
 
-        second = node.MutableChild(left + 1);
+        second = node.GetMutableChild(leftIndex + 1);
         var half = total / 2;
         if (first.Length > half)
         {
@@ -297,12 +297,12 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
         }
         else
         {
-            var moved = half - first.Length;
-            first.InsertFrom(first.Length, second, 0, moved);
-            second.RemoveSlots(0, moved);
+            var moveCount = half - first.Length;
+            first.InsertFrom(first.Length, second, 0, moveCount);
+            second.RemoveSlots(0, moveCount);
         }
 
-        node.Refresh(left);
-        node.Refresh(left + 1);
+        node.RefreshChild(leftIndex);
+        node.RefreshChild(leftIndex + 1);
     }
 }

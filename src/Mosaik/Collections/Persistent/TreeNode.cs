@@ -31,7 +31,7 @@ internal class TreeNode(object? owner)
     public object? Owner => _owner;
 
     /// <summary>The serialized items of a leaf that has not been unpacked, or null.</summary>
-    public IPackedItems? Packed => _isPacked ? (IPackedItems?)Owner : null;
+    public IPackedItems? PackedItems => _isPacked ? (IPackedItems?)Owner : null;
 
     /// <summary>The number of used slots.</summary>
     public int Length { get; private set; }
@@ -43,23 +43,23 @@ internal class TreeNode(object? owner)
     public ReadOnlySpan<ulong> Ranks => ((ReadOnlySpan<ulong>)_ranks)[..Length];
 
     /// <summary>The slots in use.</summary>
-    public ReadOnlySpan<object?> Slots => ((ReadOnlySpan<object?>)Unpacked()._slots)[..Length];
+    public ReadOnlySpan<object?> Slots => ((ReadOnlySpan<object?>)EnsureUnpacked()._slots)[..Length];
 
     /// <summary>The item or child in a used slot.</summary>
-    public object this[int at] => _slots[at] ?? Unpacked()._slots[at]!; // unpacking fills every used slot
+    public object this[int slotIndex] => _slots[slotIndex] ?? EnsureUnpacked()._slots[slotIndex]!; // unpacking fills every used slot
 
     /// <summary>
-    /// Sums the weights of the items in this subtree. A leaf's packed items are passed to <paramref name="weigh"/> as a single object, so
+    /// Sums the weights of the items in this subtree. A leaf's packed items are passed to <paramref name="getWeight"/> as a single object, so
     /// they are not unpacked.
     /// </summary>
-    public long Weigh<T>(Func<T, int> weigh)
+    public long ComputeWeight<T>(Func<T, int> getWeight)
     {
-        var packed = Packed;
-        long sum = packed is T items ? weigh(items) : 0;
-        for (var at = 0; at < Length; at++)
+        var packedItems = PackedItems;
+        long sum = packedItems is T items ? getWeight(items) : 0;
+        for (var slotIndex = 0; slotIndex < Length; slotIndex++)
         {
-            if (packed is null || (packed.SlotMask & (1 << at)) == 0)
-                sum += this is InnerNode inner ? inner.Child(at).Weigh(weigh) : weigh((T)this[at]);
+            if (packedItems is null || (packedItems.SlotMask & (1 << slotIndex)) == 0)
+                sum += this is InnerNode inner ? inner.GetChild(slotIndex).ComputeWeight(getWeight) : getWeight((T)this[slotIndex]);
         }
 
         return sum;
@@ -68,24 +68,24 @@ internal class TreeNode(object? owner)
     public virtual TreeNode CreateEmpty(object owner) => new(owner);
 
     /// <summary>Returns this node if <paramref name="owner"/> owns it; otherwise, a copy for that owner.</summary>
-    public TreeNode MutableFor(object owner)
+    public TreeNode GetOrCreateMutable(object owner)
     {
         if (ReferenceEquals(Owner, owner))
             return this;
         var copy = CreateCopy(owner); // MemberwiseClone would call into the runtime
         copy._ranks = _ranks;
-        copy._slots = Unpacked()._slots; // both versions must share the same items
+        copy._slots = EnsureUnpacked()._slots; // both versions must share the same items
         copy.Length = Length;
         return copy;
     }
 
-    public void Set(int at, ulong rank, object slot)
+    public void Set(int slotIndex, ulong rank, object content)
     {
-        _ranks[at] = rank;
-        _slots[at] = slot;
+        _ranks[slotIndex] = rank;
+        _slots[slotIndex] = content;
     }
 
-    /// <summary>Fills the next free slot of a leaf. The item is null if <see cref="Pack"/> will supply it.</summary>
+    /// <summary>Fills the next free slot of a leaf. The item is null if <see cref="SetPackedItems"/> will supply it.</summary>
     public void Append(ulong rank, object? item)
     {
         _ranks[Length] = rank;
@@ -93,44 +93,44 @@ internal class TreeNode(object? owner)
     }
 
     /// <summary>Supplies serialized items for the slots that were appended as null. Call it before the leaf is visible to readers.</summary>
-    public void Pack(IPackedItems items) => (_owner, _isPacked) = (items, true);
+    public void SetPackedItems(IPackedItems items) => (_owner, _isPacked) = (items, true);
 
-    public void Insert(int at, ulong rank, object slot)
+    public void Insert(int slotIndex, ulong rank, object content)
     {
-        InsertGap(at, 1);
-        Set(at, rank, slot);
-        OnSet(at);
+        InsertGap(slotIndex, 1);
+        Set(slotIndex, rank, content);
+        OnSlotFilled(slotIndex);
     }
 
-    public virtual void InsertGap(int at, int length)
+    public virtual void InsertGap(int slotIndex, int length)
     {
         Span<ulong> ranks = _ranks;
         Span<object?> slots = _slots;
-        ranks[at..Length].CopyTo(ranks[(at + length)..]);
-        slots[at..Length].CopyTo(slots[(at + length)..]);
+        ranks[slotIndex..Length].CopyTo(ranks[(slotIndex + length)..]);
+        slots[slotIndex..Length].CopyTo(slots[(slotIndex + length)..]);
         Length += length;
     }
 
-    public virtual void RemoveSlots(int at, int length)
+    public virtual void RemoveSlots(int slotIndex, int length)
     {
         Span<ulong> ranks = _ranks;
         Span<object?> slots = _slots;
-        ranks[(at + length)..Length].CopyTo(ranks[at..]);
-        slots[(at + length)..Length].CopyTo(slots[at..]);
+        ranks[(slotIndex + length)..Length].CopyTo(ranks[slotIndex..]);
+        slots[(slotIndex + length)..Length].CopyTo(slots[slotIndex..]);
         slots[(Length - length)..Length].Clear(); // let the GC collect removed items
         Length -= length;
     }
 
     /// <summary>Inserts copies of slots from another node of the same kind.</summary>
-    public virtual void InsertFrom(int at, TreeNode source, int start, int length)
+    public virtual void InsertFrom(int slotIndex, TreeNode source, int start, int length)
     {
-        InsertGap(at, length);
-        source.Ranks.Slice(start, length).CopyTo(((Span<ulong>)_ranks)[at..]);
-        source.Slots.Slice(start, length).CopyTo(((Span<object?>)_slots)[at..]);
+        InsertGap(slotIndex, length);
+        source.Ranks.Slice(start, length).CopyTo(((Span<ulong>)_ranks)[slotIndex..]);
+        source.Slots.Slice(start, length).CopyTo(((Span<object?>)_slots)[slotIndex..]);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public int CountBelow(ulong rank)
+    public int CountRanksBelow(ulong rank)
     {
         if (Length == 0)
             return 0;
@@ -150,12 +150,12 @@ internal class TreeNode(object? owner)
     /// <summary>Creates a node of the same kind, with copies of the fields that its subclass adds.</summary>
     protected virtual TreeNode CreateCopy(object owner) => new(owner);
 
-    protected virtual void OnSet(int at)
+    protected virtual void OnSlotFilled(int slotIndex)
     {
         // A leaf keeps no counts per slot.
     }
 
-    private TreeNode Unpacked()
+    private TreeNode EnsureUnpacked()
     {
         if (_isPacked)
             Unpack();

@@ -18,33 +18,33 @@ internal readonly struct TreeRange<T>(Tree<T> tree, int start, int length, int s
         private readonly Tree<T> _tree;
         private readonly int _step;
         private TreeNode _leaf = TreeNode.Empty;
-        private int _next;
-        private int _remaining;
-        private int _at;
+        private int _nextIndex;
+        private int _remainingCount;
+        private int _slotIndex;
 
         public Enumerator(Tree<T> tree, int start, int length, int step)
         {
-            (_tree, _next, _step) = (tree, start, step);
-            var available = step > 0 ? tree.Count - start : start + 1;
-            _remaining = Math.Max(0, Math.Min(length, available));
-            _at = -1;
+            (_tree, _nextIndex, _step) = (tree, start, step);
+            var availableCount = step > 0 ? tree.Count - start : start + 1;
+            _remainingCount = Math.Max(0, Math.Min(length, availableCount));
+            _slotIndex = -1;
         }
 
-        public readonly T Current => Unsafe.As<T>(_leaf[_at]); // leaves hold only items
+        public readonly T Current => Unsafe.As<T>(_leaf[_slotIndex]); // leaves hold only items
 
         public bool MoveNext()
         {
-            if (_remaining == 0)
+            if (_remainingCount == 0)
                 return false;
-            _remaining--;
-            _at += _step;
-            if ((uint)_at >= (uint)_leaf.Length)
+            _remainingCount--;
+            _slotIndex += _step;
+            if ((uint)_slotIndex >= (uint)_leaf.Length)
             {
-                _at = _next;
-                _leaf = _tree.LeafOf(ref _at);
+                _slotIndex = _nextIndex;
+                _leaf = _tree.FindLeaf(ref _slotIndex);
             }
 
-            _next += _step;
+            _nextIndex += _step;
             return true;
         }
     }

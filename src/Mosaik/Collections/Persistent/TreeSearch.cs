@@ -10,42 +10,42 @@ internal static class TreeSearch<T>
     /// <param name="node">The root.</param>
     /// <param name="probe">The search key.</param>
     /// <param name="path">Receives the path, including the slot in the leaf.</param>
-    /// <param name="at">The slot in the leaf.</param>
+    /// <param name="slotIndex">The slot in the leaf.</param>
     /// <param name="isFound">Whether the item exists.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public static TreeNode Find<TProbe>(
-        TreeNode node, scoped in TProbe probe, scoped ref TreePath path, out int at, out bool isFound)
+    public static TreeNode FindLeaf<TProbe>(
+        TreeNode node, scoped in TProbe probe, scoped ref TreePath path, out int slotIndex, out bool isFound)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
         var level = 0;
         while (node is InnerNode inner)
         {
-            at = LowerBound(inner, in probe, out isFound);
-            if (!isFound && at > 0)
-                at--; // the key precedes that child's first item, so it belongs to the previous child
-            path[level++] = at;
-            node = inner.Child(at);
+            slotIndex = FindLowerBound(inner, in probe, out isFound);
+            if (!isFound && slotIndex > 0)
+                slotIndex--; // the key precedes that child's first item, so it belongs to the previous child
+            path[level++] = slotIndex;
+            node = inner.GetChild(slotIndex);
         }
 
-        at = LowerBound(node, in probe, out isFound);
-        path[level] = at;
+        slotIndex = FindLowerBound(node, in probe, out isFound);
+        path[level] = slotIndex;
         return node;
     }
 
     /// <summary>Returns the first slot whose first item is not less than the search key.</summary>
-    private static int LowerBound<TProbe>(TreeNode node, scoped in TProbe probe, out bool isFound)
+    private static int FindLowerBound<TProbe>(TreeNode node, scoped in TProbe probe, out bool isFound)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
         isFound = false;
         var ranks = node.Ranks;
-        var at = node.CountBelow(probe.Rank);
-        var end = at;
+        var slotIndex = node.CountRanksBelow(probe.Rank);
+        var end = slotIndex;
         while (end < ranks.Length && ranks[end] == probe.Rank)
             end++;
-        while (at < end)
+        while (slotIndex < end)
         {
-            var middle = (at + end) / 2;
-            var order = probe.CompareTo(FirstItem(node, middle));
+            var middle = (slotIndex + end) / 2;
+            var order = probe.CompareTo(GetFirstItem(node, middle));
             if (order == 0)
             {
                 isFound = true;
@@ -53,18 +53,18 @@ internal static class TreeSearch<T>
             }
 
             if (order > 0)
-                at = middle + 1;
+                slotIndex = middle + 1;
             else
                 end = middle;
         }
 
-        return at;
+        return slotIndex;
     }
 
-    private static T FirstItem(TreeNode node, int at)
+    private static T GetFirstItem(TreeNode node, int slotIndex)
     {
         while (node is InnerNode inner)
-            (node, at) = (inner.Child(at), 0);
-        return Unsafe.As<T>(node[at]); // leaves hold only items
+            (node, slotIndex) = (inner.GetChild(slotIndex), 0);
+        return Unsafe.As<T>(node[slotIndex]); // leaves hold only items
     }
 }

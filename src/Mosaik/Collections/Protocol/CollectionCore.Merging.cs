@@ -12,9 +12,9 @@ internal abstract partial class CollectionCore
     public virtual void Restore(CollectionState state) => Items.Reset(state.Items);
 
     /// <summary>Enumerates the items that were added, removed or changed between two states.</summary>
-    public IEnumerable<TreeChange<StoredItem>> Changes(Tree<StoredItem> before, Tree<StoredItem> after) =>
-        TreeDifference.Enumerate(before, after, IsKeyed ? StoredItem.CompareKeys : static (_, _) => 0)
-            .Where(static change => !StoredItem.AreSame(change.Before, change.After));
+    public IEnumerable<TreeChange<StoredItem>> GetChanges(Tree<StoredItem> before, Tree<StoredItem> after) =>
+        TreeDifference.EnumerateChanges(before, after, IsKeyed ? StoredItem.CompareKeys : static (_, _) => 0)
+            .Where(static change => !StoredItem.AreEqual(change.Before, change.After));
 
     /// <summary>Returns a key's item in the given state, or null if the key is absent.</summary>
     public StoredItem? Find(Tree<StoredItem> items, StoredItem key) => !IsKeyed ? items.Count > 0 ? items[0] : null
@@ -50,13 +50,13 @@ internal abstract partial class CollectionCore
     /// Encodes a command that replaces one item with another. The command is a compare-and-swap if the collection supports that. At most
     /// one of the items may be null.
     /// </summary>
-    public virtual byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
+    public virtual byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) =>
         throw new NotSupportedException("This collection has no keys, so it does not support a compare-and-swap by key.");
 
     /// <summary>
     /// Returns the commands that turn one state into another, up to a limit. Removals come first, because they free capacity in a bounded
     /// queue.
     /// </summary>
-    public virtual IEnumerable<byte[]> Transform(Tree<StoredItem> from, Tree<StoredItem> to, int limit) =>
-        Changes(from, to).Take(limit).OrderBy(static c => c.After is not null).Select(c => Exchange(c.Before, c.After));
+    public virtual IEnumerable<byte[]> EncodeDifference(Tree<StoredItem> source, Tree<StoredItem> target, int maxCount) =>
+        GetChanges(source, target).Take(maxCount).OrderBy(static c => c.After is not null).Select(c => EncodeReplacement(c.Before, c.After));
 }

@@ -28,19 +28,19 @@ internal abstract partial class CollectionCore
     /// <inheritdoc cref="CommandReader.CopiedValues"/>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; set; }
 
-    public abstract uint SnapshotVariant { get; }
+    public abstract uint SnapshotCommandTag { get; }
 
     /// <summary>The encoding of the keys, or null if the items have no keys and are ordered by position.</summary>
-    public virtual ValueForm? Keys => null;
+    public virtual CanonicalCodec? KeyCodec => null;
 
     /// <summary>
     /// The number of parts per item, or 0 if the items cannot be stored as <see cref="PackedItems"/>. Packing requires that an item's rank
     /// is the hash of its first part.
     /// </summary>
-    public virtual int PackedParts => 0;
+    public virtual int PackedPartCount => 0;
 
     /// <summary>Whether the items have keys and are sorted by key.</summary>
-    public bool IsKeyed => Keys is not null;
+    public bool IsKeyed => KeyCodec is not null;
 
     /// <summary>
     /// Whether the last command's condition held: the expected value matched, the key to remove existed, or the element could be added.
@@ -54,7 +54,7 @@ internal abstract partial class CollectionCore
     public SnapshotRequest? Apply(ReadOnlyMemory<byte> command)
     {
         var reader = new CommandReader(command) { CopiedValues = CopiedValues };
-        var request = Run(ref reader);
+        var request = Execute(ref reader);
         LastCommandSucceeded = !reader.HasFailedCondition;
         return reader.IsValid ? request : throw new InvalidDataException($"A command of {command.Length} bytes is malformed.");
     }
@@ -63,29 +63,29 @@ internal abstract partial class CollectionCore
     /// Returns how many bytes a command would add to a state. The result may be zero or negative. Call it on a scratch instance, because it
     /// overwrites this instance's state.
     /// </summary>
-    public long GrowthOf(byte[] command, CollectionState state)
+    public long EstimateGrowth(byte[] command, CollectionState state)
     {
         Restore(state);
         if (Count > 1)
             Items.Weight = 0; // only the difference matters, so skip summing the existing items
-        var before = HeapBytes;
+        var bytesBefore = HeapBytes;
         Apply(command);
-        return HeapBytes - before;
+        return HeapBytes - bytesBefore;
     }
 
     /// <summary>Whether the bytes are a valid command for this kind of collection. Trailing bytes are ignored.</summary>
     public bool IsWellFormed(ReadOnlySpan<byte> command)
     {
         var reader = new CommandReader(command, validateOnly: true);
-        Run(ref reader);
+        Execute(ref reader);
         return reader.IsValid;
     }
 
     /// <summary>Finds the item with the same key or, if there are no keys, at the same position.</summary>
-    public StoredItem? CounterpartOf(StoredItem item, int position) =>
-        !IsKeyed ? (position < Count ? Items[position] : null) : Count > 0 && Items.TryFind(new KeyProbe(item.KeyBytes), out _, out var own) ? own : null;
+    public StoredItem? FindCounterpart(StoredItem item, int position) =>
+        !IsKeyed ? (position < Count ? Items[position] : null) : Count > 0 && Items.TryFind(new KeyProbe(item.KeyBytes), out _, out var counterpart) ? counterpart : null;
 
-    public byte[] Encode(SnapshotRequest request) => CommandWriter.Encode(SnapshotVariant, request, static (ref w, r) => w.Request(r));
+    public byte[] Encode(SnapshotRequest request) => CommandWriter.Encode(SnapshotCommandTag, request, static (ref w, r) => w.WriteSnapshotRequest(r));
 
     /// <summary>Returns an immutable version of the current state.</summary>
     /// <param name="revision">The log index of the state.</param>
@@ -95,15 +95,15 @@ internal abstract partial class CollectionCore
     public virtual void Load(Tree<StoredItem> items) => Items.Reset(items);
 
     /// <summary>
-    /// Reads one item and its rank, or returns null if the item is malformed. A subclass whose <see cref="PackedParts"/> is 0 must override
+    /// Reads one item and its rank, or returns null if the item is malformed. A subclass whose <see cref="PackedPartCount"/> is 0 must override
     /// this method.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a new node reads a whole snapshot before tiered compilation would optimize this
     public virtual StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
-        var (start, parts) = (reader.Position, PackedParts);
-        rank = reader.Parts(Keys, parts, out var first, out var second);
-        return reader.IsValid ? reader.Item(start, parts, first, second) : null;
+        var (start, partCount) = (reader.Position, PackedPartCount);
+        rank = reader.ReadParts(KeyCodec, partCount, out var first, out var second);
+        return reader.IsValid ? reader.CreateItem(start, partCount, first, second) : null;
     }
 
     /// <summary>Reads the item of a collection that holds at most one value, and therefore needs no rank.</summary>
@@ -111,21 +111,21 @@ internal abstract partial class CollectionCore
     {
         rank = 0;
         var start = reader.Position;
-        var value = reader.Value();
-        return reader.IsValid ? reader.Item(start, 1, value) : null;
+        var value = reader.ReadValue();
+        return reader.IsValid ? reader.CreateItem(start, 1, value) : null;
     }
 
-    /// <summary>Parses and applies the command with the tag <paramref name="variant"/>.</summary>
+    /// <summary>Parses and applies the command with the tag <paramref name="tag"/>.</summary>
     /// <returns>False if the tag is unknown.</returns>
-    protected abstract bool Run(uint variant, ref CommandReader command);
+    protected abstract bool Execute(uint tag, ref CommandReader command);
 
-    private SnapshotRequest? Run(ref CommandReader command)
+    private SnapshotRequest? Execute(ref CommandReader command)
     {
-        var variant = command.Number();
-        if (variant == SnapshotVariant)
-            return command.Request();
-        if (variant > SnapshotVariant || !Run((uint)variant, ref command))
-            command.Fail();
+        var tag = command.ReadVarint();
+        if (tag == SnapshotCommandTag)
+            return command.ReadSnapshotRequest();
+        if (tag > SnapshotCommandTag || !Execute((uint)tag, ref command))
+            command.MarkMalformed();
         return null;
     }
 }

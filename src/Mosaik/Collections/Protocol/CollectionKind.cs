@@ -11,27 +11,27 @@ namespace Mosaik.Collections.Protocol;
 /// collection's group id is derived.
 /// </summary>
 /// <param name="Name">The name in metrics.</param>
-/// <param name="Prefix">The string that is hashed first into the state machine's signature.</param>
-/// <param name="Machine">The name of the state machine, without type arguments.</param>
+/// <param name="SignaturePrefix">The string that is hashed first into the state machine's signature.</param>
+/// <param name="StateMachineName">The name of the state machine, without type arguments.</param>
 /// <param name="Roles">The names of an item's parts, such as "key" and "value".</param>
-internal record CollectionKind(string Name, string Prefix, string Machine, params string[] Roles) : DataType(Name, Roles)
+internal record CollectionKind(string Name, string SignaturePrefix, string StateMachineName, params string[] Roles) : DataType(Name, Roles)
 {
     private static readonly UniqueId SyncPrefix = UniqueId.From("mosaik_collections_snapshot_sync");
 
-    public static CollectionKind Map { get; } = Of(nameof(Map), "map", "map::MapStateMachine", "key", "value");
+    public static CollectionKind Map { get; } = Create(nameof(Map), "map", "map::MapStateMachine", "key", "value");
 
-    public static CollectionKind Vec { get; } = Of(nameof(Vec), "vec", "vec::VecStateMachine", "value");
+    public static CollectionKind Vec { get; } = Create(nameof(Vec), "vec", "vec::VecStateMachine", "value");
 
-    public static CollectionKind Set { get; } = Of(nameof(Set), "set", "set::SetStateMachine", "element");
+    public static CollectionKind Set { get; } = Create(nameof(Set), "set", "set::SetStateMachine", "element");
 
-    public static CollectionKind Register { get; } = Of(nameof(Register), "register", "register::RegisterStateMachine", "value");
+    public static CollectionKind Register { get; } = Create(nameof(Register), "register", "register::RegisterStateMachine", "value");
 
     /// <summary>A register that is compatible with Rust nodes, which call it a cell.</summary>
-    public static CollectionKind Cell { get; } = Of(nameof(Cell), "cell", "cell::CellStateMachine", "value");
+    public static CollectionKind Cell { get; } = Create(nameof(Cell), "cell", "cell::CellStateMachine", "value");
 
-    public static CollectionKind Once { get; } = Of(nameof(Once), "once", "once::OnceStateMachine", "value");
+    public static CollectionKind Once { get; } = Create(nameof(Once), "once", "once::OnceStateMachine", "value");
 
-    public static CollectionKind PriorityQueue { get; } = Of(nameof(PriorityQueue), "depq", "depq::DepqStateMachine", "priority", "key", "value");
+    public static CollectionKind PriorityQueue { get; } = Create(nameof(PriorityQueue), "depq", "depq::DepqStateMachine", "priority", "key", "value");
 
     /// <summary>The capacity of a priority queue; otherwise null.</summary>
     public ulong? Capacity { get; init; }
@@ -39,30 +39,30 @@ internal record CollectionKind(string Name, string Prefix, string Machine, param
     /// <summary>The collection's options. The snapshot settings and the priority order are included in the signatures.</summary>
     public CollectionOptions Options { get; init; } = new();
 
-    public override string LabelOf(StoreId store, string[] types) => $"{Name} {store} of {string.Join(", ", types)}";
+    public override string FormatLabel(StoreId store, string[] types) => $"{Name} {store} of {string.Join(", ", types)}";
 
-    public override UniqueId SignatureOf(StoreId store, string[] types)
+    public override UniqueId ComputeSignature(StoreId store, string[] types)
     {
-        var id = types.Aggregate(UniqueId.From(Prefix).Derive(store), static (id, type) => id.Derive(type));
-        if (Capacity is not { } limit)
+        var id = types.Aggregate(UniqueId.From(SignaturePrefix).Derive(store), static (id, type) => id.Derive(type));
+        if (Capacity is not { } capacity)
             return id;
-        Span<byte> number = stackalloc byte[sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(number, limit);
-        return Options.PriorityOrder == PriorityOrder.ByComparer ? id.Derive(number).Derive("mosaik.net/collections/priority-comparer/1") : id.Derive(number);
+        Span<byte> buffer = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(buffer, capacity);
+        return Options.PriorityOrder == PriorityOrder.ByComparer ? id.Derive(buffer).Derive("mosaik.net/collections/priority-comparer/1") : id.Derive(buffer);
     }
 
-    public override UniqueId SyncSignatureOf(string[] types)
+    public override UniqueId ComputeSyncSignature(string[] types)
     {
         var (arguments, options) = (string.Join(", ", types), Options.Sync);
-        if (Capacity is { } limit)
-            arguments += limit == ulong.MaxValue ? ", u64::MAX" : string.Create(CultureInfo.InvariantCulture, $", {limit}");
-        Span<byte> number = stackalloc byte[16];
-        BinaryPrimitives.WriteUInt64LittleEndian(number, (ulong)options.FetchBatchSize);
-        var id = SyncPrefix.Derive($"{Machine}<{arguments}>").Derive(number[..sizeof(ulong)]);
+        if (Capacity is { } capacity)
+            arguments += capacity == ulong.MaxValue ? ", u64::MAX" : string.Create(CultureInfo.InvariantCulture, $", {capacity}");
+        Span<byte> buffer = stackalloc byte[16];
+        BinaryPrimitives.WriteUInt64LittleEndian(buffer, (ulong)options.FetchBatchSize);
+        var id = SyncPrefix.Derive($"{StateMachineName}<{arguments}>").Derive(buffer[..sizeof(ulong)]);
         foreach (var time in (ReadOnlySpan<TimeSpan>)[options.SnapshotTtl, options.SnapshotRequestTimeout, options.FetchTimeout])
         {
-            BinaryPrimitives.WriteUInt128LittleEndian(number, (ulong)(time.Ticks / TimeSpan.TicksPerMillisecond));
-            id = id.Derive(number);
+            BinaryPrimitives.WriteUInt128LittleEndian(buffer, (ulong)(time.Ticks / TimeSpan.TicksPerMillisecond));
+            id = id.Derive(buffer);
         }
 
         return id;
@@ -77,15 +77,15 @@ internal record CollectionKind(string Name, string Prefix, string Machine, param
         {
             foreach (var item in items)
             {
-                if (ExpiryOf(item) is { } expiresAt)
-                    yield return new([.. Roles.Select((_, part) => item.Part(part).ToArray())], expiresAt);
+                if (GetExpiry(item) is { } expiresAt)
+                    yield return new([.. Roles.Select((_, part) => item.GetPart(part).ToArray())], expiresAt);
             }
         }
     }
 
     /// <summary>Returns the <see cref="ExportedItem.ExpiresAt"/> of an item, or null if exports omit it.</summary>
-    protected virtual long? ExpiryOf(StoredItem item) => 0;
+    protected virtual long? GetExpiry(StoredItem item) => 0;
 
-    private static CollectionKind Of(string title, string name, string machine, params string[] roles) =>
-        new(name, $"mosaik_collections_{name}", $"mosaik::collections::{machine}", roles) { Title = title };
+    private static CollectionKind Create(string title, string name, string stateMachineName, params string[] roles) =>
+        new(name, $"mosaik_collections_{name}", $"mosaik::collections::{stateMachineName}", roles) { DisplayName = title };
 }

@@ -29,15 +29,15 @@ internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<Stor
     /// Whether both states reference the same tree of items. This is the case if only no-op log entries, such as snapshot requests, lie
     /// between them.
     /// </summary>
-    public virtual bool HasSameItemsAs(CollectionState other) => ReferenceEquals(items.Root, other.Items.Root);
+    public virtual bool HasSameItemsAs(CollectionState right) => ReferenceEquals(items.Root, right.Items.Root);
 
     /// <summary>Returns the typed view of this state, which is created once and cached.</summary>
-    public TView View<TView, TCodec>(TCodec values, Func<CollectionState, TCodec, TView> create)
+    public TView GetOrCreateView<TView, TCodec>(TCodec codec, Func<CollectionState, TCodec, TView> create)
         where TView : class
     {
-        if (_view is TView cached)
-            return cached;
-        var view = create(this, values);
+        if (_view is TView cachedView)
+            return cachedView;
+        var view = create(this, codec);
         if (this != Empty) // Empty is shared by collections with different codecs
             _view = view;
         return view;

@@ -25,7 +25,7 @@ internal ref struct CommandReader
     private readonly ReadOnlySpan<byte> _bytes;
     private readonly bool _validateOnly;
     private PostcardReader _reader;
-    private bool _isRewritten;
+    private bool _wasCanonicalized;
 
     /// <summary>Creates a reader for applying a command.</summary>
     /// <param name="command">The command. Stored items may reference its buffer, so the buffer must never be modified.</param>
@@ -53,85 +53,85 @@ internal ref struct CommandReader
 
     public readonly int Position => _reader.Position;
 
-    public void Fail() => _reader.Fail(PostcardError.InvalidValue);
+    public void MarkMalformed() => _reader.Fail(PostcardError.InvalidValue);
 
     /// <summary>Records that a condition did not hold, so that part of the command had no effect.</summary>
     public void FailCondition() => HasFailedCondition = true;
 
-    public readonly bool HasCompleteMark => _bytes[Position..] is [ValueComparison.CompleteMark, ..];
+    public readonly bool IsAtCompleteValueMarker => _bytes[Position..] is [ValueComparison.CompleteValueMarker, ..];
 
     /// <summary>Reads a length-prefixed value. The value is not validated, because another application version may have written it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public ReadOnlySpan<byte> Value() => IsValid && _reader.TryReadBytes(out var value) ? value : default;
+    public ReadOnlySpan<byte> ReadValue() => IsValid && _reader.TryReadBytes(out var value) ? value : default;
 
     /// <summary>Reads a length-prefixed key, set element or priority.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public ReadOnlySpan<byte> Key(ValueForm form)
+    public ReadOnlySpan<byte> ReadKey(CanonicalCodec codec)
     {
         if (!IsValid || !_reader.TryReadBytes(out var value))
             return default;
-        if (form.IsCanonical(value))
+        if (codec.IsCanonical(value))
             return value;
-        if (!form.TryCanonicalize(value, out var canonical))
+        if (!codec.TryCanonicalize(value, out var canonical))
         {
-            Fail();
+            MarkMalformed();
             return default;
         }
 
-        _isRewritten |= canonical != value;
+        _wasCanonicalized |= canonical != value;
         return canonical;
     }
 
     /// <summary>Reads an option tag, and returns whether a value follows.</summary>
-    public bool Option() => IsValid && _reader.TryReadOption(out var isSome) && isSome;
+    public bool ReadOptionTag() => IsValid && _reader.TryReadOption(out var isSome) && isSome;
 
-    public ulong Number() => IsValid && _reader.TryReadUInt64(out var number) ? number : 0;
+    public ulong ReadVarint() => IsValid && _reader.TryReadUInt64(out var number) ? number : 0;
 
-    public int Count() => IsValid && _reader.TryReadCount(1, out var count) ? count : 0;
+    public int ReadCount() => IsValid && _reader.TryReadCount(1, out var count) ? count : 0;
 
-    public SnapshotRequest? Request()
+    public SnapshotRequest? ReadSnapshotRequest()
     {
         if (!IsValid || !_reader.TryReadRaw(PeerId.Length, out var peer))
             return null;
         if (!PeerId.TryFromRaw(peer, out var requester))
-            Fail();
-        return _reader.TryReadTimestamp(out var at) && IsValid ? new SnapshotRequest(requester, at) : null;
+            MarkMalformed();
+        return _reader.TryReadTimestamp(out var requestedAt) && IsValid ? new SnapshotRequest(requester, requestedAt) : null;
     }
 
     /// <summary>
     /// Reads an item's one or two parts, and returns the item's rank (the hash of the first part). The first part is read as a key unless
-    /// <paramref name="keys"/> is null.
+    /// <paramref name="keyCodec"/> is null.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public ulong Parts(ValueForm? keys, int parts, out ReadOnlySpan<byte> first, out ReadOnlySpan<byte> second)
+    public ulong ReadParts(CanonicalCodec? keyCodec, int partCount, out ReadOnlySpan<byte> first, out ReadOnlySpan<byte> second)
     {
-        first = keys is null ? Value() : Key(keys);
-        second = parts > 1 ? Value() : default;
-        return KeyProbe.RankOf(first);
+        first = keyCodec is null ? ReadValue() : ReadKey(keyCodec);
+        second = partCount > 1 ? ReadValue() : default;
+        return KeyProbe.ComputeRank(first);
     }
 
     /// <summary>Returns the bytes of the item that was just read, or an empty span if the item is large or not in canonical form.</summary>
-    /// <inheritdoc cref="Item" path="/param"/>
+    /// <inheritdoc cref="CreateItem" path="/param"/>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public readonly ReadOnlySpan<byte> SmallItemBytes(int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+    public readonly ReadOnlySpan<byte> GetSmallItemBytes(int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
     {
-        var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0);
+        var length = GetEncodedSize(first) + (partCount > 1 ? GetEncodedSize(second) : 0);
         return length <= SmallItem.MaxCopiedLength && IsContiguous(start, length) ? _bytes.Slice(start, length) : default;
     }
 
     /// <summary>Creates a stored item of one or two parts.</summary>
     /// <param name="start">The position of the first part.</param>
-    /// <param name="parts">The number of parts.</param>
+    /// <param name="partCount">The number of parts.</param>
     /// <param name="first">The first part.</param>
     /// <param name="second">The second part, if any.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public readonly StoredItem Item(int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default)
+    public readonly StoredItem CreateItem(int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default)
     {
-        var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0);
-        if (length <= (CanShare(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && IsContiguous(start, length))
-            return SmallItem.Of(_bytes.Slice(start, length));
-        var bytes = RetainBytes(start, parts, first, second);
-        return length <= SmallItem.MaxLength ? SmallItem.Of(bytes) : new ArrayItem(bytes);
+        var length = GetEncodedSize(first) + (partCount > 1 ? GetEncodedSize(second) : 0);
+        if (length <= (CanShareBuffer(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && IsContiguous(start, length))
+            return SmallItem.Create(_bytes.Slice(start, length));
+        var bytes = RetainBytes(start, partCount, first, second);
+        return length <= SmallItem.MaxLength ? SmallItem.Create(bytes) : new ArrayItem(bytes);
     }
 
     /// <summary>
@@ -139,24 +139,24 @@ internal ref struct CommandReader
     /// Otherwise, it is a copy, so that a small item does not keep a large array alive.
     /// </summary>
     /// <param name="start">The position of the first part.</param>
-    /// <param name="parts">The number of parts.</param>
+    /// <param name="partCount">The number of parts.</param>
     /// <param name="first">The first part.</param>
     /// <param name="second">The second part, if any.</param>
     /// <param name="third">The third part, if any.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public readonly ArraySegment<byte> RetainBytes(
-        int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default, ReadOnlySpan<byte> third = default)
+        int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default, ReadOnlySpan<byte> third = default)
     {
-        var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0) + (parts > 2 ? SizeOf(third) : 0);
+        var length = GetEncodedSize(first) + (partCount > 1 ? GetEncodedSize(second) : 0) + (partCount > 2 ? GetEncodedSize(third) : 0);
         if (IsContiguous(start, length))
-            return CanShare(length) ? _command.Slice(start, length) : Copy(start, length);
+            return CanShareBuffer(length) ? _command.Slice(start, length) : Copy(start, length);
 
         var copy = new byte[length];
         var writer = new PostcardWriter(copy); // the array is large enough, so the writer never replaces it
         writer.WriteBytes(first);
-        if (parts > 1)
+        if (partCount > 1)
             writer.WriteBytes(second);
-        if (parts > 2)
+        if (partCount > 2)
             writer.WriteBytes(third);
         return copy;
     }
@@ -168,10 +168,10 @@ internal ref struct CommandReader
         return copy;
     }
 
-    private readonly bool CanShare(int length) => _command.Array?.Length - length <= length / WasteDivisor;
+    private readonly bool CanShareBuffer(int length) => _command.Array?.Length - length <= length / WasteDivisor;
 
-    private readonly bool IsContiguous(int start, int length) => !_isRewritten && Position - start == length;
+    private readonly bool IsContiguous(int start, int length) => !_wasCanonicalized && Position - start == length;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static int SizeOf(ReadOnlySpan<byte> part) => part.Length + 1 + (int.Log2(part.Length) / 7);
+    private static int GetEncodedSize(ReadOnlySpan<byte> part) => part.Length + 1 + (int.Log2(part.Length) / 7);
 }

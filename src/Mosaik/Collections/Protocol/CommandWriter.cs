@@ -7,25 +7,25 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>Serializes a collection command: a tag, then its fields. The application's keys and values are length-prefixed.</summary>
 internal ref struct CommandWriter : IDisposable
 {
-    private const int StackBuffer = 256;
+    private const int StackBufferSize = 256;
 
     private PostcardWriter _writer;
 
     private CommandWriter(Span<byte> buffer) => _writer = new PostcardWriter(buffer);
 
-    public static byte[] Encode(uint variant) => Encode(variant, 0, static (ref _, _) => { });
+    public static byte[] Encode(uint tag) => Encode(tag, 0, static (ref _, _) => { });
 
     /// <summary>Encodes a command.</summary>
-    /// <param name="variant">The command's tag.</param>
+    /// <param name="tag">The command's tag.</param>
     /// <param name="arguments">The caller's arguments.</param>
     /// <param name="writeFields">Writes the arguments.</param>
     [SkipLocalsInit]
-    public static byte[] Encode<T>(uint variant, T arguments, FieldWriter<T> writeFields)
+    public static byte[] Encode<T>(uint tag, T arguments, FieldWriter<T> writeFields)
     {
-        var writer = new CommandWriter(stackalloc byte[StackBuffer]);
+        var writer = new CommandWriter(stackalloc byte[StackBufferSize]);
         try
         {
-            writer._writer.WriteVariant(variant);
+            writer._writer.WriteVariant(tag);
             writeFields(ref writer, arguments);
             return writer._writer.Written.ToArray();
         }
@@ -36,31 +36,31 @@ internal ref struct CommandWriter : IDisposable
     }
 
     /// <summary>Encodes a command with a list.</summary>
-    /// <param name="variant">The command's tag.</param>
+    /// <param name="tag">The command's tag.</param>
     /// <param name="items">The items.</param>
     /// <param name="writeItem">Writes one item.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public static byte[] EncodeMany<T>(uint variant, IReadOnlyList<T> items, FieldWriter<T> writeItem) =>
-        Encode(variant, (items, writeItem), static (ref writer, list) =>
+    public static byte[] EncodeMany<T>(uint tag, IReadOnlyList<T> items, FieldWriter<T> writeItem) =>
+        Encode(tag, (items, writeItem), static (ref writer, state) =>
         {
-            writer.Number(list.items.Count);
-            foreach (var item in list.items)
-                list.writeItem(ref writer, item);
+            writer.WriteVarint(state.items.Count);
+            foreach (var item in state.items)
+                state.writeItem(ref writer, item);
         });
 
     /// <summary>Encodes a command with a list whose items contain values.</summary>
-    /// <param name="variant">The command's tag.</param>
+    /// <param name="tag">The command's tag.</param>
     /// <param name="items">The items.</param>
     /// <param name="codec">The codec of the values.</param>
     /// <param name="writeItem">Writes one of the items.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static byte[] EncodeMany<T, TValue>(
-        uint variant, IReadOnlyList<T> items, ValueCodec<TValue>? codec, FieldWriter<(T, ValueCodec<TValue>?)> writeItem) =>
-        Encode(variant, (items, codec, writeItem), static (ref writer, list) =>
+        uint tag, IReadOnlyList<T> items, ValueCodec<TValue>? codec, FieldWriter<(T, ValueCodec<TValue>?)> writeItem) =>
+        Encode(tag, (items, codec, writeItem), static (ref writer, state) =>
         {
-            writer.Number(list.items.Count);
-            foreach (var item in list.items)
-                list.writeItem(ref writer, (item, list.codec));
+            writer.WriteVarint(state.items.Count);
+            foreach (var item in state.items)
+                state.writeItem(ref writer, (item, state.codec));
         });
 
     public void Dispose() => _writer.Dispose();
@@ -68,14 +68,14 @@ internal ref struct CommandWriter : IDisposable
     /// <summary>Writes a key, a priority or a value in postcard.</summary>
     [SkipLocalsInit]
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public void Value<T>(T value)
+    public void WriteValue<T>(T value)
     {
-        var scratch = new PostcardWriter(stackalloc byte[StackBuffer]);
+        var scratch = new PostcardWriter(stackalloc byte[StackBufferSize]);
         try
         {
-            ValueForm<T>.Instance.Converter.Write(ref scratch, in value);
-            if (!ValueForm<T>.IsPlain)
-                ValueForm<T>.Instance.Decode(scratch.Written); // if a constructor rejects the value, fail here and not on every member
+            CanonicalCodec<T>.Instance.Converter.Write(ref scratch, in value);
+            if (!CanonicalCodec<T>.IsSimpleType)
+                CanonicalCodec<T>.Instance.Decode(scratch.Written); // if a constructor rejects the value, fail here and not on every member
             _writer.WriteBytes(scratch.Written);
         }
         finally
@@ -86,38 +86,38 @@ internal ref struct CommandWriter : IDisposable
 
     /// <summary>Writes a value in its collection's format, or in postcard if there is no codec.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public void Value<T>(T value, ValueCodec<T>? codec)
+    public void WriteValue<T>(T value, ValueCodec<T>? codec)
     {
         if (codec is null || codec.Format.IsPostcard)
-            Value(value); // avoids allocating an array
+            WriteValue(value); // avoids allocating an array
         else
             _writer.WriteBytes(codec.Encode(value));
     }
 
-    public void Bytes(byte[] value) => _writer.WriteBytes(value);
+    public void WriteBytes(byte[] value) => _writer.WriteBytes(value);
 
     /// <summary>
-    /// Appends <see cref="ValueComparison.CompleteMark"/> to a compare-exchange, to indicate that no trailing fields were dropped from the
+    /// Appends <see cref="ValueComparison.CompleteValueMarker"/> to a compare-exchange, to indicate that no trailing fields were dropped from the
     /// expected value. The byte is omitted for value types that replicas compare only as raw bytes.
     /// </summary>
-    public void MarkComplete(ValueCodec? codec)
+    public void WriteCompleteValueMarker(ValueCodec? codec)
     {
-        if (codec?.ComparedForm is not null)
-            _writer.WriteRaw([ValueComparison.CompleteMark]);
+        if (codec?.ComparisonNormalizer is not null)
+            _writer.WriteRaw([ValueComparison.CompleteValueMarker]);
     }
 
     /// <summary>Writes one part of a stored item, such as its key or value, without re-encoding it.</summary>
-    public void Part(StoredItem item, int part) => _writer.WriteBytes(item.Part(part));
+    public void WritePart(StoredItem item, int partIndex) => _writer.WriteBytes(item.GetPart(partIndex));
 
     /// <summary>Writes a part of an item as an option, which is empty if the item is null.</summary>
-    public void OptionalPart(StoredItem? item, int part)
+    public void WriteOptionalPart(StoredItem? item, int partIndex)
     {
         _writer.WriteOption(item is not null);
         if (item is not null)
-            Part(item, part);
+            WritePart(item, partIndex);
     }
 
-    public void OptionalBytes(byte[]? value)
+    public void WriteOptionalBytes(byte[]? value)
     {
         _writer.WriteOption(value is not null);
         if (value is not null)
@@ -125,15 +125,15 @@ internal ref struct CommandWriter : IDisposable
     }
 
     /// <summary>The request's time is truncated to milliseconds.</summary>
-    public void Request(SnapshotRequest request)
+    public void WriteSnapshotRequest(SnapshotRequest request)
     {
         _writer.WriteRaw(request.Requester.AsSpan());
         var ticks = request.RequestedAt.UtcTicks;
         var time = new DateTimeOffset(ticks - (ticks % TimeSpan.TicksPerMillisecond), TimeSpan.Zero);
-        ValueForm<DateTimeOffset>.Instance.Converter.Write(ref _writer, in time);
+        CanonicalCodec<DateTimeOffset>.Instance.Converter.Write(ref _writer, in time);
     }
 
-    public void Number(long number) => _writer.WriteUInt64((ulong)number);
+    public void WriteVarint(long number) => _writer.WriteUInt64((ulong)number);
 }
 
 /// <summary>Writes fields of a command.</summary>

@@ -17,13 +17,13 @@ internal sealed class ItemRange
     /// The number of items that are measured in one batch. Items are scattered across the heap, and reading many in a tight loop lets the
     /// CPU overlap the cache misses.
     /// </summary>
-    private const int ReadAhead = 256;
+    private const int ReadAheadCount = 256;
 
-    private readonly List<StoredItem> _parts = [];
-    private readonly StoredItem[] _next = new StoredItem[ReadAhead + TreeNode.Capacity];
+    private readonly List<StoredItem> _segments = [];
+    private readonly StoredItem[] _readAheadBuffer = new StoredItem[ReadAheadCount + TreeNode.Capacity];
 
     /// <summary>The items in order. Each element is either one item or the <see cref="PackedItems"/> of a whole tree leaf.</summary>
-    public ReadOnlySpan<StoredItem> Parts => CollectionsMarshal.AsSpan(_parts);
+    public ReadOnlySpan<StoredItem> Segments => CollectionsMarshal.AsSpan(_segments);
 
     public int Count { get; private set; }
 
@@ -37,29 +37,29 @@ internal sealed class ItemRange
     public ItemRange Fill(Tree<StoredItem> items, int start, int count, long maxBytes)
     {
         Clear();
-        var parts = _next.AsSpan();
-        var filled = 0;
+        var segments = _readAheadBuffer.AsSpan();
+        var bufferedCount = 0;
         for (var end = Math.Min(start + count, items.Count); start < end;)
         {
-            var at = start;
-            var leaf = items.LeafOf(ref at);
-            var taken = Math.Min(leaf.Length - at, end - start);
-            start += taken;
-            if (leaf.Packed is PackedItems packed && packed.Count == leaf.Length && taken == leaf.Length && packed.Bytes.Length <= maxBytes)
+            var slotIndex = start;
+            var leaf = items.FindLeaf(ref slotIndex);
+            var takeCount = Math.Min(leaf.Length - slotIndex, end - start);
+            start += takeCount;
+            if (leaf.PackedItems is PackedItems packedItems && packedItems.Count == leaf.Length && takeCount == leaf.Length && packedItems.Bytes.Length <= maxBytes)
             {
-                parts[filled++] = packed;
+                segments[bufferedCount++] = packedItems;
             }
             else
             {
-                foreach (var item in leaf.Slots.Slice(at, taken))
-                    parts[filled++] = Unsafe.As<StoredItem>(item)!; // leaves hold only items
+                foreach (var item in leaf.Slots.Slice(slotIndex, takeCount))
+                    segments[bufferedCount++] = Unsafe.As<StoredItem>(item)!; // leaves hold only items
             }
 
-            if (filled < ReadAhead && start < end)
+            if (bufferedCount < ReadAheadCount && start < end)
                 continue;
-            if (!TryAdd(parts[..filled], maxBytes))
+            if (!TryAdd(segments[..bufferedCount], maxBytes))
                 break;
-            filled = 0;
+            bufferedCount = 0;
         }
 
         return this;
@@ -75,29 +75,29 @@ internal sealed class ItemRange
 
     private void Clear()
     {
-        _parts.Clear();
+        _segments.Clear();
         (Count, Bytes) = (0, 0);
     }
 
     /// <summary>Appends the parts that fit, and returns whether all of them did.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private bool TryAdd(ReadOnlySpan<StoredItem> parts, long maxBytes)
+    private bool TryAdd(ReadOnlySpan<StoredItem> segments, long maxBytes)
     {
-        var (count, bytes, fitting) = (Count, Bytes, parts.Length);
-        foreach (var part in parts)
-            count += CountOf(part);
-        foreach (var part in parts)
-            bytes += part.Bytes.Length;
-        while (bytes > maxBytes && fitting > 0 && _parts.Count + fitting > 1)
+        var (count, bytes, fittingCount) = (Count, Bytes, segments.Length);
+        foreach (var segment in segments)
+            count += GetItemCount(segment);
+        foreach (var segment in segments)
+            bytes += segment.Bytes.Length;
+        while (bytes > maxBytes && fittingCount > 0 && _segments.Count + fittingCount > 1)
         {
-            var part = parts[--fitting];
-            (count, bytes) = (count - CountOf(part), bytes - part.Bytes.Length);
+            var segment = segments[--fittingCount];
+            (count, bytes) = (count - GetItemCount(segment), bytes - segment.Bytes.Length);
         }
 
-        _parts.AddRange(parts[..fitting]);
+        _segments.AddRange(segments[..fittingCount]);
         (Count, Bytes) = (count, bytes);
-        return fitting == parts.Length;
+        return fittingCount == segments.Length;
     }
 
-    private static int CountOf(StoredItem part) => part is PackedItems packed ? packed.Count : 1;
+    private static int GetItemCount(StoredItem segment) => segment is PackedItems packedItems ? packedItems.Count : 1;
 }

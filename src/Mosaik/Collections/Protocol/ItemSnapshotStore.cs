@@ -23,13 +23,13 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
     public ISnapshotReader Save() => new ItemSnapshotReader(replica.History?.CausalHistory.Encode() ?? default, replica.Core.FreezeItems());
 
     /// <inheritdoc/>
-    public void Restore(IEnumerable<ReadOnlyMemory<byte>> pieces, LogCursor cursor)
+    public void Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor)
     {
-        var items = new OrderedItems(replica.Core, packs: false); // the log replay that follows would unpack most leaves
-        foreach (var piece in pieces.Skip(1))
+        var items = new OrderedSnapshotBuilder(replica.Core, shouldPack: false); // the log replay that follows would unpack most leaves
+        foreach (var chunk in chunks.Skip(1))
         {
-            var reader = new CommandReader(piece.Span, validateOnly: false);
-            while (reader.Position < piece.Length)
+            var reader = new CommandReader(chunk.Span, validateOnly: false);
+            while (reader.Position < chunk.Length)
             {
                 if (!items.TryRead(ref reader))
                     throw new InvalidDataException($"Item {items.Count} on the disk is not an item of this collection. Has the type of its keys changed?");
@@ -37,7 +37,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
         }
 
         var tree = items.Build() ?? default;
-        replica.Install(tree, cursor, new Installation(tree, []) { CausalHistory = CausalHistory.Read(pieces.First().Span) });
+        replica.Install(tree, cursor, new PendingSnapshotInstall(tree, []) { CausalHistory = CausalHistory.Read(chunks.First().Span) });
         replica.History?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
     }
 
@@ -47,24 +47,24 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 
         private readonly ArrayBufferWriter<byte> _chunk = new();
         private readonly ItemRange _range = new();
-        private int _next = -1;
+        private int _nextIndex = -1;
 
-        public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
+        public SnapshotReadResult ReadNext(out ReadOnlyMemory<byte> chunk)
         {
-            piece = history;
-            if (_next < 0)
+            chunk = history;
+            if (_nextIndex < 0)
             {
-                _next = 0;
-                return SnapshotPiece.Piece;
+                _nextIndex = 0;
+                return SnapshotReadResult.Chunk;
             }
 
             _chunk.ResetWrittenCount();
-            _range.Fill(items, _next, items.Count - _next, ChunkBytes);
-            foreach (var part in _range.Parts)
-                _chunk.Write(part.Bytes);
-            _next += _range.Count;
-            piece = _chunk.WrittenMemory;
-            return piece.IsEmpty ? SnapshotPiece.End : SnapshotPiece.Piece;
+            _range.Fill(items, _nextIndex, items.Count - _nextIndex, ChunkBytes);
+            foreach (var segment in _range.Segments)
+                _chunk.Write(segment.Bytes);
+            _nextIndex += _range.Count;
+            chunk = _chunk.WrittenMemory;
+            return chunk.IsEmpty ? SnapshotReadResult.End : SnapshotReadResult.Chunk;
         }
 
         public void Dispose()

@@ -20,7 +20,7 @@ internal static class KeyRules
 
         // Check built-in types without their type shape (serialization metadata). Under Native AOT, shapes exist only for application
         // types.
-        return PostcardSerializer.NeedsNoShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace
+        return PostcardSerializer.CanEncodeWithoutShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace
             ? typeof(T).GenericTypeArguments.Select(FindProblem).FirstOrDefault(static r => r is not null)
             : FindProblem(PostcardSerializer.ShapeOf<T>(), []);
     }
@@ -28,7 +28,7 @@ internal static class KeyRules
     /// <summary>Returns the name of a key's publicly settable property or field, or null if there is none.</summary>
     /// <typeparam name="T">A valid key type.</typeparam>
     public static string? FindMutableMember<T>() =>
-        typeof(T).IsValueType || PostcardSerializer.NeedsNoShape<T>() || PostcardSerializer.ShapeOf<T>() is not IObjectTypeShape shape
+        typeof(T).IsValueType || PostcardSerializer.CanEncodeWithoutShape<T>() || PostcardSerializer.ShapeOf<T>() is not IObjectTypeShape shape
             ? null
             : shape.Properties.FirstOrDefault(static p => IsMutable(p.MemberInfo))?.Name;
 
@@ -36,8 +36,8 @@ internal static class KeyRules
     /// <typeparam name="T">The type.</typeparam>
     public static bool IsComparable<T>() => typeof(T).IsAssignableTo(typeof(IComparable<T>)) || typeof(T).IsAssignableTo(typeof(IComparable));
 
-    public static bool ComparesByCulture(Type type) =>
-        type == typeof(string) || (type.IsAssignableTo(typeof(ITuple)) && type.GenericTypeArguments.Any(ComparesByCulture));
+    public static bool HasCultureSensitiveComparer(Type type) =>
+        type == typeof(string) || (type.IsAssignableTo(typeof(ITuple)) && type.GenericTypeArguments.Any(HasCultureSensitiveComparer));
 
     /// <summary>
     /// Searches a type and the types of its serialized fields for an application-defined type that implements <c>IComparable</c>. Returns
@@ -52,51 +52,51 @@ internal static class KeyRules
     private static bool IsBuiltIn(Type type) =>
         type.IsEnum || type.Assembly == typeof(KeyRules).Assembly || $"{type.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
 
-    private static Type? FindComparableType(ITypeShape shape, HashSet<Type> seen)
+    private static Type? FindComparableType(ITypeShape shape, HashSet<Type> visitedTypes)
     {
         var type = shape.Type;
-        if (!seen.Add(type) || (IsBuiltIn(type) && !type.IsGenericType && !type.IsArray))
+        if (!visitedTypes.Add(type) || (IsBuiltIn(type) && !type.IsGenericType && !type.IsArray))
             return null;
         if (!IsBuiltIn(type) && shape.Invoke(ComparableCheck.Instance) is true)
             return type;
         return shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null
             ? null
-            : PartsOf(shape).Select(part => FindComparableType(part, seen)).FirstOrDefault(static t => t is not null);
+            : GetChildShapes(shape).Select(child => FindComparableType(child, visitedTypes)).FirstOrDefault(static t => t is not null);
     }
 
     private static bool IsMutable(MemberInfo? member) => member switch
     {
-        PropertyInfo { SetMethod: { IsPublic: true } set } =>
-            !set.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)),
+        PropertyInfo { SetMethod: { IsPublic: true } setter } =>
+            !setter.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)),
         FieldInfo field => field is { IsPublic: true, IsInitOnly: false },
         _ => false,
     };
 
     private static string? FindProblem(Type type) =>
-        type == typeof(float) || type == typeof(double) ? $"{type.DisplayName()} can serialize equal values differently, and "
+        type == typeof(float) || type == typeof(double) ? $"{type.GetDisplayName()} can serialize equal values differently, and "
             + "NaN is not equal to itself"
-        : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? $"{type.DisplayName()} can serialize equal "
+        : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? $"{type.GetDisplayName()} can serialize equal "
             + "values differently"
         : null;
 
-    private static string? FindProblem(ITypeShape shape, HashSet<Type> seen)
+    private static string? FindProblem(ITypeShape shape, HashSet<Type> visitedTypes)
     {
         if (FindProblem(shape.Type) is { } reason)
             return reason;
-        if (!seen.Add(shape.Type) || shape.Type == typeof(string)
+        if (!visitedTypes.Add(shape.Type) || shape.Type == typeof(string)
             || shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null)
             return null;
         return shape switch
         {
             IDictionaryTypeShape { SupportedComparer: not CollectionComparerOptions.Comparer } =>
-                $"{shape.Type.DisplayName()} has no defined element order; use a sorted dictionary",
+                $"{shape.Type.GetDisplayName()} has no defined element order; use a sorted dictionary",
             IEnumerableTypeShape { IsSetType: true, SupportedComparer: not CollectionComparerOptions.Comparer } =>
-                $"{shape.Type.DisplayName()} has no defined element order; use a sorted set",
-            _ => PartsOf(shape).Select(part => FindProblem(part, seen)).FirstOrDefault(static r => r is not null),
+                $"{shape.Type.GetDisplayName()} has no defined element order; use a sorted set",
+            _ => GetChildShapes(shape).Select(child => FindProblem(child, visitedTypes)).FirstOrDefault(static r => r is not null),
         };
     }
 
-    private static IEnumerable<ITypeShape> PartsOf(ITypeShape shape) => shape switch
+    private static IEnumerable<ITypeShape> GetChildShapes(ITypeShape shape) => shape switch
     {
         IObjectTypeShape o => PostcardSerializer.MembersOf(o).Select(static p => p.PropertyType),
         IOptionalTypeShape o => [o.ElementType],

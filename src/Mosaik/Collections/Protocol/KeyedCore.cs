@@ -3,10 +3,10 @@ using Mosaik.Codecs.Protocol;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>The base class of the state machines of maps and sets, whose items are found by key.</summary>
-internal abstract class KeyedCore(ValueForm keys) : CollectionCore
+internal abstract class KeyedCore(CanonicalCodec keyCodec) : CollectionCore
 {
     /// <inheritdoc/>
-    public override ValueForm Keys => keys;
+    public override CanonicalCodec KeyCodec => keyCodec;
 
     protected void Clear(ref readonly CommandReader command)
     {
@@ -16,9 +16,9 @@ internal abstract class KeyedCore(ValueForm keys) : CollectionCore
 
     protected void RemoveKeys(ref CommandReader command)
     {
-        for (var left = command.Count(); left > 0 && command.IsValid; left--)
+        for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
         {
-            var key = command.Key(keys);
+            var key = command.ReadKey(keyCodec);
             if (command.ShouldApply && Items.TryFind(new KeyProbe(key), out var path, out _))
                 Items.Remove(path);
             else

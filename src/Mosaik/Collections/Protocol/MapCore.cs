@@ -6,7 +6,7 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>
 /// The deterministic state machine of a replicated map. It validates and applies set, remove, clear and compare-and-swap commands.
 /// </summary>
-internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : KeyedCore(keys)
+internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer) : KeyedCore(keyCodec)
 {
     /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
@@ -31,24 +31,24 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
     }
 
     /// <inheritdoc/>
-    public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
+    public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
-    public override int PackedParts => 2;
+    public override int PackedPartCount => 2;
 
     /// <inheritdoc/>
-    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
-        CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, a) =>
+    public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) =>
+        CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, args) =>
         {
-            w.Part((a.expected ?? a.replacement)!, 0); // at most one is null
-            w.OptionalPart(a.expected, 1);
-            w.OptionalPart(a.replacement, 1);
+            w.WritePart((args.expected ?? args.replacement)!, 0); // at most one is null
+            w.WriteOptionalPart(args.expected, 1);
+            w.WriteOptionalPart(args.replacement, 1);
         });
 
     /// <inheritdoc/>
-    protected override bool Run(uint variant, ref CommandReader command)
+    protected override bool Execute(uint tag, ref CommandReader command)
     {
-        switch ((Command)variant)
+        switch ((Command)tag)
         {
             case Command.Clear:
                 Clear(ref command);
@@ -63,7 +63,7 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
                 RemoveKeys(ref command);
                 return true;
             case Command.SetMany:
-                for (var left = command.Count(); left > 0 && command.IsValid; left--)
+                for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                     Set(ref command);
                 return true;
             default:
@@ -75,10 +75,10 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
     private void Set(ref CommandReader command)
     {
         var start = command.Position;
-        var key = command.Key(Keys);
-        var value = command.Value();
+        var key = command.ReadKey(KeyCodec);
+        var value = command.ReadValue();
         if (command.ShouldApply)
-            Set(new KeyProbe(key), command.Item(start, 2, key, value));
+            Set(new KeyProbe(key), command.CreateItem(start, 2, key, value));
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
@@ -92,24 +92,24 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
 
     private void CompareExchange(ref CommandReader command)
     {
-        var key = command.Key(Keys);
-        var expectsValue = command.Option();
-        var expected = expectsValue ? command.Value() : default;
-        var hasReplacement = command.Option();
-        var replacement = hasReplacement ? command.Value() : default;
+        var key = command.ReadKey(KeyCodec);
+        var expectsValue = command.ReadOptionTag();
+        var expected = expectsValue ? command.ReadValue() : default;
+        var hasReplacement = command.ReadOptionTag();
+        var replacement = hasReplacement ? command.ReadValue() : default;
         if (!command.ShouldApply)
             return;
         var probe = new KeyProbe(key);
         var isFound = Items.TryFind(in probe, out var path, out var item);
-        var isExpected = isFound == expectsValue && (item is null || ValueComparison.Matches(item.Part(1), expected, comparedValues, command.HasCompleteMark));
-        if (!isExpected)
+        var isMatch = isFound == expectsValue && (item is null || ValueComparison.Matches(item.GetPart(1), expected, valueNormalizer, command.IsAtCompleteValueMarker));
+        if (!isMatch)
         {
             command.FailCondition();
             return;
         }
 
         if (hasReplacement)
-            Set(in probe, command.Item(CommandReader.NotContiguous, 2, key, replacement));
+            Set(in probe, command.CreateItem(CommandReader.NotContiguous, 2, key, replacement));
         else if (isFound)
             Items.Remove(path);
     }

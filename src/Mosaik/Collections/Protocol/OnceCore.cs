@@ -14,7 +14,7 @@ internal sealed class OnceCore : CollectionCore
     }
 
     /// <inheritdoc/>
-    public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
+    public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank) => ReadSingleValue(ref reader, out rank);
@@ -23,11 +23,11 @@ internal sealed class OnceCore : CollectionCore
     public override bool CanReplace(StoredItem? item) => item is null;
 
     /// <inheritdoc/>
-    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
-        CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.Part(item, 0)); // at most one is null
+    public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) =>
+        CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.WritePart(item, 0)); // at most one is null
 
     /// <inheritdoc/>
-    protected override bool Run(uint variant, ref CommandReader command)
+    protected override bool Execute(uint tag, ref CommandReader command)
     {
         var item = ReadItem(ref command, out _);
         if (item is not null && command.ShouldApply && Items.Count == 0)

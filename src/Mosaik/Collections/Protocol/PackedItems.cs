@@ -9,13 +9,13 @@ namespace Mosaik.Collections.Protocol;
 internal sealed class PackedItems : ArrayItem, IPackedItems
 {
     private readonly Lazy<StoredItem[]> _items;
-    private readonly int _slotMask, _parts;
+    private readonly int _slotMask, _partCount;
 
     /// <param name="bytes">Validated items in canonical form.</param>
     /// <param name="slotMask">A bit mask of the leaf's slots that these items occupy.</param>
-    /// <param name="parts">The number of length-prefixed parts per item, such as 2 for a key and a value.</param>
-    public PackedItems(byte[] bytes, int slotMask, int parts)
-        : base(bytes) => (_slotMask, _parts, _items) = (slotMask, parts, new(CreateItems));
+    /// <param name="partCount">The number of length-prefixed parts per item, such as 2 for a key and a value.</param>
+    public PackedItems(byte[] bytes, int slotMask, int partCount)
+        : base(bytes) => (_slotMask, _partCount, _items) = (slotMask, partCount, new(CreateItems));
 
     public int SlotMask => _slotMask;
 
@@ -24,11 +24,11 @@ internal sealed class PackedItems : ArrayItem, IPackedItems
     /// <inheritdoc/>
     public void Unpack(Span<object?> slots)
     {
-        var left = _slotMask;
+        var remainingMask = _slotMask;
         foreach (var item in _items.Value)
         {
-            slots[int.TrailingZeroCount(left)] = item;
-            left &= left - 1;
+            slots[int.TrailingZeroCount(remainingMask)] = item;
+            remainingMask &= remainingMask - 1;
         }
     }
 
@@ -39,9 +39,9 @@ internal sealed class PackedItems : ArrayItem, IPackedItems
         foreach (ref var item in items.AsSpan())
         {
             var start = reader.Position;
-            for (var i = 0; i < _parts; i++)
-                reader.Value();
-            item = SmallItem.Of(Bytes[start..reader.Position]);
+            for (var i = 0; i < _partCount; i++)
+                reader.ReadValue();
+            item = SmallItem.Create(Bytes[start..reader.Position]);
         }
 
         return items;

@@ -8,12 +8,12 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
     /// <inheritdoc/>
     public ulong Rank => entry.Rank;
 
-    public static int Compare(StoredItem one, StoredItem other)
+    public static int Compare(StoredItem left, StoredItem right)
     {
-        var (a, b) = ((QueueItem)one, (QueueItem)other); // a queue holds only QueueItems
+        var (a, b) = ((QueueItem)left, (QueueItem)right); // a queue holds only QueueItems
         var order = a.PriorityPrefix.CompareTo(b.PriorityPrefix);
         if (order == 0)
-            order = PriorityForm.Compare(a.TieBreaker, b.TieBreaker);
+            order = PriorityOrdering.Compare(a.TieBreaker, b.TieBreaker);
         if (order == 0)
             order = a.KeyRank.CompareTo(b.KeyRank);
         return order != 0 ? order : a.KeyBytes.SequenceCompareTo(b.KeyBytes);
@@ -27,10 +27,10 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 /// <param name="rank">The priority's rank (its 64-bit primary sort key).</param>
 /// <param name="order">The priority's tie-breaker for equal ranks, or null if the rank alone determines the order.</param>
 /// <param name="isAfter">Whether the boundary is after the entries of this priority.</param>
-internal readonly struct PriorityBound(ulong rank, object? order, bool isAfter) : ITreeProbe<StoredItem>
+internal readonly struct PriorityBoundaryProbe(ulong rank, object? order, bool isAfter) : ITreeProbe<StoredItem>
 {
     /// <inheritdoc/>
-    public ulong Rank => order is null ? PriorityRank.Of(rank, isAfter ? ulong.MaxValue : 0) : rank;
+    public ulong Rank => order is null ? PriorityRank.Compute(rank, isAfter ? ulong.MaxValue : 0) : rank;
 
     /// <inheritdoc/>
     public int CompareTo(StoredItem item)
@@ -38,7 +38,7 @@ internal readonly struct PriorityBound(ulong rank, object? order, bool isAfter) 
         var entry = (QueueItem)item; // a queue holds only QueueItems
         var comparison = rank.CompareTo(entry.PriorityPrefix);
         if (comparison == 0)
-            comparison = PriorityForm.Compare(order, entry.TieBreaker);
+            comparison = PriorityOrdering.Compare(order, entry.TieBreaker);
         return comparison != 0 ? comparison : isAfter ? 1 : -1;
     }
 }

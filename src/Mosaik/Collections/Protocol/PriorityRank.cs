@@ -7,30 +7,30 @@ namespace Mosaik.Collections.Protocol;
 /// </summary>
 internal static class PriorityRank
 {
-    private const int KeyBits = 22;
-    private const int NumberBits = sizeof(ulong) * 8 - KeyBits - 2;
+    private const int KeyHashBits = 22;
+    private const int PriorityBits = sizeof(ulong) * 8 - KeyHashBits - 2;
 
     /// <summary>
     /// The size of each of the two priority ranges that have spare bits for the key hash: small unsigned values, and signed values around
     /// zero.
     /// </summary>
-    private const ulong ExactRangeSize = 1UL << NumberBits;
+    private const ulong ExactRangeSize = 1UL << PriorityBits;
 
-    private const ulong LowestSigned = (1UL << 63) - (ExactRangeSize / 2);
+    private const ulong MinExactSignedPriority = (1UL << 63) - (ExactRangeSize / 2);
 
     /// <summary>The rank of an entry.</summary>
     /// <param name="priority">The priority's complete order-preserving encoding.</param>
-    /// <param name="key">The hash of the entry's key.</param>
-    public static ulong Of(ulong priority, ulong key) => priority switch
+    /// <param name="keyHash">The hash of the entry's key.</param>
+    public static ulong Compute(ulong priority, ulong keyHash) => priority switch
     {
-        < ExactRangeSize => Exact(0, priority, key),
-        < LowestSigned => Rounded(1, priority),
-        < LowestSigned + ExactRangeSize => Exact(2, priority - LowestSigned, key),
-        _ => Rounded(3, priority),
+        < ExactRangeSize => PackExact(0, priority, keyHash),
+        < MinExactSignedPriority => PackRounded(1, priority),
+        < MinExactSignedPriority + ExactRangeSize => PackExact(2, priority - MinExactSignedPriority, keyHash),
+        _ => PackRounded(3, priority),
     };
 
-    private static ulong Exact(ulong segment, ulong number, ulong key) =>
-        (segment << 62) | (number << KeyBits) | (key >> (64 - KeyBits));
+    private static ulong PackExact(ulong segment, ulong offset, ulong keyHash) =>
+        (segment << 62) | (offset << KeyHashBits) | (keyHash >> (64 - KeyHashBits));
 
-    private static ulong Rounded(ulong segment, ulong priority) => (segment << 62) | (priority >> 2);
+    private static ulong PackRounded(ulong segment, ulong priority) => (segment << 62) | (priority >> 2);
 }

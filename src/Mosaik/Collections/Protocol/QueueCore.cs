@@ -7,9 +7,9 @@ namespace Mosaik.Collections.Protocol;
 /// The deterministic state machine of a priority queue. It indexes entries by key and by priority, and evicts the lowest entry when the
 /// capacity is exceeded.
 /// </summary>
-internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueForm? comparedValues, ulong capacity) : CollectionCore
+internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer, ulong capacity) : CollectionCore
 {
-    private readonly TreeEditor<StoredItem> _byPriority = new();
+    private readonly TreeEditor<StoredItem> _priorityIndex = new();
 
     /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
@@ -43,7 +43,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     }
 
     /// <summary>The kind of a range bound on the wire.</summary>
-    internal enum Bound : uint
+    internal enum BoundKind : uint
     {
         Included = 0,
 
@@ -53,33 +53,33 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     }
 
     /// <inheritdoc/>
-    public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
+    public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
-    public override ValueForm Keys => keys;
+    public override CanonicalCodec KeyCodec => keyCodec;
 
     /// <inheritdoc/>
     protected override int ItemOverhead => MaxItemOverhead;
 
     /// <inheritdoc/>
-    public override CollectionState Freeze(ulong revision) => new(revision, Items.Freeze(), _byPriority.Freeze());
+    public override CollectionState Freeze(ulong revision) => new(revision, Items.Freeze(), _priorityIndex.Freeze());
 
     /// <inheritdoc/>
     public override void Load(Tree<StoredItem> items)
     {
         base.Load(items);
-        _byPriority.Clear();
+        _priorityIndex.Clear();
         foreach (var item in items)
-            AddByPriority((QueueItem)item); // ReadItem creates only QueueItems
+            AddToPriorityIndex((QueueItem)item); // ReadItem creates only QueueItems
     }
 
     /// <inheritdoc/>
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var start = reader.Position;
-        var priority = reader.Key(priorities.Values);
-        var key = reader.Key(keys);
-        var value = reader.Value();
+        var priority = reader.ReadKey(ordering.Codec);
+        var key = reader.ReadKey(keyCodec);
+        var value = reader.ReadValue();
         rank = 0;
         if (!reader.IsValid)
             return null;
@@ -92,7 +92,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     public override void Restore(CollectionState state)
     {
         base.Restore(state);
-        _byPriority.Reset(state.ByPriority);
+        _priorityIndex.Reset(state.ByPriority);
     }
 
     /// <inheritdoc/>
@@ -100,36 +100,36 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     {
         if (item is QueueItem entry)
             Set(entry);
-        else if (Find(key.KeyBytes) is { } removed)
-            Remove(removed);
+        else if (Find(key.KeyBytes) is { } itemToRemove)
+            Remove(itemToRemove);
     }
 
     /// <inheritdoc/>
-    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement)
+    public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement)
     {
-        if (expected is not null && (replacement is null || expected.Part(0).SequenceEqual(replacement.Part(0))))
+        if (expected is not null && (replacement is null || expected.GetPart(0).SequenceEqual(replacement.GetPart(0))))
         {
-            return CommandWriter.Encode((uint)Command.CompareExchangeValue, (expected, replacement), static (ref w, a) =>
+            return CommandWriter.Encode((uint)Command.CompareExchangeValue, (expected, replacement), static (ref w, args) =>
             {
-                w.Part(a.expected, 1);
-                w.Part(a.expected, 2);
-                w.OptionalPart(a.replacement, 2);
+                w.WritePart(args.expected, 1);
+                w.WritePart(args.expected, 2);
+                w.WriteOptionalPart(args.replacement, 2);
             });
         }
 
         // Fall back to an unconditional write, because the compare-and-swap command can neither change a priority nor add a key.
         return CommandWriter.Encode((uint)Command.Set, replacement!, static (ref w, item) => // a null replacement was handled above
         {
-            w.Part(item, 0);
-            w.Part(item, 1);
-            w.Part(item, 2);
+            w.WritePart(item, 0);
+            w.WritePart(item, 1);
+            w.WritePart(item, 2);
         });
     }
 
     /// <inheritdoc/>
-    protected override bool Run(uint variant, ref CommandReader command)
+    protected override bool Execute(uint tag, ref CommandReader command)
     {
-        switch ((Command)variant)
+        switch ((Command)tag)
         {
             case Command.Clear:
                 Clear(ref command);
@@ -138,30 +138,30 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
                 Set(ref command);
                 return true;
             case Command.SetMany:
-                for (var left = command.Count(); left > 0 && command.IsValid; left--)
+                for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                     Set(ref command);
                 return true;
             case Command.UpdatePriority:
-                var moved = command.Key(keys);
-                var priority = command.Key(priorities.Values);
-                if (command.ShouldApply && Find(moved) is { } before)
-                    Set(CreateItem(ref command, CommandReader.NotContiguous, priority, moved, before.Part(2)));
+                var keyToReprioritize = command.ReadKey(keyCodec);
+                var priority = command.ReadKey(ordering.Codec);
+                if (command.ShouldApply && Find(keyToReprioritize) is { } existingItem)
+                    Set(CreateItem(ref command, CommandReader.NotContiguous, priority, keyToReprioritize, existingItem.GetPart(2)));
                 return true;
             case Command.UpdateValue:
-                var changed = command.Key(keys);
-                var value = command.Value();
-                if (command.ShouldApply && Find(changed) is { } old)
-                    Set(CreateItem(ref command, CommandReader.NotContiguous, old.Part(0), changed, value));
+                var keyToUpdate = command.ReadKey(keyCodec);
+                var value = command.ReadValue();
+                if (command.ShouldApply && Find(keyToUpdate) is { } oldItem)
+                    Set(CreateItem(ref command, CommandReader.NotContiguous, oldItem.GetPart(0), keyToUpdate, value));
                 return true;
             case Command.CompareExchangeValue:
                 CompareExchange(ref command);
                 return true;
             case Command.Remove:
-                for (var left = command.Count(); left > 0 && command.IsValid; left--)
+                for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                 {
-                    var key = command.Key(keys);
-                    if (command.ShouldApply && Find(key) is { } removed)
-                        Remove(removed);
+                    var key = command.ReadKey(keyCodec);
+                    if (command.ShouldApply && Find(key) is { } itemToRemove)
+                        Remove(itemToRemove);
                     else
                         command.FailCondition();
                 }
@@ -179,8 +179,8 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         ref readonly CommandReader command, int start, ReadOnlySpan<byte> priority, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var bytes = command.RetainBytes(start, 3, priority, key, value);
-        var order = priorities.SortKeyOf(priority, out var rank);
-        return new QueueItem(bytes, KeyProbe.RankOf(key), rank, order);
+        var tieBreaker = ordering.ComputeSortKey(priority, out var rank);
+        return new QueueItem(bytes, KeyProbe.ComputeRank(key), rank, tieBreaker);
     }
 
     private QueueItem? Find(ReadOnlySpan<byte> key)
@@ -194,7 +194,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         if (!command.ShouldApply)
             return;
         Items.Clear();
-        _byPriority.Clear();
+        _priorityIndex.Clear();
     }
 
     private void Set(ref CommandReader command)
@@ -205,9 +205,9 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
 
     private void Set(QueueItem item)
     {
-        if (Items.TryFind(new KeyProbe(item.KeyBytes), out var path, out var before))
+        if (Items.TryFind(new KeyProbe(item.KeyBytes), out var path, out var existingItem))
         {
-            RemoveByPriority((QueueItem)before!); // it was found
+            RemoveFromPriorityIndex((QueueItem)existingItem!); // it was found
             Items.Replace(path, item.KeyRank, item);
         }
         else
@@ -215,45 +215,45 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
             Items.Insert(path, item.KeyRank, item);
         }
 
-        AddByPriority(item);
+        AddToPriorityIndex(item);
         while ((ulong)Items.Count > capacity)
-            Remove((QueueItem)_byPriority[0]); // evict the lowest priority
+            Remove((QueueItem)_priorityIndex[0]); // evict the lowest priority
     }
 
     private void Remove(QueueItem item)
     {
         if (Items.TryFind(new KeyProbe(item.KeyBytes), out var path, out _))
             Items.Remove(path);
-        RemoveByPriority(item);
+        RemoveFromPriorityIndex(item);
     }
 
-    private void AddByPriority(QueueItem item)
+    private void AddToPriorityIndex(QueueItem item)
     {
-        _byPriority.TryFind(new PriorityProbe(item), out var path, out _);
-        _byPriority.Insert(path, item.Rank, item);
+        _priorityIndex.TryFind(new PriorityProbe(item), out var path, out _);
+        _priorityIndex.Insert(path, item.Rank, item);
     }
 
-    private void RemoveByPriority(QueueItem item)
+    private void RemoveFromPriorityIndex(QueueItem item)
     {
-        if (_byPriority.TryFind(new PriorityProbe(item), out var path, out _))
-            _byPriority.Remove(path);
+        if (_priorityIndex.TryFind(new PriorityProbe(item), out var path, out _))
+            _priorityIndex.Remove(path);
     }
 
     private void CompareExchange(ref CommandReader command)
     {
-        var key = command.Key(keys);
-        var expected = command.Value();
-        var hasReplacement = command.Option();
-        var replacement = hasReplacement ? command.Value() : default;
+        var key = command.ReadKey(keyCodec);
+        var expected = command.ReadValue();
+        var hasReplacement = command.ReadOptionTag();
+        var replacement = hasReplacement ? command.ReadValue() : default;
         if (!command.ShouldApply || Find(key) is not { } item
-            || !ValueComparison.Matches(item.Part(2), expected, comparedValues, command.HasCompleteMark))
+            || !ValueComparison.Matches(item.GetPart(2), expected, valueNormalizer, command.IsAtCompleteValueMarker))
         {
             command.FailCondition();
             return;
         }
 
         if (hasReplacement)
-            Set(CreateItem(ref command, CommandReader.NotContiguous, item.Part(0), key, replacement));
+            Set(CreateItem(ref command, CommandReader.NotContiguous, item.GetPart(0), key, replacement));
         else
             Remove(item);
     }
@@ -264,27 +264,27 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         var end = ReadBoundIndex(ref command, isEnd: true);
         if (!command.ShouldApply || start >= end)
             return;
-        foreach (var item in _byPriority.Freeze().Range(start, end - start))
+        foreach (var item in _priorityIndex.Freeze().GetRange(start, end - start))
         {
             if (Items.TryFind(new KeyProbe(item.KeyBytes), out var path, out _))
                 Items.Remove(path);
         }
 
-        _byPriority.RemoveRange(start, end - start);
+        _priorityIndex.RemoveRange(start, end - start);
     }
 
     private int ReadBoundIndex(ref CommandReader command, bool isEnd)
     {
-        var bound = command.Number();
-        if (bound == (uint)Bound.Unbounded)
-            return isEnd ? _byPriority.Count : 0;
-        if (bound > (uint)Bound.Unbounded)
-            command.Fail();
-        var priority = command.Key(priorities.Values);
+        var boundKind = command.ReadVarint();
+        if (boundKind == (uint)BoundKind.Unbounded)
+            return isEnd ? _priorityIndex.Count : 0;
+        if (boundKind > (uint)BoundKind.Unbounded)
+            command.MarkMalformed();
+        var priority = command.ReadKey(ordering.Codec);
         if (!command.IsValid)
             return 0;
-        var order = priorities.SortKeyOf(priority, out var rank);
-        var isAfter = bound == (uint)(isEnd ? Bound.Included : Bound.Excluded);
-        return _byPriority.PositionOf(new PriorityBound(rank, order, isAfter));
+        var tieBreaker = ordering.ComputeSortKey(priority, out var rank);
+        var isAfter = boundKind == (uint)(isEnd ? BoundKind.Included : BoundKind.Excluded);
+        return _priorityIndex.PositionOf(new PriorityBoundaryProbe(rank, tieBreaker, isAfter));
     }
 }

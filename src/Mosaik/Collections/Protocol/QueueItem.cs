@@ -13,11 +13,11 @@ internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong p
     public ulong PriorityPrefix => priorityPrefix;
 
     /// <summary>The entry's rank in the priority index.</summary>
-    public ulong Rank => tieBreaker is null ? PriorityRank.Of(priorityPrefix, keyRank) : priorityPrefix;
+    public ulong Rank => tieBreaker is null ? PriorityRank.Compute(priorityPrefix, keyRank) : priorityPrefix;
 
     /// <summary>The priority's tie-breaker, or null if the prefix alone determines the order.</summary>
     public object? TieBreaker => tieBreaker;
 
     /// <inheritdoc/>
-    public override ReadOnlySpan<byte> KeyBytes => Part(1);
+    public override ReadOnlySpan<byte> KeyBytes => GetPart(1);
 }

@@ -3,7 +3,7 @@ using Mosaik.Codecs.Protocol;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>The deterministic state machine of a register, which holds at most one value. The last write wins.</summary>
-internal sealed class RegisterCore(ValueForm? comparedValues) : CollectionCore
+internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : CollectionCore
 {
     /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
@@ -22,34 +22,34 @@ internal sealed class RegisterCore(ValueForm? comparedValues) : CollectionCore
     }
 
     /// <inheritdoc/>
-    public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
+    public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank) => ReadSingleValue(ref reader, out rank);
 
     /// <inheritdoc/>
-    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
-        CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, a) =>
+    public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) =>
+        CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, args) =>
         {
-            w.OptionalPart(a.expected, 0);
-            w.OptionalPart(a.replacement, 0);
+            w.WriteOptionalPart(args.expected, 0);
+            w.WriteOptionalPart(args.replacement, 0);
         });
 
     /// <inheritdoc/>
-    protected override bool Run(uint variant, ref CommandReader command)
+    protected override bool Execute(uint tag, ref CommandReader command)
     {
-        switch ((Command)variant)
+        switch ((Command)tag)
         {
             case Command.Write:
                 Write(ReadItem(ref command, out _), ref command);
                 return true;
             case Command.CompareExchange:
-                var expectsValue = command.Option();
-                var expected = expectsValue ? command.Value() : default;
-                var replacement = command.Option() ? ReadItem(ref command, out _) : null;
-                var isExpected = expectsValue == Items.Count > 0
-                    && (!expectsValue || ValueComparison.Matches(Items[0].Part(0), expected, comparedValues, command.HasCompleteMark));
-                if (isExpected)
+                var expectsValue = command.ReadOptionTag();
+                var expected = expectsValue ? command.ReadValue() : default;
+                var replacement = command.ReadOptionTag() ? ReadItem(ref command, out _) : null;
+                var isMatch = expectsValue == Items.Count > 0
+                    && (!expectsValue || ValueComparison.Matches(Items[0].GetPart(0), expected, valueNormalizer, command.IsAtCompleteValueMarker));
+                if (isMatch)
                     Write(replacement, ref command);
                 else
                     command.FailCondition();

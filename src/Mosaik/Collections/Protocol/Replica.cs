@@ -11,14 +11,14 @@ namespace Mosaik.Collections.Protocol;
 /// installs the snapshots with which lagging members catch up. The wall clock is used only to timestamp snapshot requests and to ignore
 /// those older than <paramref name="maxRequestAge"/>.
 /// </summary>
-internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOffset> clock, TimeSpan maxRequestAge)
+internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTimeOffset> clock, TimeSpan maxRequestAge)
 {
-    private List<TakenSnapshot> _taken = [];
+    private List<TakenSnapshot> _takenSnapshots = [];
 
     public CollectionCore Core => core;
 
     /// <summary>The history needed to merge changes after a network partition, or null if merging is disabled.</summary>
-    public History? History { get; init; }
+    public MergeHistory? History { get; init; }
 
     public ISnapshotSyncObserver? Observer { get; set; }
 
@@ -26,20 +26,20 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     public Action<CollectionState>? Publish { get; set; }
 
     /// <summary>Applies consecutive commands of one term, and stores <see cref="CollectionCore.LastCommandSucceeded"/> for each.</summary>
-    public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, LogCursor first, Span<bool> results)
+    public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, LogCursor firstEntry, Span<bool> results)
     {
-        var index = first.Index.Value;
+        var index = firstEntry.Index.Value;
         for (var i = 0; i < commands.Length; i++)
         {
             var snapshotRequest = core.Apply(commands[i]);
-            History?.OnCommand(commands[i], new LogCursor(first.Term, new LogIndex(index)), snapshotRequest, core);
+            History?.OnCommandApplied(commands[i], new LogCursor(firstEntry.Term, new LogIndex(index)), snapshotRequest, core);
 
             // Take the snapshot at the request's log index. Batch boundaries differ between members, and all members must offer the same
             // state.
-            if (snapshotRequest is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= maxRequestAge)
+            if (snapshotRequest is { } request && request.Requester != localPeer && (clock() - request.RequestedAt).Duration() <= maxRequestAge)
             {
-                var lastIncluded = new LogCursor(first.Term, new LogIndex(index));
-                _taken.Add(new TakenSnapshot(request.Requester, lastIncluded, core.FreezeItems(), History?.CausalHistory.At(lastIncluded)));
+                var lastIncluded = new LogCursor(firstEntry.Term, new LogIndex(index));
+                _takenSnapshots.Add(new TakenSnapshot(request.Requester, lastIncluded, core.FreezeItems(), History?.CausalHistory.ExtendTo(lastIncluded)));
             }
 
             results[i] = core.LastCommandSucceeded;
@@ -47,26 +47,26 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         }
 
         var state = core.Freeze(index - 1);
-        state = History?.OnState(state, first.Term) ?? state;
+        state = History?.OnBatchApplied(state, firstEntry.Term) ?? state;
         Publish?.Invoke(state);
     }
 
     public List<TakenSnapshot> DrainSnapshots()
     {
-        if (_taken.Count == 0)
+        if (_takenSnapshots.Count == 0)
             return [];
-        (var taken, _taken) = (_taken, []);
-        return taken;
+        (var snapshots, _takenSnapshots) = (_takenSnapshots, []);
+        return snapshots;
     }
 
     /// <summary>Encodes the command that makes all members take a snapshot for the requester.</summary>
     public byte[] EncodeSnapshotRequest(PeerId requester) => core.Encode(new SnapshotRequest(requester, clock()));
 
-    public void Install(Tree<StoredItem> items, LogCursor lastIncluded, Installation installation)
+    public void Install(Tree<StoredItem> items, LogCursor lastIncluded, PendingSnapshotInstall installation)
     {
         core.Load(items);
         var state = core.Freeze(lastIncluded.Index.Value);
-        state = History?.OnInstalled(state, lastIncluded, installation) ?? state;
+        state = History?.OnSnapshotInstalled(state, lastIncluded, installation) ?? state;
         Publish?.Invoke(state);
     }
 

@@ -5,15 +5,15 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>Encodes set operations as commands for <see cref="SetCore"/>.</summary>
 internal static class SetCommands<T>
 {
-    public static byte[] ClearAll(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
+    public static byte[] EncodeClear(Groups.Unit noArguments) => CommandWriter.Encode((uint)Clear);
 
-    public static byte[] AddOne(T element) => CommandWriter.Encode((uint)Add, element, Write);
+    public static byte[] EncodeAdd(T element) => CommandWriter.Encode((uint)Add, element, WriteElement);
 
-    public static byte[] AddAll(IReadOnlyList<T> elements) => CommandWriter.EncodeMany((uint)AddMany, elements, Write);
+    public static byte[] EncodeAddMany(IReadOnlyList<T> elements) => CommandWriter.EncodeMany((uint)AddMany, elements, WriteElement);
 
-    public static byte[] RemoveOne(T element) => RemoveAll([element]);
+    public static byte[] EncodeRemove(T element) => EncodeRemoveMany([element]);
 
-    public static byte[] RemoveAll(IReadOnlyList<T> elements) => CommandWriter.EncodeMany((uint)Remove, elements, Write);
+    public static byte[] EncodeRemoveMany(IReadOnlyList<T> elements) => CommandWriter.EncodeMany((uint)Remove, elements, WriteElement);
 
-    private static void Write(ref CommandWriter writer, T element) => writer.Value(element);
+    private static void WriteElement(ref CommandWriter writer, T element) => writer.WriteValue(element);
 }

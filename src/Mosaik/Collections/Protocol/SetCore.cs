@@ -3,7 +3,7 @@ using Mosaik.Codecs.Protocol;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>The deterministic state machine of a replicated set.</summary>
-internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
+internal sealed class SetCore(CanonicalCodec elementCodec) : KeyedCore(elementCodec)
 {
     /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
@@ -25,20 +25,20 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
     }
 
     /// <inheritdoc/>
-    public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
+    public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
-    public override int PackedParts => 1;
+    public override int PackedPartCount => 1;
 
     /// <inheritdoc/>
-    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) => replacement is null
-        ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.Part(item, 0)) // at most one is null
-        : CommandWriter.Encode((uint)Command.Add, replacement, static (ref w, item) => w.Part(item, 0));
+    public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) => replacement is null
+        ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.WritePart(item, 0)) // at most one is null
+        : CommandWriter.Encode((uint)Command.Add, replacement, static (ref w, item) => w.WritePart(item, 0));
 
     /// <inheritdoc/>
-    protected override bool Run(uint variant, ref CommandReader command)
+    protected override bool Execute(uint tag, ref CommandReader command)
     {
-        switch ((Command)variant)
+        switch ((Command)tag)
         {
             case Command.Clear:
                 Clear(ref command);
@@ -50,7 +50,7 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
                 RemoveKeys(ref command);
                 return true;
             case Command.AddMany:
-                for (var left = command.Count(); left > 0 && command.IsValid; left--)
+                for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                     Add(ref command);
                 return true;
             default:
@@ -61,12 +61,12 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
     private void Add(ref CommandReader command)
     {
         var start = command.Position;
-        var element = command.Key(Keys);
+        var element = command.ReadKey(KeyCodec);
         if (!command.ShouldApply)
             return;
         var probe = new KeyProbe(element);
         if (!Items.TryFind(in probe, out var path, out _))
-            Items.Insert(path, probe.Rank, command.Item(start, 1, element));
+            Items.Insert(path, probe.Rank, command.CreateItem(start, 1, element));
         else
             command.FailCondition();
     }

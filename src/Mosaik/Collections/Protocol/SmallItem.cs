@@ -16,7 +16,7 @@ internal static class SmallItem
     public const int MaxCopiedLength = 255;
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public static StoredItem Of(ReadOnlySpan<byte> bytes) => bytes.Length switch
+    public static StoredItem Create(ReadOnlySpan<byte> bytes) => bytes.Length switch
     {
         < 16 => new SmallItem<InlineArray2<long>>(bytes),
         < 32 => new SmallItem<InlineArray4<long>>(bytes),

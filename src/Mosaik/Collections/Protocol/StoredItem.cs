@@ -15,28 +15,28 @@ internal abstract class StoredItem : DecodedSlots
     /// <summary>All parts, with their length prefixes.</summary>
     public abstract ReadOnlySpan<byte> Bytes { get; }
 
-    public virtual ReadOnlySpan<byte> KeyBytes => Part(0);
+    public virtual ReadOnlySpan<byte> KeyBytes => GetPart(0);
 
     /// <summary>Compares items by their key bytes, which breaks ties between keys with the same hash.</summary>
-    public static int CompareKeys(StoredItem one, StoredItem other) => one.KeyBytes.SequenceCompareTo(other.KeyBytes);
+    public static int CompareKeys(StoredItem left, StoredItem right) => left.KeyBytes.SequenceCompareTo(right.KeyBytes);
 
     /// <summary>Whether two items have the same bytes, or both are null.</summary>
-    public static bool AreSame(StoredItem? one, StoredItem? other) =>
-        ReferenceEquals(one, other) || (one is not null && other is not null && one.Bytes.SequenceEqual(other.Bytes));
+    public static bool AreEqual(StoredItem? left, StoredItem? right) =>
+        ReferenceEquals(left, right) || (left is not null && right is not null && left.Bytes.SequenceEqual(right.Bytes));
 
     /// <summary>Returns a part without its length prefix.</summary>
-    public ReadOnlySpan<byte> Part(int index)
+    public ReadOnlySpan<byte> GetPart(int index)
     {
-        var rest = Bytes;
+        var remainingBytes = Bytes;
         while (true)
         {
-            int length = rest[0];
+            int length = remainingBytes[0];
             var start = 1;
             if (length >= VarintContinuationBit)
-                length = ReadLength(rest, out start);
+                length = ReadLength(remainingBytes, out start);
             if (index-- == 0)
-                return rest.Slice(start, length);
-            rest = rest[(start + length)..];
+                return remainingBytes.Slice(start, length);
+            remainingBytes = remainingBytes[(start + length)..];
         }
     }
 

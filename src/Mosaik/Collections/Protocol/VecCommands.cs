@@ -6,38 +6,38 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>Encodes list operations as commands for <see cref="VecCore"/>.</summary>
 internal static class VecCommands<T>
 {
-    public static byte[] ClearAll(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
+    public static byte[] EncodeClear(Groups.Unit noArguments) => CommandWriter.Encode((uint)Clear);
 
-    public static byte[] Append(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushBack, (element, codec), Write);
+    public static byte[] EncodePushBack(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushBack, (element, codec), WriteElement);
 
-    public static byte[] Prepend(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushFront, (element, codec), Write);
+    public static byte[] EncodePushFront(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushFront, (element, codec), WriteElement);
 
-    public static byte[] AppendAll(IReadOnlyList<T> elements, ValueCodec<T>? codec = null) =>
-        CommandWriter.EncodeMany((uint)PushBackMany, elements, codec, Write);
+    public static byte[] EncodePushBackMany(IReadOnlyList<T> elements, ValueCodec<T>? codec = null) =>
+        CommandWriter.EncodeMany((uint)PushBackMany, elements, codec, WriteElement);
 
-    public static byte[] RemoveBack(Groups.Unit none) => CommandWriter.Encode((uint)PopBack);
+    public static byte[] EncodePopBack(Groups.Unit noArguments) => CommandWriter.Encode((uint)PopBack);
 
-    public static byte[] RemoveFront(Groups.Unit none) => CommandWriter.Encode((uint)PopFront);
+    public static byte[] EncodePopFront(Groups.Unit noArguments) => CommandWriter.Encode((uint)PopFront);
 
-    public static byte[] InsertAt((long Index, T Element) arguments, ValueCodec<T>? codec = null) =>
-        CommandWriter.Encode((uint)Insert, (arguments.Index, arguments.Element, codec), static (ref w, p) =>
+    public static byte[] EncodeInsert((long Index, T Element) arguments, ValueCodec<T>? codec = null) =>
+        CommandWriter.Encode((uint)Insert, (arguments.Index, arguments.Element, codec), static (ref w, args) =>
         {
-            w.Number(p.Index);
-            w.Value(p.Element, p.codec);
+            w.WriteVarint(args.Index);
+            w.WriteValue(args.Element, args.codec);
         });
 
-    public static byte[] RemoveOne(long index) => CommandWriter.Encode((uint)RemoveAt, index, WriteNumber);
+    public static byte[] EncodeRemoveAt(long index) => CommandWriter.Encode((uint)RemoveAt, index, WriteNumber);
 
-    public static byte[] TruncateTo(long length) => CommandWriter.Encode((uint)Truncate, length, WriteNumber);
+    public static byte[] EncodeTruncate(long length) => CommandWriter.Encode((uint)Truncate, length, WriteNumber);
 
-    public static byte[] SwapElements((long One, long Other) indexes) =>
-        CommandWriter.Encode((uint)Swap, indexes, static (ref w, p) =>
+    public static byte[] EncodeSwap((long One, long Other) indexes) =>
+        CommandWriter.Encode((uint)Swap, indexes, static (ref w, args) =>
         {
-            w.Number(p.One);
-            w.Number(p.Other);
+            w.WriteVarint(args.One);
+            w.WriteVarint(args.Other);
         });
 
-    private static void Write(ref CommandWriter writer, (T Element, ValueCodec<T>? Codec) item) => writer.Value(item.Element, item.Codec);
+    private static void WriteElement(ref CommandWriter writer, (T Element, ValueCodec<T>? Codec) item) => writer.WriteValue(item.Element, item.Codec);
 
-    private static void WriteNumber(ref CommandWriter writer, long number) => writer.Number(number);
+    private static void WriteNumber(ref CommandWriter writer, long number) => writer.WriteVarint(number);
 }

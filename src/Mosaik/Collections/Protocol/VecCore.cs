@@ -46,35 +46,35 @@ internal sealed class VecCore : CollectionCore
     }
 
     /// <inheritdoc/>
-    public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
+    public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
-    public override int PackedParts => 1;
+    public override int PackedPartCount => 1;
 
-    public override IEnumerable<byte[]> Transform(Tree<StoredItem> from, Tree<StoredItem> to, int limit)
+    public override IEnumerable<byte[]> EncodeDifference(Tree<StoredItem> source, Tree<StoredItem> target, int maxCount)
     {
-        var kept = TreeDifference.FirstBetween(from, to, StoredItem.AreSame) ?? to.Count;
-        yield return CommandWriter.Encode((uint)Command.Truncate, kept, static (ref w, count) => w.Number(count));
-        foreach (var element in to.Range(kept, Math.Min(to.Count - kept, limit - 1)))
-            yield return CommandWriter.Encode((uint)Command.PushBack, element, static (ref w, item) => w.Part(item, 0));
+        var keepCount = TreeDifference.FindFirstDifference(source, target, StoredItem.AreEqual) ?? target.Count;
+        yield return CommandWriter.Encode((uint)Command.Truncate, keepCount, static (ref w, count) => w.WriteVarint(count));
+        foreach (var element in target.GetRange(keepCount, Math.Min(target.Count - keepCount, maxCount - 1)))
+            yield return CommandWriter.Encode((uint)Command.PushBack, element, static (ref w, item) => w.WritePart(item, 0));
     }
 
     /// <inheritdoc/>
-    protected override bool Run(uint variant, ref CommandReader command)
+    protected override bool Execute(uint tag, ref CommandReader command)
     {
-        switch ((Command)variant)
+        switch ((Command)tag)
         {
             case Command.Clear:
                 if (command.ShouldApply)
                     Items.Clear();
                 return true;
             case Command.Swap:
-                var (one, other) = (command.Number(), command.Number());
-                if (command.ShouldApply && one != other && IsInRange(one) && IsInRange(other))
-                    Swap((int)one, (int)other);
+                var (firstIndex, secondIndex) = (command.ReadVarint(), command.ReadVarint());
+                if (command.ShouldApply && firstIndex != secondIndex && IsInRange(firstIndex) && IsInRange(secondIndex))
+                    Swap((int)firstIndex, (int)secondIndex);
                 return true;
             case Command.Insert:
-                Insert(command.Number(), ref command);
+                Insert(command.ReadVarint(), ref command);
                 return true;
             case Command.PushBack:
                 Insert((ulong)Items.Count, ref command);
@@ -89,15 +89,15 @@ internal sealed class VecCore : CollectionCore
                 RemoveAt(0, ref command);
                 return true;
             case Command.RemoveAt:
-                RemoveAt(command.Number(), ref command);
+                RemoveAt(command.ReadVarint(), ref command);
                 return true;
             case Command.Truncate:
-                var kept = command.Number();
-                if (command.ShouldApply && IsInRange(kept))
-                    Items.RemoveRange((int)kept, Items.Count - (int)kept);
+                var keepCount = command.ReadVarint();
+                if (command.ShouldApply && IsInRange(keepCount))
+                    Items.RemoveRange((int)keepCount, Items.Count - (int)keepCount);
                 return true;
             case Command.PushBackMany:
-                for (var left = command.Count(); left > 0 && command.IsValid; left--)
+                for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                     Insert((ulong)Items.Count, ref command);
                 return true;
             default:
@@ -117,13 +117,13 @@ internal sealed class VecCore : CollectionCore
     private void RemoveAt(ulong index, ref CommandReader command)
     {
         if (command.ShouldApply && IsInRange(index))
-            Items.Remove(Items.PathOf((int)index));
+            Items.Remove(Items.GetPath((int)index));
     }
 
-    private void Swap(int one, int other)
+    private void Swap(int firstIndex, int secondIndex)
     {
-        var (first, second) = (Items[one], Items[other]);
-        Items.Replace(Items.PathOf(one), KeyProbe.RankOf(second.Part(0)), second);
-        Items.Replace(Items.PathOf(other), KeyProbe.RankOf(first.Part(0)), first);
+        var (first, second) = (Items[firstIndex], Items[secondIndex]);
+        Items.Replace(Items.GetPath(firstIndex), KeyProbe.ComputeRank(second.GetPart(0)), second);
+        Items.Replace(Items.GetPath(secondIndex), KeyProbe.ComputeRank(first.GetPart(0)), first);
     }
 }

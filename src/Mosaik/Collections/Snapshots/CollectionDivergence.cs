@@ -8,7 +8,7 @@ namespace Mosaik.Collections;
 /// </summary>
 public class CollectionDivergence
 {
-    internal CollectionDivergence(MergeReport report, long missed) => (Merged, IsComplete, Missed) = (report.Merged, report.IsComplete, missed);
+    internal CollectionDivergence(MergeReport report, long missedCount) => (Merged, IsComplete, Missed) = (report.MergedCount, report.IsComplete, missedCount);
 
     /// <summary>Gets the number of changes from this side that were merged.</summary>
     public int Merged { get; }

@@ -9,8 +9,8 @@ namespace Mosaik.Collections;
 public sealed class MapDivergence<TKey, TValue> : CollectionDivergence
     where TKey : notnull
 {
-    internal MapDivergence(MergeReport report, long missed, ValueCodec<TValue> values)
-        : base(report, missed) => Contested = MapSnapshot<TKey, TValue>.ChangesOf(report.Conflicts, values);
+    internal MapDivergence(MergeReport report, long missedCount, ValueCodec<TValue> codec)
+        : base(report, missedCount) => Contested = MapSnapshot<TKey, TValue>.DecodeChanges(report.Conflicts, codec);
 
     /// <summary>
     /// Gets the keys that both sides changed. <c>Old</c> is this side's value, and <c>New</c> is the value that

@@ -21,9 +21,9 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     where TKey : notnull
 {
     private readonly CollectionState _state;
-    private readonly ValueCodec<TValue> _values;
+    private readonly ValueCodec<TValue> _codec;
 
-    internal MapSnapshot(CollectionState state, ValueCodec<TValue> values) => (_state, _values) = (state, values);
+    internal MapSnapshot(CollectionState state, ValueCodec<TValue> codec) => (_state, _codec) = (state, codec);
 
     /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
@@ -37,7 +37,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         get
         {
             foreach (var item in _state.Items)
-                yield return KeyOf(item, _values);
+                yield return DecodeKey(item, _codec);
         }
     }
 
@@ -47,7 +47,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         get
         {
             foreach (var item in _state.Items)
-                yield return ValueOf(item, _values);
+                yield return DecodeValue(item, _codec);
         }
     }
 
@@ -57,13 +57,13 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         : throw new KeyNotFoundException($"There is no entry with the key '{key}'.");
 
     /// <inheritdoc/>
-    public bool ContainsKey(TKey key) => StoredItems.TryFind(_state.Items, key, out _);
+    public bool ContainsKey(TKey key) => StoredItemReader.TryFind(_state.Items, key, out _);
 
     /// <inheritdoc/>
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
-        var isFound = StoredItems.TryFind(_state.Items, key, out var item);
-        value = isFound ? ValueOf(item!, _values) : default; // it was found
+        var isFound = StoredItemReader.TryFind(_state.Items, key, out var item);
+        value = isFound ? DecodeValue(item!, _codec) : default; // it was found
         return isFound;
     }
 
@@ -71,40 +71,40 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     public IEnumerator<KeyValuePair<TKey, TValue>> GetEnumerator()
     {
         foreach (var item in _state.Items)
-            yield return KeyValuePair.Create(KeyOf(item, _values), ValueOf(item, _values));
+            yield return KeyValuePair.Create(DecodeKey(item, _codec), DecodeValue(item, _codec));
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
     internal bool TryGetValue(ReadOnlySpan<char> key, [MaybeNullWhen(false)] out TValue value)
     {
-        var isFound = StoredItems.TryFind(_state.Items, key, out var item);
-        value = isFound ? ValueOf(item!, _values) : default; // it was found
+        var isFound = StoredItemReader.TryFind(_state.Items, key, out var item);
+        value = isFound ? DecodeValue(item!, _codec) : default; // it was found
         return isFound;
     }
 
-    /// <summary>Returns the changes since <paramref name="before"/>, or all entries if it is null.</summary>
-    internal IReadOnlyList<EntryChange<TKey, TValue>> ChangesSince(MapSnapshot<TKey, TValue>? before) =>
-        ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _values);
+    /// <summary>Returns the changes since <paramref name="previousSnapshot"/>, or all entries if it is null.</summary>
+    internal IReadOnlyList<EntryChange<TKey, TValue>> GetChangesSince(MapSnapshot<TKey, TValue>? previousSnapshot) =>
+        DecodeChanges(TreeDifference.GetChanges(previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _codec);
 
-    internal static IReadOnlyList<EntryChange<TKey, TValue>> ChangesOf(IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
+    internal static IReadOnlyList<EntryChange<TKey, TValue>> DecodeChanges(IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> codec)
     {
         var changes = new List<EntryChange<TKey, TValue>>();
-        foreach (var (old, current) in differences)
+        foreach (var (oldItem, newItem) in differences)
         {
-            if (old is not null && current is not null && old.Part(1).SequenceEqual(current.Part(1)))
+            if (oldItem is not null && newItem is not null && oldItem.GetPart(1).SequenceEqual(newItem.GetPart(1)))
                 continue; // rewritten with the same value
             changes.Add(new EntryChange<TKey, TValue>(
-                KeyOf(current ?? old!, values), // at most one is null
-                old is null ? default(Optional<TValue>) : ValueOf(old, values),
-                current is null ? default(Optional<TValue>) : ValueOf(current, values)));
+                DecodeKey(newItem ?? oldItem!, codec), // at most one is null
+                oldItem is null ? default(Optional<TValue>) : DecodeValue(oldItem, codec),
+                newItem is null ? default(Optional<TValue>) : DecodeValue(newItem, codec)));
         }
 
         return changes;
     }
 
-    private static TKey KeyOf(StoredItem item, ValueCodec values) => StoredItems.Key<TKey>(item, 0, values.Cache);
+    private static TKey DecodeKey(StoredItem item, ValueCodec codec) => StoredItemReader.DecodeKey<TKey>(item, 0, codec.Cache);
 
-    private static TValue ValueOf(StoredItem item, ValueCodec<TValue> values) =>
-        StoredItems.TryGetValue(item, 1, values, out var value) ? value : throw values.Undecodable(item.Part(1), KeyOf(item, values));
+    private static TValue DecodeValue(StoredItem item, ValueCodec<TValue> codec) =>
+        StoredItemReader.TryGetValue(item, 1, codec, out var value) ? value : throw codec.CreateDecodingException(item.GetPart(1), DecodeKey(item, codec));
 }

@@ -6,13 +6,13 @@ namespace Mosaik.Collections;
 public sealed class MapUpdate<TKey, TValue>
     where TKey : notnull
 {
-    private readonly MapSnapshot<TKey, TValue>? _before;
+    private readonly MapSnapshot<TKey, TValue>? _previousSnapshot;
 
-    internal MapUpdate(MapSnapshot<TKey, TValue>? before, MapSnapshot<TKey, TValue> snapshot) =>
-        (_before, Snapshot) = (before, snapshot);
+    internal MapUpdate(MapSnapshot<TKey, TValue>? previousSnapshot, MapSnapshot<TKey, TValue> snapshot) =>
+        (_previousSnapshot, Snapshot) = (previousSnapshot, snapshot);
 
     /// <summary>Gets whether this is the first update, which contains the state at the start of the watch.</summary>
-    public bool IsInitial => _before is null;
+    public bool IsInitial => _previousSnapshot is null;
 
     /// <summary>Gets a snapshot of the collection as of this update.</summary>
     public MapSnapshot<TKey, TValue> Snapshot { get; }
@@ -21,5 +21,5 @@ public sealed class MapUpdate<TKey, TValue>
     /// Gets the entries that changed since the previous update, or all entries for the first update. The list is
     /// computed on first access, in time roughly proportional to the number of changes.
     /// </summary>
-    public IReadOnlyList<EntryChange<TKey, TValue>> Changes => field ??= Snapshot.ChangesSince(_before);
+    public IReadOnlyList<EntryChange<TKey, TValue>> Changes => field ??= Snapshot.GetChangesSince(_previousSnapshot);
 }

@@ -13,8 +13,8 @@ public sealed class PriorityQueueDivergence<TPriority, TKey, TValue> : Collectio
     where TPriority : notnull
     where TKey : notnull
 {
-    internal PriorityQueueDivergence(MergeReport report, long missed, ValueCodec<TValue> values)
-        : base(report, missed) => Contested = PriorityQueueSnapshot<TPriority, TKey, TValue>.ChangesOf(report.Conflicts, values);
+    internal PriorityQueueDivergence(MergeReport report, long missedCount, ValueCodec<TValue> codec)
+        : base(report, missedCount) => Contested = PriorityQueueSnapshot<TPriority, TKey, TValue>.DecodeChanges(report.Conflicts, codec);
 
     /// <summary>
     /// Gets the entries that both sides changed. <c>Old</c> is this side's entry, and <c>New</c> is the entry that

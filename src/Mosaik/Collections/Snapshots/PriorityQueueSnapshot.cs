@@ -22,9 +22,9 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     where TKey : notnull
 {
     private readonly CollectionState _state;
-    private readonly ValueCodec<TValue> _values;
+    private readonly ValueCodec<TValue> _codec;
 
-    internal PriorityQueueSnapshot(CollectionState state, ValueCodec<TValue> values) => (_state, _values) = (state, values);
+    internal PriorityQueueSnapshot(CollectionState state, ValueCodec<TValue> codec) => (_state, _codec) = (state, codec);
 
     /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
@@ -35,7 +35,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     /// <summary>Returns whether the queue contains a key.</summary>
     /// <param name="key">The key.</param>
     /// <returns>True if the key exists.</returns>
-    public bool ContainsKey(TKey key) => StoredItems.TryFind(_state.Items, key, out _);
+    public bool ContainsKey(TKey key) => StoredItemReader.TryFind(_state.Items, key, out _);
 
     /// <summary>Gets the entry of a key.</summary>
     /// <param name="key">The key.</param>
@@ -43,8 +43,8 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     /// <returns>True if the key exists.</returns>
     public bool TryGet(TKey key, out PriorityEntry<TPriority, TKey, TValue> entry)
     {
-        var isFound = StoredItems.TryFind(_state.Items, key, out var item);
-        entry = isFound ? EntryOf(item!, _values) : default; // it was found
+        var isFound = StoredItemReader.TryFind(_state.Items, key, out var item);
+        entry = isFound ? DecodeEntry(item!, _codec) : default; // it was found
         return isFound;
     }
 
@@ -66,52 +66,52 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     /// <returns>The entries.</returns>
     public IEnumerable<PriorityEntry<TPriority, TKey, TValue>> Descending()
     {
-        foreach (var item in _state.ByPriority.Reversed())
-            yield return EntryOf(item, _values);
+        foreach (var item in _state.ByPriority.Reverse())
+            yield return DecodeEntry(item, _codec);
     }
 
     /// <inheritdoc/>
     public IEnumerator<PriorityEntry<TPriority, TKey, TValue>> GetEnumerator()
     {
         foreach (var item in _state.ByPriority)
-            yield return EntryOf(item, _values);
+            yield return DecodeEntry(item, _codec);
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
     /// <summary>Decodes only an item's priority. This works even if the item's value cannot be decoded.</summary>
-    internal static TPriority PriorityOf(StoredItem item) => ValueForm<TPriority>.Instance.Decode(item.Part(0));
+    internal static TPriority DecodePriority(StoredItem item) => CanonicalCodec<TPriority>.Instance.Decode(item.GetPart(0));
 
-    /// <summary>Returns the changes since <paramref name="before"/>, or all entries if it is null.</summary>
-    internal IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesSince(
-        PriorityQueueSnapshot<TPriority, TKey, TValue>? before) =>
-        ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _values);
+    /// <summary>Returns the changes since <paramref name="previousSnapshot"/>, or all entries if it is null.</summary>
+    internal IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> GetChangesSince(
+        PriorityQueueSnapshot<TPriority, TKey, TValue>? previousSnapshot) =>
+        DecodeChanges(TreeDifference.GetChanges(previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _codec);
 
-    internal static IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesOf(
-        IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
+    internal static IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> DecodeChanges(
+        IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> codec)
     {
         var changes = new List<PriorityChange<TPriority, TKey, TValue>>();
-        foreach (var (old, current) in differences)
+        foreach (var (oldItem, newItem) in differences)
         {
-            if (old is not null && current is not null && old.Bytes.SequenceEqual(current.Bytes))
+            if (oldItem is not null && newItem is not null && oldItem.Bytes.SequenceEqual(newItem.Bytes))
                 continue; // rewritten with the same content
             changes.Add(new PriorityChange<TPriority, TKey, TValue>(
-                StoredItems.Key<TKey>(current ?? old!, 1, values.Cache), // at most one is null
-                old is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(old, values),
-                current is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(current, values)));
+                StoredItemReader.DecodeKey<TKey>(newItem ?? oldItem!, 1, codec.Cache), // at most one is null
+                oldItem is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : DecodeEntry(oldItem, codec),
+                newItem is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : DecodeEntry(newItem, codec)));
         }
 
         return changes;
     }
 
-    private static PriorityEntry<TPriority, TKey, TValue> EntryOf(StoredItem item, ValueCodec<TValue> values) =>
-        StoredItems.TryGetValue(item, 2, values, out var value)
-            ? new(PriorityOf(item), StoredItems.Key<TKey>(item, 1, values.Cache), value)
-            : throw values.Undecodable(item.Part(2), StoredItems.Key<TKey>(item, 1, values.Cache));
+    private static PriorityEntry<TPriority, TKey, TValue> DecodeEntry(StoredItem item, ValueCodec<TValue> codec) =>
+        StoredItemReader.TryGetValue(item, 2, codec, out var value)
+            ? new(DecodePriority(item), StoredItemReader.DecodeKey<TKey>(item, 1, codec.Cache), value)
+            : throw codec.CreateDecodingException(item.GetPart(2), StoredItemReader.DecodeKey<TKey>(item, 1, codec.Cache));
 
     private bool TryPeek(int position, out PriorityEntry<TPriority, TKey, TValue> entry)
     {
-        entry = Count > 0 ? EntryOf(_state.ByPriority[position], _values) : default;
+        entry = Count > 0 ? DecodeEntry(_state.ByPriority[position], _codec) : default;
         return Count > 0;
     }
 }

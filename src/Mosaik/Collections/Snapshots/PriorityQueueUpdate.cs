@@ -8,18 +8,18 @@ public sealed class PriorityQueueUpdate<TPriority, TKey, TValue>
     where TPriority : notnull
     where TKey : notnull
 {
-    private readonly PriorityQueueSnapshot<TPriority, TKey, TValue>? _before;
+    private readonly PriorityQueueSnapshot<TPriority, TKey, TValue>? _previousSnapshot;
 
     internal PriorityQueueUpdate(
-        PriorityQueueSnapshot<TPriority, TKey, TValue>? before, PriorityQueueSnapshot<TPriority, TKey, TValue> snapshot) =>
-        (_before, Snapshot) = (before, snapshot);
+        PriorityQueueSnapshot<TPriority, TKey, TValue>? previousSnapshot, PriorityQueueSnapshot<TPriority, TKey, TValue> snapshot) =>
+        (_previousSnapshot, Snapshot) = (previousSnapshot, snapshot);
 
     /// <summary>Gets whether this is the first update, which contains the state at the start of the watch.</summary>
-    public bool IsInitial => _before is null;
+    public bool IsInitial => _previousSnapshot is null;
 
     /// <summary>Gets a snapshot of the collection as of this update.</summary>
     public PriorityQueueSnapshot<TPriority, TKey, TValue> Snapshot { get; }
 
     /// <summary>Gets the entries that changed since the previous update, or all entries for the first update.</summary>
-    public IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> Changes => field ??= Snapshot.ChangesSince(_before);
+    public IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> Changes => field ??= Snapshot.GetChangesSince(_previousSnapshot);
 }

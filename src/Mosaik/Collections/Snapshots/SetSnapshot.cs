@@ -18,9 +18,9 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     where T : notnull
 {
     private readonly CollectionState _state;
-    private readonly DecodedValues _cache;
+    private readonly DecodedValueCache _cache;
 
-    internal SetSnapshot(CollectionState state, DecodedValues cache) => (_state, _cache) = (state, cache);
+    internal SetSnapshot(CollectionState state, DecodedValueCache cache) => (_state, _cache) = (state, cache);
 
     /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
@@ -29,44 +29,44 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     public int Count => _state.Items.Count;
 
     /// <inheritdoc/>
-    public bool Contains(T item) => StoredItems.TryFind(_state.Items, item, out _);
+    public bool Contains(T item) => StoredItemReader.TryFind(_state.Items, item, out _);
 
     /// <inheritdoc/>
     public bool IsSubsetOf(IEnumerable<T> other) => Compare(other).Common == Count;
 
     /// <inheritdoc/>
-    public bool IsProperSubsetOf(IEnumerable<T> other) => Compare(other) is var (common, hasMore) && common == Count && hasMore;
+    public bool IsProperSubsetOf(IEnumerable<T> other) => Compare(other) is var (common, hasExtraElements) && common == Count && hasExtraElements;
 
     /// <inheritdoc/>
     public bool IsSupersetOf(IEnumerable<T> other) => RequireNotNull(other).All(Contains);
 
     /// <inheritdoc/>
-    public bool IsProperSupersetOf(IEnumerable<T> other) => Compare(other) is var (common, hasMore) && common < Count && !hasMore;
+    public bool IsProperSupersetOf(IEnumerable<T> other) => Compare(other) is var (common, hasExtraElements) && common < Count && !hasExtraElements;
 
     /// <inheritdoc/>
     public bool Overlaps(IEnumerable<T> other) => RequireNotNull(other).Any(Contains);
 
     /// <inheritdoc/>
-    public bool SetEquals(IEnumerable<T> other) => Compare(other) is var (common, hasMore) && common == Count && !hasMore;
+    public bool SetEquals(IEnumerable<T> other) => Compare(other) is var (common, hasExtraElements) && common == Count && !hasExtraElements;
 
     /// <inheritdoc/>
     public IEnumerator<T> GetEnumerator()
     {
         foreach (var item in _state.Items)
-            yield return ElementOf(item);
+            yield return DecodeElement(item);
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>Returns the changes since <paramref name="before"/>, or all elements if it is null.</summary>
-    internal IReadOnlyList<SetChange<T>> ChangesSince(SetSnapshot<T>? before) =>
+    /// <summary>Returns the changes since <paramref name="previousSnapshot"/>, or all elements if it is null.</summary>
+    internal IReadOnlyList<SetChange<T>> GetChangesSince(SetSnapshot<T>? previousSnapshot) =>
     [
-        .. TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys)
+        .. TreeDifference.GetChanges(previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.CompareKeys)
             .Where(static c => c.Before is null || c.After is null) // skip elements that were removed and added again
-            .Select(c => new SetChange<T>(ElementOf(c.After ?? c.Before!), c.After is not null)), // at most one is null
+            .Select(c => new SetChange<T>(DecodeElement(c.After ?? c.Before!), c.After is not null)), // at most one is null
     ];
 
-    private T ElementOf(StoredItem item) => StoredItems.Key<T>(item, 0, _cache);
+    private T DecodeElement(StoredItem item) => StoredItemReader.DecodeKey<T>(item, 0, _cache);
 
     private static IEnumerable<T> RequireNotNull(IEnumerable<T> other)
     {
@@ -80,15 +80,15 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     /// </summary>
     private (int Common, bool HasMore) Compare(IEnumerable<T> other)
     {
-        var (common, hasMore) = (new HashSet<StoredItem>(ReferenceEqualityComparer.Instance), false);
+        var (common, hasExtraElements) = (new HashSet<StoredItem>(ReferenceEqualityComparer.Instance), false);
         foreach (var element in RequireNotNull(other))
         {
-            if (element is not null && StoredItems.TryFind(_state.Items, element, out var item))
+            if (element is not null && StoredItemReader.TryFind(_state.Items, element, out var item))
                 common.Add(item);
             else
-                hasMore = true;
+                hasExtraElements = true;
         }
 
-        return (common.Count, hasMore);
+        return (common.Count, hasExtraElements);
     }
 }

@@ -5,12 +5,12 @@ namespace Mosaik.Collections;
 public sealed class SetUpdate<T>
     where T : notnull
 {
-    private readonly SetSnapshot<T>? _before;
+    private readonly SetSnapshot<T>? _previousSnapshot;
 
-    internal SetUpdate(SetSnapshot<T>? before, SetSnapshot<T> snapshot) => (_before, Snapshot) = (before, snapshot);
+    internal SetUpdate(SetSnapshot<T>? previousSnapshot, SetSnapshot<T> snapshot) => (_previousSnapshot, Snapshot) = (previousSnapshot, snapshot);
 
     /// <summary>Gets whether this is the first update, which contains the state at the start of the watch.</summary>
-    public bool IsInitial => _before is null;
+    public bool IsInitial => _previousSnapshot is null;
 
     /// <summary>Gets a snapshot of the collection as of this update.</summary>
     public SetSnapshot<T> Snapshot { get; }
@@ -18,5 +18,5 @@ public sealed class SetUpdate<T>
     /// <summary>
     /// Gets the elements that were added or removed since the previous update, or all elements for the first update.
     /// </summary>
-    public IReadOnlyList<SetChange<T>> Changes => field ??= Snapshot.ChangesSince(_before);
+    public IReadOnlyList<SetChange<T>> Changes => field ??= Snapshot.GetChangesSince(_previousSnapshot);
 }

@@ -9,11 +9,11 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the value.</typeparam>
 public sealed class ValueDivergence<T> : CollectionDivergence
 {
-    internal ValueDivergence(MergeReport report, long missed, ValueCodec<T> values)
-        : base(report, missed)
+    internal ValueDivergence(MergeReport report, long missedCount, ValueCodec<T> codec)
+        : base(report, missedCount)
     {
-        if (report.Conflicts is [.., var last])
-            (IsContested, Old, New) = (true, StoredItems.SingleValue(last.Before, values), StoredItems.SingleValue(last.After, values));
+        if (report.Conflicts is [.., var lastConflict])
+            (IsContested, Old, New) = (true, StoredItemReader.DecodeSingleValue(lastConflict.Before, codec), StoredItemReader.DecodeSingleValue(lastConflict.After, codec));
     }
 
     /// <summary>Gets whether both sides changed the value.</summary>

@@ -10,8 +10,8 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class VecDivergence<T> : CollectionDivergence
 {
-    internal VecDivergence(MergeReport report, long missed, ValueCodec<T> values)
-        : base(report, missed) => Contested = report.Rearranged is { } state ? new VecSnapshot<T>(state, values) : null;
+    internal VecDivergence(MergeReport report, long missedCount, ValueCodec<T> codec)
+        : base(report, missedCount) => Contested = report.UnmergeableVecState is { } state ? new VecSnapshot<T>(state, codec) : null;
 
     /// <summary>
     /// Gets the list as it was on this side before the merge, or null if this side only appended elements. The merge discards removals,

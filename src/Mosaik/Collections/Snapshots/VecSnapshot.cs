@@ -15,9 +15,9 @@ namespace Mosaik.Collections;
 public sealed class VecSnapshot<T> : IReadOnlyList<T>
 {
     private readonly CollectionState _state;
-    private readonly ValueCodec<T> _values;
+    private readonly ValueCodec<T> _codec;
 
-    internal VecSnapshot(CollectionState state, ValueCodec<T> values) => (_state, _values) = (state, values);
+    internal VecSnapshot(CollectionState state, ValueCodec<T> codec) => (_state, _codec) = (state, codec);
 
     /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
@@ -26,7 +26,7 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
     public int Count => _state.Items.Count;
 
     /// <inheritdoc/>
-    public T this[int index] => ElementOf(_state.Items[index], index);
+    public T this[int index] => DecodeElement(_state.Items[index], index);
 
     /// <summary>Gets the element at an index.</summary>
     /// <param name="index">The zero-based index.</param>
@@ -44,13 +44,13 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
     /// <returns>The zero-based index, or -1 if the element is not found.</returns>
     public int IndexOf(T element)
     {
-        var bytes = _values.Encode(element);
-        if (_values.HasOneEncoding)
-            return _state.Items.IndexOf(KeyProbe.RankOf(bytes), item => item.Part(0).SequenceEqual(bytes));
+        var bytes = _codec.Encode(element);
+        if (_codec.HasUniqueEncoding)
+            return _state.Items.IndexOf(KeyProbe.ComputeRank(bytes), item => item.GetPart(0).SequenceEqual(bytes));
         var index = 0;
         foreach (var item in _state.Items)
         {
-            if (_values.IsEquivalent(item.Part(0), bytes))
+            if (_codec.IsEquivalent(item.GetPart(0), bytes))
                 return index;
             index++;
         }
@@ -63,15 +63,15 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
     {
         var index = 0;
         foreach (var item in _state.Items)
-            yield return ElementOf(item, index++);
+            yield return DecodeElement(item, index++);
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>A null <paramref name="before"/> is treated as an empty list.</summary>
-    internal int? FirstChangeSince(VecSnapshot<T>? before) => TreeDifference.FirstBetween(
-        before?._state.Items ?? default, _state.Items, static (a, b) => a.Bytes.SequenceEqual(b.Bytes));
+    /// <summary>A null <paramref name="previousSnapshot"/> is treated as an empty list.</summary>
+    internal int? FindFirstChangeSince(VecSnapshot<T>? previousSnapshot) => TreeDifference.FindFirstDifference(
+        previousSnapshot?._state.Items ?? default, _state.Items, static (a, b) => a.Bytes.SequenceEqual(b.Bytes));
 
-    private T ElementOf(StoredItem item, int index) =>
-        StoredItems.TryGetValue(item, 0, _values, out var element) ? element : throw _values.Undecodable(item.Part(0), index);
+    private T DecodeElement(StoredItem item, int index) =>
+        StoredItemReader.TryGetValue(item, 0, _codec, out var element) ? element : throw _codec.CreateDecodingException(item.GetPart(0), index);
 }

@@ -4,11 +4,11 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class VecUpdate<T>
 {
-    internal VecUpdate(VecSnapshot<T>? before, VecSnapshot<T> snapshot)
+    internal VecUpdate(VecSnapshot<T>? previousSnapshot, VecSnapshot<T> snapshot)
     {
-        IsInitial = before is null;
+        IsInitial = previousSnapshot is null;
         Snapshot = snapshot;
-        FirstChangedIndex = snapshot.FirstChangeSince(before);
+        FirstChangedIndex = snapshot.FindFirstChangeSince(previousSnapshot);
     }
 
     /// <summary>Gets whether this is the first update, which contains the state at the start of the watch.</summary>

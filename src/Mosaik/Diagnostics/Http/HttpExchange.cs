@@ -19,9 +19,9 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
     public string Host => host;
 
     /// <summary>Parses the request line and headers. Returns null if they are malformed.</summary>
-    public static HttpExchange? Parse(ReadOnlySpan<byte> head, Stream stream)
+    public static HttpExchange? Parse(ReadOnlySpan<byte> headerBytes, Stream stream)
     {
-        var lines = Encoding.Latin1.GetString(head).Split("\r\n");
+        var lines = Encoding.Latin1.GetString(headerBytes).Split("\r\n");
         if (lines[0].Split(' ') is not [var method, ['/', ..] target, ['H', 'T', 'T', 'P', '/', '1', '.', _]])
             return null;
         var host = lines.FirstOrDefault(static l => l.StartsWith("Host:", StringComparison.OrdinalIgnoreCase));
@@ -30,15 +30,15 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
 
     /// <summary>Writes a complete response.</summary>
     /// <param name="status">The status code and reason phrase, such as <c>200 OK</c>.</param>
-    /// <param name="type">The content type.</param>
+    /// <param name="contentType">The content type.</param>
     /// <param name="body">The body.</param>
     /// <param name="headers">Additional headers, each terminated by CRLF.</param>
     /// <param name="cancellationToken">Cancels the write.</param>
     public async ValueTask RespondAsync(
-        string status, string type, ReadOnlyMemory<byte> body, string headers = "", CancellationToken cancellationToken = default)
+        string status, string contentType, ReadOnlyMemory<byte> body, string headers = "", CancellationToken cancellationToken = default)
     {
         await WriteHeadersAsync(
-            status, type, string.Create(CultureInfo.InvariantCulture, $"Content-Length: {body.Length}\r\n{headers}"), cancellationToken).ConfigureAwait(false);
+            status, contentType, string.Create(CultureInfo.InvariantCulture, $"Content-Length: {body.Length}\r\n{headers}"), cancellationToken).ConfigureAwait(false);
         if (Method != "HEAD")
             await WriteAsync(body, cancellationToken).ConfigureAwait(false);
     }
@@ -50,16 +50,16 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
     public async ValueTask WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellationToken = default)
     {
         using var timeout = new CancellationTokenSource(WriteTimeout, TimeProvider.System);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-        await stream.WriteAsync(bytes, linked.Token).ConfigureAwait(false);
+        using var linkedSource = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        await stream.WriteAsync(bytes, linkedSource.Token).ConfigureAwait(false);
     }
 
     /// <summary>Writes the headers of a streaming response, whose body continues until the connection closes.</summary>
     /// <inheritdoc cref="RespondAsync"/>
-    public ValueTask WriteHeadersAsync(string status, string type, string headers = "", CancellationToken cancellationToken = default) =>
+    public ValueTask WriteHeadersAsync(string status, string contentType, string headers = "", CancellationToken cancellationToken = default) =>
         WriteAsync(
             Encoding.Latin1.GetBytes(
-                $"HTTP/1.1 {status}\r\nContent-Type: {type}\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
+                $"HTTP/1.1 {status}\r\nContent-Type: {contentType}\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
                 + $"{headers}Connection: close\r\n\r\n"),
             cancellationToken);
 }

@@ -26,9 +26,9 @@ internal sealed class HttpResponder : IAsyncDisposable
 
     private readonly TcpListener _listener;
     private readonly Func<HttpExchange, CancellationToken, Task> _handler;
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly List<ClientConnection> _connections = [];
-    private readonly Task _loop;
+    private readonly Task _acceptLoop;
     private readonly Lock _lock = new();
     private bool _isStopped;
 
@@ -52,7 +52,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
 
         LocalEndPoint = (IPEndPoint)_listener.LocalEndpoint;
-        _loop = TaskScheduler.Default.StartApplicationCode(AcceptAsync);
+        _acceptLoop = TaskScheduler.Default.StartApplicationCode(RunAcceptLoopAsync);
     }
 
     /// <summary>The local address, including the port that the operating system has assigned.</summary>
@@ -74,24 +74,24 @@ internal sealed class HttpResponder : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        _stop.Cancel();
-        await _loop.ConfigureAwait(false);
+        _stopSource.Cancel();
+        await _acceptLoop.ConfigureAwait(false);
         await Task.WhenAll(_connections.Select(static connection => connection.ServeTask)).ConfigureAwait(false);
-        _stop.Dispose();
+        _stopSource.Dispose();
     }
 
-    private async Task AcceptAsync()
+    private async Task RunAcceptLoopAsync()
     {
         try
         {
             while (!IsListening && !TryListen())
-                await new Signal().WaitAsync(GracePeriod, _stop.Token).ConfigureAwait(false);
+                await new Signal().WaitAsync(GracePeriod, _stopSource.Token).ConfigureAwait(false);
             while (true)
             {
-                if (await AcceptOneAsync().ConfigureAwait(false) is not { } client)
+                if (await TryAcceptAsync().ConfigureAwait(false) is not { } client)
                     continue;
                 await WaitForSlotAsync().ConfigureAwait(false);
-                var connection = new ClientConnection(client, CancellationTokenSource.CreateLinkedTokenSource(_stop.Token));
+                var connection = new ClientConnection(client, CancellationTokenSource.CreateLinkedTokenSource(_stopSource.Token));
                 connection.ServeTask = TaskScheduler.Default.StartApplicationCode(() => ServeAsync(connection));
                 _connections.Add(connection);
             }
@@ -131,37 +131,37 @@ internal sealed class HttpResponder : IAsyncDisposable
             _connections.RemoveAll(static connection => connection.ServeTask.IsCompleted);
             if (_connections.Count < MaxConnections)
                 return;
-            var first = _connections.Find(static connection => !connection.HasRequest) ?? _connections[0];
-            if (TimeProvider.System.GetElapsedTime(first.AcceptedAt) >= GracePeriod)
-                first.Evict();
-            var ended = Task.WhenAny(_connections.Select(static connection => connection.ServeTask));
-            await ((Task)ended).WaitAsync(RetryDelay, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // poll
+            var evictionCandidate = _connections.Find(static connection => !connection.HasRequest) ?? _connections[0];
+            if (TimeProvider.System.GetElapsedTime(evictionCandidate.AcceptedAt) >= GracePeriod)
+                evictionCandidate.Evict();
+            var anyClosed = Task.WhenAny(_connections.Select(static connection => connection.ServeTask));
+            await ((Task)anyClosed).WaitAsync(RetryDelay, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // poll
         }
     }
 
-    private async ValueTask<TcpClient?> AcceptOneAsync()
+    private async ValueTask<TcpClient?> TryAcceptAsync()
     {
         try
         {
-            return await _listener.AcceptTcpClientAsync(_stop.Token).ConfigureAwait(false);
+            return await _listener.AcceptTcpClientAsync(_stopSource.Token).ConfigureAwait(false);
         }
         catch (SocketException)
         {
             // The client has already disconnected, or the OS is out of sockets, so back off.
-            await new Signal().WaitAsync(RetryDelay, _stop.Token).ConfigureAwait(false);
+            await new Signal().WaitAsync(RetryDelay, _stopSource.Token).ConfigureAwait(false);
             return null;
         }
     }
 
     private async Task ServeAsync(ClientConnection connection)
     {
-        using var closing = connection;
+        using var connectionScope = connection;
         var (client, cancellation) = (connection.Client, connection.Token);
         try
         {
             client.NoDelay = true;
             var stream = client.GetStream();
-            if (await ReadAsync(stream, cancellation).ConfigureAwait(false) is not { } exchange)
+            if (await ReadRequestAsync(stream, cancellation).ConfigureAwait(false) is not { } exchange)
                 return;
             connection.HasRequest = true;
             if (exchange.Method is "GET" or "HEAD")
@@ -175,22 +175,22 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
     }
 
-    private static async ValueTask<HttpExchange?> ReadAsync(NetworkStream stream, CancellationToken cancellationToken)
+    private static async ValueTask<HttpExchange?> ReadRequestAsync(NetworkStream stream, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(HeaderTimeout, TimeProvider.System);
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-        var head = new byte[MaxHeaderBytes];
+        var buffer = new byte[MaxHeaderBytes];
         var length = 0;
-        while (length < head.Length)
+        while (length < buffer.Length)
         {
-            var read = await stream.ReadAsync(head.AsMemory(length), cancellation.Token).ConfigureAwait(false);
-            if (read == 0)
+            var bytesRead = await stream.ReadAsync(buffer.AsMemory(length), cancellation.Token).ConfigureAwait(false);
+            if (bytesRead == 0)
                 return null;
-            length += read;
-            var size = head.AsSpan(0, length).IndexOf("\r\n\r\n"u8);
-            if (size >= 0 && HttpExchange.Parse(head.AsSpan(0, size), stream) is { } exchange)
+            length += bytesRead;
+            var headerLength = buffer.AsSpan(0, length).IndexOf("\r\n\r\n"u8);
+            if (headerLength >= 0 && HttpExchange.Parse(buffer.AsSpan(0, headerLength), stream) is { } exchange)
                 return exchange;
-            if (size >= 0)
+            if (headerLength >= 0)
                 break;
         }
 

@@ -16,8 +16,8 @@ internal sealed class MetricFamily(Instrument instrument)
     private readonly Lock _lock = new();
     private readonly Dictionary<int, List<Series>> _series = [];
     private readonly bool _isGauge = instrument is Gauge<long>;
-    private readonly double[] _buckets = instrument is Histogram<double> { Advice.HistogramBucketBoundaries: { } bounds } ? [.. bounds] : [];
-    private int _count;
+    private readonly double[] _bucketBounds = instrument is Histogram<double> { Advice.HistogramBucketBoundaries: { } bounds } ? [.. bounds] : [];
+    private int _seriesCount;
 
     public string Name { get; } = instrument.Name.Replace('.', '_');
 
@@ -50,7 +50,7 @@ internal sealed class MetricFamily(Instrument instrument)
         {
             foreach (var (hash, list) in _series)
             {
-                _count -= list.RemoveAll(match);
+                _seriesCount -= list.RemoveAll(match);
                 if (list.Count == 0)
                     _series.Remove(hash);
             }
@@ -60,19 +60,19 @@ internal sealed class MetricFamily(Instrument instrument)
     /// <summary>Appends the series that match the filter, sorted by their labels.</summary>
     public void WriteTo(StringBuilder text, Func<Series, bool> filter)
     {
-        Series[] shown;
+        Series[] snapshots;
         lock (_lock)
-            shown = [.. _series.Values.SelectMany(static s => s).Where(filter).Select(static s => s.Copy())];
-        if (shown.Length == 0)
+            snapshots = [.. _series.Values.SelectMany(static s => s).Where(filter).Select(static s => s.Copy())];
+        if (snapshots.Length == 0)
             return;
         if (instrument.Description is { Length: > 0 } description)
             text.Append(CultureInfo.InvariantCulture, $"# HELP {Name} {Escape(description)}\n");
         text.Append(CultureInfo.InvariantCulture, $"# TYPE {Name} {Type}\n");
-        foreach (var (labels, series) in shown.Select(static s => (Text(s.Labels), s)).OrderBy(static s => s.Item1, StringComparer.Ordinal))
+        foreach (var (labels, series) in snapshots.Select(static s => (FormatLabels(s.Labels), s)).OrderBy(static s => s.Item1, StringComparer.Ordinal))
             Write(text, labels, series);
     }
 
-    private static string Text(IEnumerable<KeyValuePair<string, object?>> labels) => string.Join(',', labels.Select(static label =>
+    private static string FormatLabels(IEnumerable<KeyValuePair<string, object?>> labels) => string.Join(',', labels.Select(static label =>
     {
         var value = Convert.ToString(label.Value, CultureInfo.InvariantCulture) ?? "";
         return $"{label.Key.Replace('.', '_')}=\"{Escape(value).Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
@@ -83,16 +83,16 @@ internal sealed class MetricFamily(Instrument instrument)
 
     private void Write(StringBuilder text, string labels, Series series)
     {
-        if (_buckets.Length == 0)
+        if (_bucketBounds.Length == 0)
         {
             text.Append(CultureInfo.InvariantCulture, $"{Name}{{{labels}}} {series.Value}\n");
             return;
         }
 
-        for (var i = 0; i < _buckets.Length; i++)
-            text.Append(CultureInfo.InvariantCulture, $"{Name}_bucket{{{labels},le=\"{_buckets[i]}\"}} {series.Buckets[i]}\n");
-        text.Append(CultureInfo.InvariantCulture, $"{Name}_bucket{{{labels},le=\"+Inf\"}} {series.Count}\n");
-        text.Append(CultureInfo.InvariantCulture, $"{Name}_sum{{{labels}}} {series.Value}\n{Name}_count{{{labels}}} {series.Count}\n");
+        for (var i = 0; i < _bucketBounds.Length; i++)
+            text.Append(CultureInfo.InvariantCulture, $"{Name}_bucket{{{labels},le=\"{_bucketBounds[i]}\"}} {series.BucketCounts[i]}\n");
+        text.Append(CultureInfo.InvariantCulture, $"{Name}_bucket{{{labels},le=\"+Inf\"}} {series.MeasurementCount}\n");
+        text.Append(CultureInfo.InvariantCulture, $"{Name}_sum{{{labels}}} {series.Value}\n{Name}_count{{{labels}}} {series.MeasurementCount}\n");
     }
 
     /// <summary>Returns null if <see cref="MaxSeries"/> is reached.</summary>
@@ -100,22 +100,22 @@ internal sealed class MetricFamily(Instrument instrument)
     {
         if (!_series.TryGetValue(hash, out var list))
         {
-            if (_count >= MaxSeries)
+            if (_seriesCount >= MaxSeries)
                 return null;
             _series[hash] = list = [];
         }
 
         foreach (var series in list)
         {
-            if (series.Has(labels))
+            if (series.HasLabels(labels))
                 return series;
         }
 
-        if (_count >= MaxSeries)
+        if (_seriesCount >= MaxSeries)
             return null;
-        _count++;
-        var created = new Series(labels.ToArray(), _buckets);
-        list.Add(created);
-        return created;
+        _seriesCount++;
+        var newSeries = new Series(labels.ToArray(), _bucketBounds);
+        list.Add(newSeries);
+        return newSeries;
     }
 }

@@ -20,11 +20,11 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     private const string NetworkLabel = "network", GroupLabel = "group";
 
     private static readonly Lock SharedLock = new();
-    private static readonly Dictionary<IPEndPoint, MetricsEndpoint> Shared = [];
+    private static readonly Dictionary<IPEndPoint, MetricsEndpoint> SharedEndpoints = [];
 
     private readonly ConcurrentDictionary<string, MetricFamily> _families = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, int> _networks = []; // nodes per network; guarded by SharedLock
-    private readonly Dictionary<(string Network, string Group), int> _groups = []; // local members; guarded by SharedLock
+    private readonly Dictionary<string, int> _nodeCounts = []; // nodes per network; guarded by SharedLock
+    private readonly Dictionary<(string Network, string Group), int> _memberCounts = []; // local members; guarded by SharedLock
     private readonly MeterListener _listener;
     private readonly HttpResponder _responder;
     private readonly bool _isOnLoopback;
@@ -55,7 +55,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
         var label = network.ToString("S", null);
         lock (SharedLock)
         {
-            if (!Shared.TryGetValue(endPoint, out var endpoint))
+            if (!SharedEndpoints.TryGetValue(endPoint, out var endpoint))
             {
                 try
                 {
@@ -66,10 +66,10 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
                     throw new MetricsEndpointException(endPoint, error);
                 }
 
-                Shared.Add(endpoint._responder.LocalEndPoint, endpoint);
+                SharedEndpoints.Add(endpoint._responder.LocalEndPoint, endpoint);
             }
 
-            endpoint._networks[label] = endpoint._networks.GetValueOrDefault(label) + 1;
+            endpoint._nodeCounts[label] = endpoint._nodeCounts.GetValueOrDefault(label) + 1;
             return new Registration(endpoint, label);
         }
     }
@@ -78,19 +78,19 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     /// Records that a local node has joined or left a group. When the last local member leaves, the group's series are removed, because
     /// values that no longer change would look like a lagging member.
     /// </summary>
-    public static void OnMembership(string network, string group, bool isMember)
+    public static void OnMembershipChanged(string network, string group, bool isMember)
     {
         lock (SharedLock)
         {
-            foreach (var endpoint in Shared.Values.Where(e => e._networks.ContainsKey(network)))
+            foreach (var endpoint in SharedEndpoints.Values.Where(e => e._nodeCounts.ContainsKey(network)))
             {
-                var members = endpoint._groups.GetValueOrDefault((network, group)) + (isMember ? 1 : -1);
-                endpoint._groups[(network, group)] = members;
-                if (members > 0)
+                var memberCount = endpoint._memberCounts.GetValueOrDefault((network, group)) + (isMember ? 1 : -1);
+                endpoint._memberCounts[(network, group)] = memberCount;
+                if (memberCount > 0)
                     continue;
-                endpoint._groups.Remove((network, group));
+                endpoint._memberCounts.Remove((network, group));
                 foreach (var family in endpoint._families.Values)
-                    family.Remove(series => series.Has(NetworkLabel, network) && series.Has(GroupLabel, group));
+                    family.Remove(series => series.HasLabels(NetworkLabel, network) && series.HasLabels(GroupLabel, group));
             }
         }
     }
@@ -106,14 +106,14 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     {
         lock (SharedLock)
         {
-            if (--_networks[network] > 0)
+            if (--_nodeCounts[network] > 0)
                 return;
-            _networks.Remove(network);
+            _nodeCounts.Remove(network);
             foreach (var family in _families.Values)
-                family.Remove(series => series.Has(NetworkLabel, network));
-            if (_networks.Count > 0)
+                family.Remove(series => series.HasLabels(NetworkLabel, network));
+            if (_nodeCounts.Count > 0)
                 return;
-            Shared.Remove(_responder.LocalEndPoint);
+            SharedEndpoints.Remove(_responder.LocalEndPoint);
             _responder.StopListening(); // free the port before another Open can run
         }
 
@@ -138,15 +138,15 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
         var (status, type, text) = _isOnLoopback && !IsTrustedHost(exchange.Host)
             ? ("421 Misdirected Request", "text/plain", "This endpoint serves local clients only. "
                 + "Use localhost or an IP address in the URL.\n")
-            : ("200 OK", "text/plain; version=0.0.4; charset=utf-8", Text());
+            : ("200 OK", "text/plain; version=0.0.4; charset=utf-8", RenderMetrics());
         await exchange.RespondAsync(status, type, Encoding.UTF8.GetBytes(text), "", cancellationToken).ConfigureAwait(false);
     }
 
-    private string Text()
+    private string RenderMetrics()
     {
         HashSet<string> networks;
         lock (SharedLock)
-            networks = [.. _networks.Keys];
+            networks = [.. _nodeCounts.Keys];
         var text = new StringBuilder();
         foreach (var family in _families.Values.OrderBy(static f => f.Name, StringComparer.Ordinal))
             family.WriteTo(text, series => series.Labels.Any(l => l.Key == NetworkLabel && l.Value is string network && networks.Contains(network)));

@@ -2,45 +2,45 @@ namespace Mosaik.Diagnostics.Prometheus;
 
 /// <summary>The values of an instrument for one set of labels. Guarded by the lock of its <see cref="MetricFamily"/>.</summary>
 /// <param name="labels">The labels as they were recorded.</param>
-/// <param name="buckets">The upper bounds of a histogram's buckets, or empty for other instruments.</param>
-internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMemory<double> buckets)
+/// <param name="bucketBounds">The upper bounds of a histogram's buckets, or empty for other instruments.</param>
+internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMemory<double> bucketBounds)
 {
-    private long[] _counts = new long[buckets.Length];
+    private long[] _bucketCounts = new long[bucketBounds.Length];
 
     public IReadOnlyList<KeyValuePair<string, object?>> Labels => labels;
 
     /// <summary>The value, or the sum for a histogram.</summary>
     public double Value { get; private set; }
 
-    public long Count { get; private set; }
+    public long MeasurementCount { get; private set; }
 
     /// <summary>The cumulative count of each bucket.</summary>
-    public IReadOnlyList<long> Buckets => _counts;
+    public IReadOnlyList<long> BucketCounts => _bucketCounts;
 
     public void Set(double value) => Value = value;
 
     public void Add(double value)
     {
         Value += value;
-        Count++;
-        var bounds = buckets.Span;
+        MeasurementCount++;
+        var bounds = bucketBounds.Span;
         for (var i = bounds.Length - 1; i >= 0 && value <= bounds[i]; i--)
-            _counts[i]++;
+            _bucketCounts[i]++;
     }
 
     /// <summary>Returns a snapshot that can be read without the lock.</summary>
-    public Series Copy() => new(labels, buckets) { Value = Value, Count = Count, _counts = [.. _counts] };
+    public Series Copy() => new(labels, bucketBounds) { Value = Value, MeasurementCount = MeasurementCount, _bucketCounts = [.. _bucketCounts] };
 
-    public bool Has(string label, string value) => labels.Any(l => l.Key == label && l.Value as string == value);
+    public bool HasLabels(string label, string value) => labels.Any(l => l.Key == label && l.Value as string == value);
 
-    public bool Has(ReadOnlySpan<KeyValuePair<string, object?>> others)
+    public bool HasLabels(ReadOnlySpan<KeyValuePair<string, object?>> otherLabels)
     {
-        if (others.Length != labels.Length)
+        if (otherLabels.Length != labels.Length)
             return false;
         for (var i = 0; i < labels.Length; i++)
         {
             // This comparison is usually a cheap reference check, because streams and groups cache their labels.
-            if (labels[i].Key != others[i].Key || !Equals(labels[i].Value, others[i].Value))
+            if (labels[i].Key != otherLabels[i].Key || !Equals(labels[i].Value, otherLabels[i].Value))
                 return false;
         }
 

@@ -17,16 +17,16 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     /// The maximum number of pending requests of each kind. Excess requests are dropped, which is safe because joins and announcements are
     /// repeated periodically.
     /// </summary>
-    private const int MaxPending = 1_024;
+    private const int MaxPendingRequests = 1_024;
 
     private readonly Lock _lock = new();
-    private readonly Signal _work = new(driver.Scheduler, driver.TimeProvider);
-    private readonly CancellationTokenSource _stop = new();
+    private readonly Signal _workSignal = new(driver.Scheduler, driver.TimeProvider);
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly HashSet<PeerId> _joins = [];
-    private readonly HashSet<PeerId> _withdrawn = [];
-    private readonly List<SignedPeerEntry> _forwarded = [];
+    private readonly HashSet<PeerId> _canceledJoins = [];
+    private readonly List<SignedPeerEntry> _entriesToForward = [];
     private IGossipTopic? _topic;
-    private bool _announce;
+    private bool _isAnnouncePending;
     private PendingDeparture? _pendingDeparture;
     private Task _loop = Task.CompletedTask;
     private int _stopped;
@@ -43,21 +43,21 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     public void Announce()
     {
         lock (_lock)
-            _announce = true;
-        _work.Set();
+            _isAnnouncePending = true;
+        _workSignal.Set();
     }
 
     /// <summary>Requests a broadcast of other peers' entries.</summary>
-    public void Forward(IEnumerable<SignedPeerEntry> entries) => Enqueue(entries, _forwarded);
+    public void Forward(IEnumerable<SignedPeerEntry> entries) => Enqueue(entries, _entriesToForward);
 
     public void Join(IEnumerable<PeerId> peers) => Enqueue(peers, _joins);
 
     /// <summary>Cancels pending joins. A later <see cref="Join"/> of the same peer still takes effect.</summary>
-    public void Withdraw(IReadOnlyCollection<PeerId> peers)
+    public void CancelJoins(IReadOnlyCollection<PeerId> peers)
     {
         lock (_lock)
             _joins.ExceptWith(peers);
-        Enqueue(peers, _withdrawn);
+        Enqueue(peers, _canceledJoins);
     }
 
     /// <summary>
@@ -66,57 +66,57 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     /// </summary>
     public async ValueTask AnnounceDepartureAsync(Departure departure, CancellationToken cancellationToken)
     {
-        var pending = new PendingDeparture(departure, driver.Scheduler);
+        var pendingDeparture = new PendingDeparture(departure, driver.Scheduler);
         lock (_lock)
-            _pendingDeparture = pending;
-        _work.Set();
-        await pending.Queued.WaitAsync(cancellationToken).ConfigureAwait(false);
+            _pendingDeparture = pendingDeparture;
+        _workSignal.Set();
+        await pendingDeparture.SendCompletion.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Stops the loop. Idempotent.</summary>
     public async ValueTask StopAsync()
     {
         if (Interlocked.Exchange(ref _stopped, 1) == 0)
-            _stop.Cancel();
+            _stopSource.Cancel();
         await _loop.ConfigureAwait(false);
     }
 
     public async ValueTask DisposeAsync()
     {
         await StopAsync().ConfigureAwait(false);
-        _stop.Dispose();
+        _stopSource.Dispose();
     }
 
-    private void Enqueue<T>(IEnumerable<T> items, ICollection<T> waiting)
+    private void Enqueue<T>(IEnumerable<T> items, ICollection<T> queue)
     {
         lock (_lock)
         {
             foreach (var item in items)
             {
-                if (waiting.Count < MaxPending)
-                    waiting.Add(item);
+                if (queue.Count < MaxPendingRequests)
+                    queue.Add(item);
             }
         }
-        _work.Set();
+        _workSignal.Set();
     }
 
     private async Task RunAsync()
     {
         try
         {
-            while (await _work.WaitAsync(_stop.Token).ConfigureAwait(false))
+            while (await _workSignal.WaitAsync(_stopSource.Token).ConfigureAwait(false))
             {
-                var work = TakeWork();
+                var batch = TakeBatch();
                 try
                 {
                     if (Topic is { } topic)
-                        await SendAsync(topic, work).ConfigureAwait(false);
+                        await SendAsync(topic, batch).ConfigureAwait(false);
                 }
                 finally
                 {
-                    work.PendingDeparture?.Queued.TrySetResult();
+                    batch.PendingDeparture?.SendCompletion.TrySetResult();
                 }
-                if (work.PendingDeparture is not null)
+                if (batch.PendingDeparture is not null)
                     return;
             }
         }
@@ -126,22 +126,22 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         }
     }
 
-    private async ValueTask SendAsync(IGossipTopic topic, Work work)
+    private async ValueTask SendAsync(IGossipTopic topic, RequestBatch batch)
     {
         try
         {
-            if (work.PendingDeparture is not null)
+            if (batch.PendingDeparture is not null)
             {
-                await BroadcastAsync(topic, Announcement.Encode(work.PendingDeparture.Departure)).ConfigureAwait(false);
+                await BroadcastAsync(topic, Announcement.Encode(batch.PendingDeparture.Departure)).ConfigureAwait(false);
                 return;
             }
-            if (work.Withdrawn.Length > 0)
-                await topic.WithdrawJoinsAsync(work.Withdrawn, _stop.Token).ConfigureAwait(false);
-            if (work.Joins.Length > 0)
-                await topic.JoinPeersAsync(work.Joins, _stop.Token).ConfigureAwait(false);
-            if (work.Announce)
-                await BroadcastAsync(topic, Announcement.Encode(driver.Published)).ConfigureAwait(false);
-            foreach (var entry in work.Forwarded.Where(e => Announcement.LengthOf(e) <= topic.MaxContentBytes))
+            if (batch.CanceledJoins.Length > 0)
+                await topic.CancelJoinsAsync(batch.CanceledJoins, _stopSource.Token).ConfigureAwait(false);
+            if (batch.Joins.Length > 0)
+                await topic.JoinPeersAsync(batch.Joins, _stopSource.Token).ConfigureAwait(false);
+            if (batch.Announce)
+                await BroadcastAsync(topic, Announcement.Encode(driver.PublishedEntry)).ConfigureAwait(false);
+            foreach (var entry in batch.EntriesToForward.Where(e => Announcement.GetEncodedLength(e) <= topic.MaxContentBytes))
                 await BroadcastAsync(topic, Announcement.Encode(entry)).ConfigureAwait(false);
         }
         catch (Exception e) when (e is MosaikException or ObjectDisposedException)
@@ -151,30 +151,30 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     }
 
     private ValueTask BroadcastAsync(IGossipTopic topic, byte[] content) =>
-        topic.BroadcastAsync(content, GossipScope.Swarm, _stop.Token);
+        topic.BroadcastAsync(content, GossipScope.Swarm, _stopSource.Token);
 
-    private Work TakeWork()
+    private RequestBatch TakeBatch()
     {
         lock (_lock)
         {
             // Sort the peers, so that the message order does not depend on hash order.
-            var work = new Work([.. _withdrawn.Order()], [.. _joins.Order()], _announce, [.. _forwarded], _pendingDeparture);
-            _withdrawn.Clear();
+            var batch = new RequestBatch([.. _canceledJoins.Order()], [.. _joins.Order()], _isAnnouncePending, [.. _entriesToForward], _pendingDeparture);
+            _canceledJoins.Clear();
             _joins.Clear();
-            _announce = false;
-            _forwarded.Clear();
-            return work;
+            _isAnnouncePending = false;
+            _entriesToForward.Clear();
+            return batch;
         }
     }
 
     /// <summary>A batch of requests, listed in execution order. If a departure is pending, the other requests are skipped.</summary>
-    private sealed record Work(
-        PeerId[] Withdrawn, PeerId[] Joins, bool Announce, SignedPeerEntry[] Forwarded, PendingDeparture? PendingDeparture);
+    private sealed record RequestBatch(
+        PeerId[] CanceledJoins, PeerId[] Joins, bool Announce, SignedPeerEntry[] EntriesToForward, PendingDeparture? PendingDeparture);
 
     private sealed class PendingDeparture(Departure departure, TaskScheduler scheduler)
     {
         public Departure Departure { get; } = departure;
 
-        public Completion Queued { get; } = new(scheduler);
+        public Completion SendCompletion { get; } = new(scheduler);
     }
 }

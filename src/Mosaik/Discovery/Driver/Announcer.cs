@@ -18,15 +18,15 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
 {
     /// <summary>The node fails after this many consecutive subscriptions close without delivering an event.</summary>
     private const int MaxFailures = 3;
-    private const int MaxBatch = 256;
+    private const int MaxBatchSize = 256;
     private const int MaxLoggedSenders = 1_024;
 
     private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
 
     private readonly AnnounceOutbox _outbox = new(driver);
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly AnnouncementBatch _batch = new();
-    private readonly List<(PeerId Id, UpsertResult Result)> _refused = [];
+    private readonly List<(PeerId Id, UpsertResult Result)> _rejections = [];
     private readonly PeerLogLimiter _invalidLogLimiter = new(LogInterval, MaxLoggedSenders);
     private Task _loop = Task.CompletedTask;
     private int _stopped;
@@ -56,7 +56,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     public void Join(IEnumerable<PeerId> peers) => _outbox.Join(peers);
 
     /// <summary>Cancels the pending <see cref="Join"/> requests for the given peers.</summary>
-    public void Withdraw(IReadOnlyCollection<PeerId> peers) => _outbox.Withdraw(peers);
+    public void CancelJoins(IReadOnlyCollection<PeerId> peers) => _outbox.CancelJoins(peers);
 
     /// <summary>
     /// Broadcasts this node's leave notification, then waits for <paramref name="window"/> so that the notification can propagate.
@@ -71,7 +71,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     public async ValueTask StopAsync()
     {
         if (Interlocked.Exchange(ref _stopped, 1) == 0)
-            _stop.Cancel();
+            _stopSource.Cancel();
         await _loop.ConfigureAwait(false);
         await _outbox.StopAsync().ConfigureAwait(false);
     }
@@ -80,7 +80,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     {
         await StopAsync().ConfigureAwait(false);
         await _outbox.DisposeAsync().ConfigureAwait(false);
-        _stop.Dispose();
+        _stopSource.Dispose();
     }
 
     private async Task RunAsync()
@@ -89,7 +89,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         {
             for (var failures = 0; failures < MaxFailures;)
             {
-                var receivedEvents = await TrySubscribeAsync().ConfigureAwait(false);
+                var receivedEvents = await RunSubscriptionAsync().ConfigureAwait(false);
                 failures = receivedEvents ? 0 : failures + 1;
                 DiscoveryLog.TopicEnded(driver.Logger);
             }
@@ -110,15 +110,15 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     }
 
     /// <summary>Subscribes and reads until the topic closes. Returns whether any event arrived.</summary>
-    private async ValueTask<bool> TrySubscribeAsync()
+    private async ValueTask<bool> RunSubscriptionAsync()
     {
         IGossipTopic topic;
         try
         {
             // Subscribe without bootstrap peers. DiscoveryCore chooses the peers to join, from both configured and discovered peers.
-            topic = await gossip.SubscribeAsync(TopicId.Of(driver.Node.NetworkId), [], _stop.Token).ConfigureAwait(false);
+            topic = await gossip.SubscribeAsync(TopicId.FromNetworkId(driver.Node.NetworkId), [], _stopSource.Token).ConfigureAwait(false);
         }
-        catch (MosaikException) when (!_stop.IsCancellationRequested)
+        catch (MosaikException) when (!_stopSource.IsCancellationRequested)
         {
             return false;
         }
@@ -127,21 +127,21 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         {
             _outbox.Topic = topic;
             await driver.OnSubscribedAsync().ConfigureAwait(false);
-            var any = false;
-            while (await events.WaitToReadAsync(_stop.Token).ConfigureAwait(false))
+            var hasReceivedEvent = false;
+            while (await events.WaitToReadAsync(_stopSource.Token).ConfigureAwait(false))
             {
-                any = true;
+                hasReceivedEvent = true;
                 await ReadAsync(topic, events).ConfigureAwait(false);
             }
-            _stop.Token.ThrowIfCancellationRequested();
-            return any;
+            _stopSource.Token.ThrowIfCancellationRequested();
+            return hasReceivedEvent;
         }
     }
 
     /// <summary>Handles the queued events. Entries are batched, and the batch is flushed before any other event to preserve order.</summary>
     private async ValueTask ReadAsync(IGossipTopic topic, IGossipEvents events)
     {
-        for (var i = 0; i < MaxBatch && events.TryRead(out var item); i++)
+        for (var i = 0; i < MaxBatchSize && events.TryRead(out var item); i++)
         {
             switch (item)
             {
@@ -169,35 +169,35 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     private async ValueTask HandleAsync(GossipEvent.Received received)
     {
         var state = driver.State;
-        if (Announcement.IsStored(received.Content, state))
+        if (Announcement.MatchesStoredEntry(received.Content, state))
             return;
         if (!Announcement.TryRead(received.Content, out var entry, out var departure))
         {
-            OnInvalid(received.DeliveredFrom, "it cannot be decoded");
+            LogInvalidAnnouncement(received.DeliveredFrom, "it cannot be decoded");
         }
         else if (departure is not null)
         {
             await FlushAsync().ConfigureAwait(false); // earlier entries must be applied before the departure
             await HandleAsync(departure, received.DeliveredFrom).ConfigureAwait(false);
         }
-        else if (entry is { } parsed)
+        else if (entry is { } parsedEntry)
         {
-            HandleEntry(parsed, received.DeliveredFrom, state);
+            HandleEntry(parsedEntry, received.DeliveredFrom, state);
         }
     }
 
     private void HandleEntry(in ParsedPeerEntry entry, PeerId sender, CatalogState state)
     {
-        var refused = Announcement.Precheck(entry, state, driver.Local.IsOwnVersion, driver.WallMs);
+        var rejection = Announcement.Precheck(entry, state, driver.Local.IsOwnVersion, driver.WallMs);
         // An entry that arrives directly from its author was signed recently, so an out-of-range timestamp indicates clock skew.
-        if (sender == entry.Id && refused is UpsertResult.FromFuture or UpsertResult.Outdated)
-            driver.Clocks.CheckInBackground(sender);
-        if (refused is null && !driver.Verification.TryAcquire(sender))
-            refused = UpsertResult.Throttled;
-        if (refused is null)
+        if (sender == entry.Id && rejection is UpsertResult.FromFuture or UpsertResult.Outdated)
+            driver.ClockSkew.CheckInBackground(sender);
+        if (rejection is null && !driver.Verification.TryAcquire(sender))
+            rejection = UpsertResult.Throttled;
+        if (rejection is null)
             _batch.Add(entry, sender);
-        else if (refused is not (UpsertResult.Rejected or UpsertResult.Self))
-            _refused.Add((entry.Id, refused.Value));
+        else if (rejection is not (UpsertResult.Rejected or UpsertResult.Self))
+            _rejections.Add((entry.Id, rejection.Value));
     }
 
     private async ValueTask HandleAsync(Departure departure, PeerId sender)
@@ -205,18 +205,18 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         if (!Announcement.IsWorthVerifying(departure, driver.State, driver.WallMs) || !driver.Verification.TryAcquire(sender))
             return;
         if (departure.Verify(driver.Verification.Verifier))
-            await driver.DepartAsync(departure, _stop.Token).ConfigureAwait(false);
+            await driver.ApplyDepartureAsync(departure, _stopSource.Token).ConfigureAwait(false);
         else
-            OnInvalid(sender, "a leave notification has an invalid signature");
+            LogInvalidAnnouncement(sender, "a leave notification has an invalid signature");
     }
 
     /// <summary>Verifies the batched entries and offers them to the catalog.</summary>
     private async ValueTask FlushAsync()
     {
-        if (_refused.Count > 0)
+        if (_rejections.Count > 0)
         {
-            driver.CountRefused(_refused);
-            _refused.Clear();
+            driver.RecordRejectedEntries(_rejections);
+            _rejections.Clear();
         }
         while (_batch.Count > 0)
             await VerifyBatchAsync().ConfigureAwait(false);
@@ -224,32 +224,32 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
 
     private async ValueTask VerifyBatchAsync()
     {
-        HashSet<PeerId>? invalid = null;
+        HashSet<PeerId>? invalidPeers = null;
         var results =
-            await driver.Verification.VerifyEachAsync(_batch.Entries, _stop.Token).ConfigureAwait(false);
+            await driver.Verification.VerifyEachAsync(_batch.Entries, _stopSource.Token).ConfigureAwait(false);
         for (var i = 0; i < results.Length; i++)
         {
             if (results[i].Entry is not null)
                 continue;
-            (invalid ??= []).Add(_batch.Entries[i].Id);
-            _refused.Add((_batch.Entries[i].Id, UpsertResult.Invalid));
-            OnInvalid(_batch.SenderOf(i), results[i].Fault switch
+            (invalidPeers ??= []).Add(_batch.Entries[i].Id);
+            _rejections.Add((_batch.Entries[i].Id, UpsertResult.Invalid));
+            LogInvalidAnnouncement(_batch.GetSender(i), results[i].Fault switch
             {
                 EntryFault.Signature => "a peer entry has an invalid signature",
                 EntryFault.TooLarge => "a peer entry is too large",
                 _ => "a peer entry is malformed",
             });
         }
-        _batch.Advance(invalid);
-        SignedPeerEntry[] verified = [.. results.Select(static r => r.Entry).OfType<SignedPeerEntry>()];
-        if (verified.Length > 0)
-            await driver.OfferAsync(verified, EntrySource.Gossip, _stop.Token).ConfigureAwait(false);
+        _batch.AdvanceToFallbacks(invalidPeers);
+        SignedPeerEntry[] verifiedEntries = [.. results.Select(static r => r.Entry).OfType<SignedPeerEntry>()];
+        if (verifiedEntries.Length > 0)
+            await driver.OfferAsync(verifiedEntries, EntrySource.Gossip, _stopSource.Token).ConfigureAwait(false);
     }
 
     /// <summary>Logs an invalid announcement, with rate limiting. The connection to the neighbor that delivered it stays open.</summary>
-    private void OnInvalid(PeerId sender, string problem)
+    private void LogInvalidAnnouncement(PeerId sender, string problem)
     {
-        if (_invalidLogLimiter.TryPass(sender, driver.Now.Monotonic, out var suppressed))
-            DiscoveryLog.InvalidAnnouncement(driver.Logger, sender, problem, suppressed);
+        if (_invalidLogLimiter.TryPass(sender, driver.Now.Monotonic, out var suppressedCount))
+            DiscoveryLog.InvalidAnnouncement(driver.Logger, sender, problem, suppressedCount);
     }
 }

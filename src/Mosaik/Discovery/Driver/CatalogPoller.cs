@@ -14,7 +14,7 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
     /// The maximum number of concurrent syncs, and also of concurrent pings. Either operation can take seconds if the peer does not
     /// respond.
     /// </summary>
-    private const int MaxRunning = 32;
+    private const int MaxConcurrentOperations = 32;
 
     private static readonly TimeSpan MinPollInterval = TimeSpan.FromSeconds(1);
 
@@ -29,7 +29,7 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
 
     private readonly Lock _lock = new();
     private readonly RemoteCatalogs _catalogs = new();
-    private readonly HashSet<PeerId> _syncing = [], _pinging = [];
+    private readonly HashSet<PeerId> _syncingPeers = [], _pingingPeers = [];
     private PeerId _lastPolledPeer;
 
     /// <summary>The most recently downloaded catalog of each peer.</summary>
@@ -45,15 +45,15 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
     /// <summary>Polls until the node stops.</summary>
     public async Task RunAsync()
     {
-        var clock = new Signal(driver.Scheduler, driver.TimeProvider);
+        var timer = new Signal(driver.Scheduler, driver.TimeProvider);
         try
         {
             while (true)
             {
-                var pause = TimeSpan.FromTicks(Math.Min(Math.Max(MinPollInterval.Ticks, driver.State.Signed.Count * PollIntervalPerEntry.Ticks), _maxPollInterval.Ticks));
-                await clock.WaitAsync(pause, driver.Node.Termination).ConfigureAwait(false);
-                if (TakeNext() is { } peer)
-                    driver.Start(() => PollAsync(peer));
+                var interval = TimeSpan.FromTicks(Math.Min(Math.Max(MinPollInterval.Ticks, driver.State.SignedEntries.Count * PollIntervalPerEntry.Ticks), _maxPollInterval.Ticks));
+                await timer.WaitAsync(interval, driver.Node.Termination).ConfigureAwait(false);
+                if (SelectNextPeer() is { } peer)
+                    driver.StartBackgroundTask(() => PollAsync(peer));
             }
         }
         catch (OperationCanceledException)
@@ -63,34 +63,34 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
     }
 
     /// <summary>Records a peer's downloaded catalog, and pings the nodes that the catalog no longer lists.</summary>
-    public void OnRead(PeerId owner, IReadOnlySet<PeerId> listed)
+    public void OnCatalogDownloaded(PeerId owner, IReadOnlySet<PeerId> listedPeers)
     {
-        List<SignedPeerEntry> missing;
+        List<SignedPeerEntry> missingEntries;
         lock (_lock)
         {
-            missing =
+            missingEntries =
             [
-                .. _catalogs.Update(new RemoteCatalog(owner, listed, driver.Node.Now)).Select(driver.Catalog.GetSigned).OfType<SignedPeerEntry>()
-                    .Where(entry => entry.Id != driver.Node.Id && _pinging.Count < MaxRunning && _pinging.Add(entry.Id)),
+                .. _catalogs.Update(new RemoteCatalog(owner, listedPeers, driver.Node.Now)).Select(driver.Catalog.GetSigned).OfType<SignedPeerEntry>()
+                    .Where(entry => entry.Id != driver.Node.Id && _pingingPeers.Count < MaxConcurrentOperations && _pingingPeers.Add(entry.Id)),
             ];
         }
 
-        foreach (var entry in missing)
-            driver.Start(() => RemoveIfGoneAsync(entry));
+        foreach (var entry in missingEntries)
+            driver.StartBackgroundTask(() => RemoveIfGoneAsync(entry));
     }
 
     /// <summary>Picks the next peer, round-robin by id, skipping peers whose last sync is still running.</summary>
-    private PeerId? TakeNext()
+    private PeerId? SelectNextPeer()
     {
-        var known = driver.State.Signed;
+        var knownPeers = driver.State.SignedEntries;
         lock (_lock)
         {
-            _catalogs.Retain(known.ContainsKey);
-            var idle = known.Keys.Where(peer => !_syncing.Contains(peer)).Order().ToList();
-            if (idle.Count == 0 || _syncing.Count == MaxRunning)
+            _catalogs.RemoveUnknownOwners(knownPeers.ContainsKey);
+            var idlePeers = knownPeers.Keys.Where(peer => !_syncingPeers.Contains(peer)).Order().ToList();
+            if (idlePeers.Count == 0 || _syncingPeers.Count == MaxConcurrentOperations)
                 return null;
-            _lastPolledPeer = idle[Math.Max(0, idle.FindIndex(peer => peer > _lastPolledPeer))];
-            _syncing.Add(_lastPolledPeer);
+            _lastPolledPeer = idlePeers[Math.Max(0, idlePeers.FindIndex(peer => peer > _lastPolledPeer))];
+            _syncingPeers.Add(_lastPolledPeer);
             return _lastPolledPeer;
         }
     }
@@ -108,7 +108,7 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
         finally
         {
             lock (_lock)
-                _syncing.Remove(peer);
+                _syncingPeers.Remove(peer);
         }
     }
 
@@ -124,13 +124,13 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {
-            if (!IsListedByAnother(entry.Id))
+            if (!IsListedInAnotherCatalog(entry.Id))
                 await driver.OnDepartureDetectedAsync(entry).ConfigureAwait(false);
         }
         finally
         {
             lock (_lock)
-                _pinging.Remove(entry.Id);
+                _pingingPeers.Remove(entry.Id);
         }
     }
 
@@ -138,9 +138,9 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
     /// Whether any other catalog downloaded during the ping still lists <paramref name="peer"/>. A node that crashed stays listed, unlike a
     /// node that left gracefully.
     /// </summary>
-    private bool IsListedByAnother(PeerId peer)
+    private bool IsListedInAnotherCatalog(PeerId peer)
     {
         lock (_lock)
-            return _catalogs.All.Any(catalog => catalog.Owner != peer && catalog.Listed.Contains(peer) && driver.Node.Now - catalog.ReadAt < Ping.Limit);
+            return _catalogs.All.Any(catalog => catalog.Owner != peer && catalog.ListedPeers.Contains(peer) && driver.Node.Now - catalog.ReadAt < Ping.Timeout);
     }
 }

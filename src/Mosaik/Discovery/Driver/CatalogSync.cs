@@ -36,20 +36,20 @@ internal static class CatalogSync
         await using (link.ConfigureAwait(false))
         {
             using var deadline = StartDeadline(driver, start.Peer, cancellationToken);
-            if (!await driver.OnSnapshotSentAsync(start.SyncId, deadline.Token).ConfigureAwait(false))
+            if (!await driver.OnSendingSnapshotAsync(start.SyncId, deadline.Token).ConfigureAwait(false))
             {
                 await CloseAsync(link).ConfigureAwait(false);
                 return;
             }
 
             // An observer (a read-only node) sends only its own entry. Sending its whole catalog could change which nodes the peer knows.
-            var offer = driver.Options.IsObserver ? CatalogSnapshot.Of([driver.Local.SignAsObserver()]) : Snapshot(driver, driver.Catalog, start.Peer);
-            await link.SendAsync(offer, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
+            var snapshot = driver.Options.IsObserver ? CatalogSnapshot.FromSorted([driver.Local.SignAsObserver()]) : CreateSnapshot(driver, driver.Catalog, start.Peer);
+            await link.SendAsync(snapshot, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
             deadline.StartStep();
             SnapshotScan scan;
             try
             {
-                scan = Scan(driver, link, await link.ReceiveAsync(deadline).ConfigureAwait(false));
+                scan = ScanSnapshot(driver, link, await link.ReceiveAsync(deadline).ConfigureAwait(false));
             }
             catch (LinkException e) when (e.RemoteCode == CloseCode.DifferentNetwork)
             {
@@ -60,16 +60,16 @@ internal static class CatalogSync
                 await CloseAsync(link).ConfigureAwait(false);
                 throw ReportDifferentNetwork(driver, start.Peer, network);
             }
-            var changed = await MergeAsync(driver, scan, start.Peer, EntrySource.OutboundSync(start.SyncId), deadline).ConfigureAwait(false);
-            driver.Poller?.OnRead(start.Peer, scan.Listed.ToHashSet());
+            var changedCount = await MergeAsync(driver, scan, start.Peer, EntrySource.FromOutboundSync(start.SyncId), deadline).ConfigureAwait(false);
+            driver.Poller?.OnCatalogDownloaded(start.Peer, scan.ListedPeers.ToHashSet());
             if (link.Rtt is { } rtt)
-                driver.SampleRtt(start.Peer, rtt);
-            DiscoveryLog.Synced(driver.Logger, start.Peer, changed, scan.Known);
+                driver.RecordRttSample(start.Peer, rtt);
+            DiscoveryLog.Synced(driver.Logger, start.Peer, changedCount, scan.UnchangedCount);
             await CloseAsync(link).ConfigureAwait(false);
-            if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.Clocks.IsSuspicious(version)
-                && await driver.Clocks.MeasureAsync(start.Peer, cancellationToken).ConfigureAwait(false) is { } ahead)
+            if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.ClockSkew.ExceedsTolerance(version)
+                && await driver.ClockSkew.MeasureAsync(start.Peer, cancellationToken).ConfigureAwait(false) is { } clockSkew)
             {
-                throw DiscoveryException.ClocksDiffer(start.Peer, ahead, driver.Clocks.Tolerance);
+                throw DiscoveryException.ClocksDiffer(start.Peer, clockSkew, driver.ClockSkew.Tolerance);
             }
         }
     }
@@ -77,27 +77,27 @@ internal static class CatalogSync
     /// <summary>Runs the responder's side of a sync.</summary>
     public static async ValueTask ServeAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
-        var completed = false;
+        var isCompleted = false;
         try
         {
             // A sync started by an observer is not reported as completed, because an observer is not a member of the network.
-            completed = await AnswerAsync(driver, link, termination).ConfigureAwait(false) is { } scan
+            isCompleted = await RespondAsync(driver, link, termination).ConfigureAwait(false) is { } scan
                 && await WaitForCloseAsync(driver, link, termination).ConfigureAwait(false) && !scan.IsFromObserver;
         }
         finally
         {
-            await driver.OnInboundSyncAsync(link.RemoteId, completed).ConfigureAwait(false);
+            await driver.OnInboundSyncFinishedAsync(link.RemoteId, isCompleted).ConfigureAwait(false);
         }
         if (link.Rtt is { } rtt)
-            driver.SampleRtt(link.RemoteId, rtt);
+            driver.RecordRttSample(link.RemoteId, rtt);
     }
 
     /// <summary>Merges the peer's snapshot and sends the local snapshot. Returns null if the peer belongs to another network.</summary>
-    private static async ValueTask<SnapshotScan?> AnswerAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
+    private static async ValueTask<SnapshotScan?> RespondAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
         var peer = link.RemoteId;
         using var deadline = StartDeadline(driver, peer, termination);
-        var scan = Scan(driver, link, await link.ReceiveAsync(deadline).ConfigureAwait(false));
+        var scan = ScanSnapshot(driver, link, await link.ReceiveAsync(deadline).ConfigureAwait(false));
         if (scan.SenderNetwork is { } network && network != driver.Node.NetworkId)
         {
             DiscoveryLog.DifferentNetwork(driver.Logger, peer);
@@ -107,15 +107,15 @@ internal static class CatalogSync
         // Capture the snapshot before merging. If the peer omitted its own entry, send it only this node's entry instead of the catalog.
         var catalog = driver.Catalog;
         var snapshot = scan.SenderNetwork is null
-            ? CatalogSnapshot.Of([OwnEntry(driver, catalog)])
-            : Snapshot(driver, catalog, peer);
-        var changed = await MergeAsync(driver, scan, peer, EntrySource.InboundSync(peer), deadline)
+            ? CatalogSnapshot.FromSorted([GetLocalEntry(driver, catalog)])
+            : CreateSnapshot(driver, catalog, peer);
+        var changedCount = await MergeAsync(driver, scan, peer, EntrySource.FromInboundSync(peer), deadline)
             .ConfigureAwait(false);
         deadline.StartStep();
         await link.SendAsync(snapshot, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
-        DiscoveryLog.Served(driver.Logger, peer, changed, scan.Known);
-        if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.Clocks.IsSuspicious(version))
-            driver.Clocks.CheckInBackground(peer);
+        DiscoveryLog.Served(driver.Logger, peer, changedCount, scan.UnchangedCount);
+        if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.ClockSkew.ExceedsTolerance(version))
+            driver.ClockSkew.CheckInBackground(peer);
         return scan;
     }
 
@@ -143,19 +143,19 @@ internal static class CatalogSync
     /// them from expiring after their nodes stop. The recipient's own entry is always included. That entry may date from before the
     /// recipient restarted, in which case the recipient needs its version in order to publish a higher one.
     /// </summary>
-    private static CatalogSnapshot Snapshot(DiscoveryDriver driver, Catalog catalog, PeerId to)
+    private static CatalogSnapshot CreateSnapshot(DiscoveryDriver driver, Catalog catalog, PeerId recipient)
     {
-        var own = OwnEntry(driver, catalog);
+        var localEntry = GetLocalEntry(driver, catalog);
         return CatalogSnapshot.CreateWithinLimit(
-            [.. catalog.AllSigned.Where(e => !catalog.State.WasFutureDated(e) || e.Id == catalog.LocalId || e.Id == to).Select(e => e.Id == own.Id ? own : e)],
-            own,
+            [.. catalog.AllSigned.Where(e => !catalog.State.WasFutureDated(e) || e.Id == catalog.LocalId || e.Id == recipient).Select(e => e.Id == localEntry.Id ? localEntry : e)],
+            localEntry,
             WireProtocol.Sync.MaxInboundPayload,
             driver.Random);
     }
 
-    private static SignedPeerEntry OwnEntry(DiscoveryDriver driver, Catalog catalog) => driver.Options.IsObserver ? driver.Local.SignAsObserver() : catalog.Local;
+    private static SignedPeerEntry GetLocalEntry(DiscoveryDriver driver, Catalog catalog) => driver.Options.IsObserver ? driver.Local.SignAsObserver() : catalog.Local;
 
-    private static SnapshotScan Scan(DiscoveryDriver driver, Link link, ReadOnlyMemory<byte> payload) =>
+    private static SnapshotScan ScanSnapshot(DiscoveryDriver driver, Link link, ReadOnlyMemory<byte> payload) =>
         SnapshotScan.TryScan(
             payload, driver.State, driver.Local.IsOwnVersion, link.RemoteId, driver.WallMs, out var scan, out var error)
             ? scan
@@ -166,12 +166,12 @@ internal static class CatalogSync
     {
         try
         {
-            (var verified, var invalid) =
+            (var verifiedEntries, var invalidEntries) =
                 await driver.Verification.VerifyWithFaultsAsync(scan.Candidates, deadline.Token).ConfigureAwait(false);
-            driver.CountRefused(sender, scan.Refused, invalid);
-            var results = verified.Count == 0
+            driver.RecordRejectedEntries(sender, scan.Rejections, invalidEntries);
+            var results = verifiedEntries.Count == 0
                 ? []
-                : await driver.OfferAsync(verified, source, deadline.Token).ConfigureAwait(false);
+                : await driver.OfferAsync(verifiedEntries, source, deadline.Token).ConfigureAwait(false);
             return results.Count(static r => r is UpsertResult.New or UpsertResult.Updated);
         }
         catch (OperationCanceledException e) when (deadline.IsExpired)

@@ -13,17 +13,17 @@ internal sealed class CatalogWatch
 {
     private readonly Lock _lock = new();
     private readonly Signal _signal;
-    private readonly CatalogState _initial;
+    private readonly CatalogState _initialState;
     private readonly Dictionary<PeerId, PeerChangeKind> _changes = [];
     private CatalogState _state;
-    private bool _localChanged;
-    private bool _ended;
+    private bool _hasLocalEntryChanged;
+    private bool _isCompleted;
     private Exception? _failure;
 
-    /// <summary>Starts watching for changes made after <paramref name="initial"/>.</summary>
-    public CatalogWatch(CatalogState initial, TaskScheduler scheduler)
+    /// <summary>Starts watching for changes made after <paramref name="initialState"/>.</summary>
+    public CatalogWatch(CatalogState initialState, TaskScheduler scheduler)
     {
-        _initial = _state = initial;
+        _initialState = _state = initialState;
         _signal = new Signal(scheduler);
     }
 
@@ -41,76 +41,76 @@ internal sealed class CatalogWatch
         _signal.Set();
     }
 
-    public void PostLocal()
+    public void PostLocalEntryChanged()
     {
         lock (_lock)
-            _localChanged = true;
+            _hasLocalEntryChanged = true;
         _signal.Set();
     }
 
     /// <summary>Ends the sequence of updates.</summary>
     /// <param name="failure">The node's failure, or null after a normal shutdown.</param>
-    public void End(Exception? failure)
+    public void Complete(Exception? failure)
     {
         lock (_lock)
-            (_ended, _failure) = (true, failure);
+            (_isCompleted, _failure) = (true, failure);
         _signal.Set();
     }
 
     /// <summary>Returns the first update, which lists all peers of the initial state as added.</summary>
-    public CatalogUpdate First(Func<CatalogState, Catalog> toCatalog)
+    public CatalogUpdate CreateInitialUpdate(Func<CatalogState, Catalog> toCatalog)
     {
-        var catalog = toCatalog(_initial);
+        var catalog = toCatalog(_initialState);
         return new CatalogUpdate(catalog, [.. catalog.Peers.Select(static p => p.Id)], [], []);
     }
 
     /// <summary>Waits for the next update. Returns null after the node has stopped.</summary>
     /// <exception cref="NetworkClosedException">The node has failed.</exception>
-    public async ValueTask<CatalogUpdate?> NextAsync(
+    public async ValueTask<CatalogUpdate?> ReadNextAsync(
         Func<CatalogState, Catalog> toCatalog, CancellationToken cancellationToken)
     {
         while (true)
         {
-            if (TryTake(toCatalog, out var update, out var ended))
+            if (TryTakeUpdate(toCatalog, out var update, out var isCompleted))
                 return update;
-            if (ended)
+            if (isCompleted)
                 return _failure is null ? null : throw new NetworkClosedException(_failure); // no lock needed: _failure is written once, when the watch completes
             await _signal.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private bool TryTake(Func<CatalogState, Catalog> toCatalog, out CatalogUpdate? update, out bool ended)
+    private bool TryTakeUpdate(Func<CatalogState, Catalog> toCatalog, out CatalogUpdate? update, out bool isCompleted)
     {
         CatalogState state;
         ImmutableSortedSet<PeerId> added, updated, removed;
         lock (_lock)
         {
             update = null;
-            ended = _ended;
-            if (!_localChanged && _changes.Count == 0)
+            isCompleted = _isCompleted;
+            if (!_hasLocalEntryChanged && _changes.Count == 0)
                 return false;
             state = _state;
-            (added, updated, removed) = (PeersWith(PeerChangeKind.Added), PeersWith(PeerChangeKind.Updated), PeersWith(PeerChangeKind.Removed));
+            (added, updated, removed) = (GetChangedPeers(PeerChangeKind.Added), GetChangedPeers(PeerChangeKind.Updated), GetChangedPeers(PeerChangeKind.Removed));
             _changes.Clear();
-            _localChanged = false;
+            _hasLocalEntryChanged = false;
         }
         update = new CatalogUpdate(toCatalog(state), added, updated, removed); // outside the lock, because this may sign the local entry
         return true;
     }
 
-    private ImmutableSortedSet<PeerId> PeersWith(PeerChangeKind kind) => _changes.ContainsValue(kind)
+    private ImmutableSortedSet<PeerId> GetChangedPeers(PeerChangeKind kind) => _changes.ContainsValue(kind)
         ? [.. _changes.Where(c => c.Value == kind).Select(static c => c.Key)]
         : [];
 
     private void Coalesce(PeerChange change)
     {
-        var changedBefore = _changes.TryGetValue(change.Id, out var before);
-        if (!changedBefore)
+        var hasPendingChange = _changes.TryGetValue(change.Id, out var pendingKind);
+        if (!hasPendingChange)
         {
             _changes[change.Id] = change.Kind;
             return;
         }
-        switch (before, change.Kind)
+        switch (pendingKind, change.Kind)
         {
             case (PeerChangeKind.Added, PeerChangeKind.Removed):
                 _changes.Remove(change.Id); // the watcher was never notified of the addition

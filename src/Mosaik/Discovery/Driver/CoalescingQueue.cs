@@ -9,17 +9,17 @@ namespace Mosaik.Discovery.Driver;
 internal sealed class CoalescingQueue<T>(Func<T, T, T> merge)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, T> _pending = [];
+    private readonly Dictionary<PeerId, T> _itemsByPeer = [];
     private readonly Queue<PeerId> _order = new();
 
     public void Add(PeerId peer, T item)
     {
         lock (_lock)
         {
-            if (_pending.TryAdd(peer, item))
+            if (_itemsByPeer.TryAdd(peer, item))
                 _order.Enqueue(peer);
             else
-                _pending[peer] = merge(_pending[peer], item);
+                _itemsByPeer[peer] = merge(_itemsByPeer[peer], item);
         }
     }
 
@@ -27,6 +27,6 @@ internal sealed class CoalescingQueue<T>(Func<T, T, T> merge)
     {
         item = default;
         lock (_lock)
-            return _order.TryDequeue(out var peer) && _pending.Remove(peer, out item);
+            return _order.TryDequeue(out var peer) && _itemsByPeer.Remove(peer, out item);
     }
 }

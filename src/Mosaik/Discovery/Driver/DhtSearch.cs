@@ -18,9 +18,9 @@ internal abstract class DhtSearch : ISubsystem
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan RecontactInterval = TimeSpan.FromSeconds(60);
 
-    private readonly Signal _wake;
+    private readonly Signal _wakeSignal;
     private readonly CancellationTokenSource _shutdown = new();
-    private readonly Dictionary<PeerId, (EndpointAddress Address, TimeSpan At)> _contacted = [];
+    private readonly Dictionary<PeerId, (EndpointAddress Address, TimeSpan At)> _contactedPeers = [];
     private Task _loop = Task.CompletedTask;
     private long _lastSequence;
     private bool _isReachable = true;
@@ -28,7 +28,7 @@ internal abstract class DhtSearch : ISubsystem
     protected DhtSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
     {
         (Node, Discovery, Options, Logger) = (node, discovery, options, logger);
-        _wake = new Signal(options.Scheduler, options.TimeProvider);
+        _wakeSignal = new Signal(options.Scheduler, options.TimeProvider);
     }
 
     /// <inheritdoc/>
@@ -57,7 +57,7 @@ internal abstract class DhtSearch : ISubsystem
     public async ValueTask DisposeAsync()
     {
         _shutdown.Cancel();
-        _wake.Set();
+        _wakeSignal.Set();
         await _loop.ConfigureAwait(false);
     }
 
@@ -68,47 +68,47 @@ internal abstract class DhtSearch : ISubsystem
     protected async ValueTask PauseAsync(TimeSpan time)
     {
         if (time > TimeSpan.Zero && !_shutdown.IsCancellationRequested)
-            await _wake.WaitAsync(time).ConfigureAwait(false);
+            await _wakeSignal.WaitAsync(time).ConfigureAwait(false);
         _shutdown.Token.ThrowIfCancellationRequested();
     }
 
     /// <summary>Logs one warning each time the DHT becomes unreachable.</summary>
     protected void WarnIfUnreachable(DhtNode dht)
     {
-        if (_isReachable && dht.KnownNodes == 0)
+        if (_isReachable && dht.KnownNodeCount == 0)
             DiscoveryLog.DhtNotReached(Logger);
-        _isReachable = dht.KnownNodes > 0;
+        _isReachable = dht.KnownNodeCount > 0;
     }
 
     /// <summary>
-    /// Returns the sequence number for a new version of a DHT item. The result is greater than <paramref name="old"/> and at least the
-    /// current Unix time in microseconds. Returns null if <paramref name="old"/> is already the maximum value.
+    /// Returns the sequence number for a new version of a DHT item. The result is greater than <paramref name="storedSequence"/> and at least the
+    /// current Unix time in microseconds. Returns null if <paramref name="storedSequence"/> is already the maximum value.
     /// </summary>
-    protected long? NextSequence(long? old)
+    protected long? GetNextSequence(long? storedSequence)
     {
-        if (old == long.MaxValue)
+        if (storedSequence == long.MaxValue)
             return null; // the item cannot be replaced until it expires from the DHT, after a few hours
         var now = (Options.TimeProvider.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
-        return _lastSequence = Math.Max(Math.Max(now, _lastSequence + 1), (old ?? 0) + 1);
+        return _lastSequence = Math.Max(Math.Max(now, _lastSequence + 1), (storedSequence ?? 0) + 1);
     }
 
     /// <summary>
     /// Stores the address of a peer found in the DHT, and asks discovery to contact the peer. Returns true if the peer is new or its
     /// address changed.
     /// </summary>
-    protected bool Contact(EndpointAddress address)
+    protected bool ContactPeer(EndpointAddress address)
     {
         if (address.Id == Node.Id)
             return false;
         var now = Node.Now;
-        foreach (var expired in _contacted.Where(c => now - c.Value.At > 10 * RecontactInterval).ToArray())
-            _contacted.Remove(expired.Key);
+        foreach (var expiredContact in _contactedPeers.Where(c => now - c.Value.At > 10 * RecontactInterval).ToArray())
+            _contactedPeers.Remove(expiredContact.Key);
         Node.UpdateAddresses((book, at) => book.Add(address.Id, AddressSource.Dht, address.Addresses, at));
-        var isKnown = _contacted.TryGetValue(address.Id, out var before) && before.Address.Equals(address);
-        if (isKnown && (!IsIsolated || now - before.At < RecontactInterval))
+        var isKnown = _contactedPeers.TryGetValue(address.Id, out var lastContact) && lastContact.Address.Equals(address);
+        if (isKnown && (!IsIsolated || now - lastContact.At < RecontactInterval))
             return false;
-        _contacted[address.Id] = (address, now);
-        Discovery.OnHint(address.Id);
+        _contactedPeers[address.Id] = (address, now);
+        Discovery.OnPeerHint(address.Id);
         return !isKnown;
     }
 
@@ -133,7 +133,7 @@ internal abstract class DhtSearch : ISubsystem
             }
 
             if (!_shutdown.IsCancellationRequested)
-                await _wake.WaitAsync(RestartDelay).ConfigureAwait(false);
+                await _wakeSignal.WaitAsync(RestartDelay).ConfigureAwait(false);
         }
     }
 }

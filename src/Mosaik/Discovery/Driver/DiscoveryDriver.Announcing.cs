@@ -8,7 +8,7 @@ namespace Mosaik.Discovery.Driver;
 // This part of the driver handles gossip events, the size limit of announcements, and graceful shutdown.
 internal sealed partial class DiscoveryDriver
 {
-    private bool _oversized;
+    private bool _isEntryOversized;
     private int _warnedLength; // the entry size reported in the last warning, or 0 if the entry is well below the limit
 
     public IReadOnlyCollection<PeerId> Neighbors => _announcer?.Neighbors ?? [];
@@ -46,7 +46,7 @@ internal sealed partial class DiscoveryDriver
 
     /// <summary>Resynchronizes the neighbor set after gossip events were dropped.</summary>
     public ValueTask OnGossipLaggedAsync(IReadOnlyCollection<PeerId> neighbors) =>
-        PostAsync(now => _core.OnLagged(neighbors, now));
+        PostAsync(now => _core.OnGossipLagged(neighbors, now));
 
     private void OnAddressChanged(EndpointAddress address)
     {
@@ -63,19 +63,19 @@ internal sealed partial class DiscoveryDriver
     {
         if (_announcer is null)
             return;
-        int length = Announcement.LengthOf(_published), limit = _announcer.MaxContentLength;
-        var oversized = length > limit;
+        int length = Announcement.GetEncodedLength(_publishedEntry), limit = _announcer.MaxContentLength;
+        var isOversized = length > limit;
         if (length < limit - Announcement.WarnMargin)
             _warnedLength = 0;
-        else if (contentChanged && (length >= 2 * _warnedLength || (oversized && _warnedLength <= limit)))
-            Warn(length, limit);
-        if (oversized != _oversized)
-            _metrics.SetOversized(oversized);
-        _oversized = oversized;
-        _core.OnLocalEntryPublished(_published.Version, oversized, now);
+        else if (contentChanged && (length >= 2 * _warnedLength || (isOversized && _warnedLength <= limit)))
+            WarnAboutEntrySize(length, limit);
+        if (isOversized != _isEntryOversized)
+            _metrics.SetOversized(isOversized);
+        _isEntryOversized = isOversized;
+        _core.OnLocalEntryPublished(_publishedEntry.Version, isOversized, now);
     }
 
-    private void Warn(int length, int limit)
+    private void WarnAboutEntrySize(int length, int limit)
     {
         _warnedLength = length;
         if (length > limit)

@@ -12,42 +12,42 @@ internal sealed partial class DiscoveryDriver
     private void ApplyEffects(DiscoveryTime now)
     {
         var effects = _core.Effects;
-        if (effects.Published)
-            Publish(effects.Changes, now);
-        if (effects.Rtts.Count > 0)
-            Hub.PostRtts(effects.Rtts);
-        foreach ((_, var result) in effects.Results)
-            _metrics.OnEntry(result);
-        _metrics.OnDeparted(effects.SignedDepartures);
+        if (effects.HasNewSnapshot)
+            PublishCatalog(effects.Changes, now);
+        if (effects.RttChanges.Count > 0)
+            Hub.PostRttChanges(effects.RttChanges);
+        foreach ((_, var result) in effects.UpsertResults)
+            _metrics.RecordUpsertResult(result);
+        _metrics.OnDeparted(effects.RemovedSignedCount);
         if (effects.RestoredAddresses.Count > 0)
         {
-            EndpointAddress[] recalled = [.. effects.RestoredAddresses];
+            EndpointAddress[] restoredAddresses = [.. effects.RestoredAddresses];
             Node.UpdateAddresses((book, at) =>
             {
-                foreach (var peer in recalled)
+                foreach (var peer in restoredAddresses)
                     book.RetainSigned(peer.Id, peer.Addresses, at);
             });
         }
         foreach (var start in effects.Syncs)
             Run(start, isBackground: true);
-        foreach (var peer in effects.Probes)
-            Probe(peer);
+        foreach (var peer in effects.RttProbes)
+            StartRttProbe(peer);
         foreach (var peer in effects.Pings)
             _tasks.Start(() => TryPingAsync(peer));
-        if (effects.WithdrawnJoins.Count > 0)
-            _announcer?.Withdraw(effects.WithdrawnJoins);
+        if (effects.CanceledJoins.Count > 0)
+            _announcer?.CancelJoins(effects.CanceledJoins);
         if (effects.Joins.Count > 0)
             _announcer?.Join(effects.Joins);
         if (effects.Announce)
             _announcer?.Announce();
-        if (effects.Forwarded.Count > 0)
-            _announcer?.Forward(effects.Forwarded);
+        if (effects.EntriesToForward.Count > 0)
+            _announcer?.Forward(effects.EntriesToForward);
         if (effects.ClockJump is { } jump)
         {
-            DiscoveryLog.ClockJumped(Logger, TimeText.Of(jump.Duration()), jump > TimeSpan.Zero ? "forward" : "back");
+            DiscoveryLog.ClockJumped(Logger, TimeText.Format(jump.Duration()), jump > TimeSpan.Zero ? "forward" : "back");
             SignInBackground(() => Local.RestartVersion(WallMs));
         }
-        if (effects.ProbeDuplicateAt is { } at)
+        if (effects.DuplicateProbeAddresses is { } at)
             ProbeForDuplicate(at);
         if (effects.DuplicateNode is { } probeResult)
             OnDuplicateProbeResult(probeResult);
@@ -68,29 +68,29 @@ internal sealed partial class DiscoveryDriver
         }
     }
 
-    private void Publish(IReadOnlyList<PeerChange> changes, DiscoveryTime now)
+    private void PublishCatalog(IReadOnlyList<PeerChange> changes, DiscoveryTime now)
     {
         var state = _core.State;
-        if (!state.Signed.IsEmpty || !state.Unsigned.IsEmpty)
+        if (!state.SignedEntries.IsEmpty || !state.UnsignedEntries.IsEmpty)
             InitialSync.OnPeerListed();
-        KeepFormerAddresses(changes);
-        Hub.Post(changes, state, published => Volatile.Write(ref _state, published));
-        _metrics.SetCatalogSize(state.PeersCountAt(now.WallMs));
+        RetainFormerAddresses(changes);
+        Hub.Post(changes, state, newState => Volatile.Write(ref _state, newState));
+        _metrics.SetCatalogSize(state.CountPeers(now.WallMs));
         foreach (var change in changes)
         {
             switch (change.Kind)
             {
                 case PeerChangeKind.Added:
-                    DiscoveryLog.Discovered(Logger, change.New!); // not null for Added
-                    if (change.New!.StartedAt > _published.Entry.StartedAt) // only peers that started after this node count as joining
+                    DiscoveryLog.Discovered(Logger, change.NewEntry!); // not null for Added
+                    if (change.NewEntry!.StartedAt > _publishedEntry.Entry.StartedAt) // only peers that started after this node count as joining
                         Node.RecordEvent(new NodeEvent(NodeEventKind.Joined, change.Id));
                     break;
                 case PeerChangeKind.Updated:
-                    DiscoveryLog.Updated(Logger, change.New!); // not null for Updated
+                    DiscoveryLog.Updated(Logger, change.NewEntry!); // not null for Updated
                     break;
                 default:
                     DiscoveryLog.Departed(Logger, change.Id);
-                    Node.RecordEvent(new NodeEvent(change.IsPurge ? NodeEventKind.Forgotten : NodeEventKind.Left, change.Id));
+                    Node.RecordEvent(new NodeEvent(change.IsExpiry ? NodeEventKind.Forgotten : NodeEventKind.Left, change.Id));
                     break;
             }
         }
@@ -100,28 +100,28 @@ internal sealed partial class DiscoveryDriver
     /// Saves the addresses that are no longer in a peer's catalog entry to the address book. The address book reads current addresses
     /// directly from the catalog, so it would otherwise lose these addresses immediately.
     /// </summary>
-    private void KeepFormerAddresses(IReadOnlyList<PeerChange> changes)
+    private void RetainFormerAddresses(IReadOnlyList<PeerChange> changes)
     {
         foreach (var change in changes)
         {
-            if (!change.ContentChanged || change.Old is not { } old)
+            if (!change.ContentChanged || change.OldEntry is not { } oldEntry)
                 continue;
-            TransportAddress[] former = [.. old.Address.Addresses.Except(change.New?.Address.Addresses ?? [])];
-            if (former.Length > 0)
-                Node.UpdateAddresses((book, now) => book.RetainSigned(change.Id, former, now));
+            TransportAddress[] formerAddresses = [.. oldEntry.Address.Addresses.Except(change.NewEntry?.Address.Addresses ?? [])];
+            if (formerAddresses.Length > 0)
+                Node.UpdateAddresses((book, now) => book.RetainSigned(change.Id, formerAddresses, now));
         }
     }
 
-    private ImmutableArray<TransportAddress> AddressesInCatalog(PeerId peer)
+    private ImmutableArray<TransportAddress> GetCatalogAddresses(PeerId peer)
     {
         var state = State;
-        var entry = state.Signed.TryGetValue(peer, out var signed) ? signed.Entry
-            : state.Unsigned.TryGetValue(peer, out var unsigned) ? unsigned.Entry
+        var entry = state.SignedEntries.TryGetValue(peer, out var signedEntry) ? signedEntry.Entry
+            : state.UnsignedEntries.TryGetValue(peer, out var unsignedEntry) ? unsignedEntry.Entry
             : null;
         return entry?.Address.Addresses ?? [];
     }
 
-    private void OnLocalChanged()
+    private void OnLocalEntryChanged()
     {
         if (Interlocked.Exchange(ref _localChanged, 1) == 0)
             _mailbox.TryPost(DiscoveryInput.Wake); // if the mailbox is full, the loop is already awake
@@ -130,11 +130,11 @@ internal sealed partial class DiscoveryDriver
     /// <summary>Signs the local entry 5 ms after its first unsigned change, so that a burst of changes produces one new version.</summary>
     private void FlushLocalChangesIfDue(DiscoveryTime now)
     {
-        if (_windowEnd is null && Interlocked.Exchange(ref _localChanged, 0) != 0)
-            _windowEnd = now.Monotonic + ChangeWindow;
-        if (_windowEnd is not { } end || now.Monotonic < end)
+        if (_signingDeadline is null && Interlocked.Exchange(ref _localChanged, 0) != 0)
+            _signingDeadline = now.Monotonic + SigningDelay;
+        if (_signingDeadline is not { } deadline || now.Monotonic < deadline)
             return;
-        _windowEnd = null;
+        _signingDeadline = null;
         // Clear the flag again, because the new signature also covers the changes that were made during the 5 ms window.
         Interlocked.Exchange(ref _localChanged, 0);
         SignInBackground(() => Local.Sign(WallMs));
@@ -143,17 +143,17 @@ internal sealed partial class DiscoveryDriver
     /// <summary>Signs the local entry in a background task, then publishes the result on the discovery loop.</summary>
     private void SignInBackground(Func<SignedPeerEntry> sign) => _tasks.Start(async () =>
     {
-        var signed = sign();
-        await PostAsync(now => OnLocalEntrySigned(signed, now)).ConfigureAwait(false);
+        var signedEntry = sign();
+        await PostAsync(now => OnLocalEntrySigned(signedEntry, now)).ConfigureAwait(false);
     });
 
-    private void OnLocalEntrySigned(SignedPeerEntry signed, DiscoveryTime now)
+    private void OnLocalEntrySigned(SignedPeerEntry signedEntry, DiscoveryTime now)
     {
-        if (!signed.Version.IsNewerThan(_published.Version))
+        if (!signedEntry.Version.IsNewerThan(_publishedEntry.Version))
             return; // a concurrent task has already published a later version
-        var contentChanged = !signed.Entry.ContentEquals(_published.Entry);
-        Volatile.Write(ref _published, signed);
-        Hub.PostLocal(signed.Entry, contentChanged);
+        var contentChanged = !signedEntry.Entry.ContentEquals(_publishedEntry.Entry);
+        Volatile.Write(ref _publishedEntry, signedEntry);
+        Hub.PostLocalEntryChanged(signedEntry.Entry, contentChanged);
         ReportPublishedEntry(contentChanged, now);
     }
 }

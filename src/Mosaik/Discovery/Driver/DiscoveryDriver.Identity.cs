@@ -12,38 +12,38 @@ internal sealed partial class DiscoveryDriver
     public DuplicateDetector Duplicates { get; }
 
     /// <summary>Called when a process connects with this node's own id.</summary>
-    public ValueTask OnDuplicateSeenAsync(IPEndPoint at) =>
-        PostAsync(now => _core.OnDuplicateSeen(new TransportAddress.Ip(at), now));
+    public ValueTask OnDuplicateSeenAsync(IPEndPoint target) =>
+        PostAsync(now => _core.OnDuplicateSeen(new TransportAddress.Ip(target), now));
 
-    private void ProbeForDuplicate(ImmutableArray<TransportAddress> at) => _tasks.Start(async () =>
+    private void ProbeForDuplicate(ImmutableArray<TransportAddress> target) => _tasks.Start(async () =>
     {
-        var duplicate = await Duplicates.FindAsync(at, Node.Termination).ConfigureAwait(false);
-        await PostAsync(now => _core.OnDuplicateProbeFinished(duplicate, Local.HighWater, now)).ConfigureAwait(false);
+        var duplicate = await Duplicates.FindAsync(target, Node.Termination).ConfigureAwait(false);
+        await PostAsync(now => _core.OnDuplicateProbeFinished(duplicate, Local.HighWaterMark, now)).ConfigureAwait(false);
     });
 
     private void OnDuplicateProbeResult(DuplicateProbeResult result)
     {
-        Duplicates.Publish(result.DuplicateNode);
+        Duplicates.SetProbeResult(result.DuplicateNode);
         if (result.Decision.IsResolved)
-            Node.Faults.Clear(static fault => fault.IsIdentityFault);
-        else if (result.DuplicateNode is not null || result.Decision.Report)
-            Node.Faults.Report(new ContactFault(Duplicates.MustYield ? ContactFaultKind.IdentityTaken : ContactFaultKind.IdentityCopied, result.DuplicateNode?.Address ?? result.ProbedAt));
-        if (result.Decision.Report && result.DuplicateNode is { WasFirst: true } first)
-            DiscoveryLog.IdentityTaken(Logger, first.Address);
-        else if (result.Decision.Report)
-            DiscoveryLog.IdentityShared(Logger, result.DuplicateNode?.Address ?? result.ProbedAt);
+            Node.Faults.RemoveResolved(static fault => fault.IsIdentityFault);
+        else if (result.DuplicateNode is not null || result.Decision.ShouldReport)
+            Node.Faults.Report(new ContactFault(Duplicates.MustYield ? ContactFaultKind.IdentityTaken : ContactFaultKind.IdentityCopied, result.DuplicateNode?.Address ?? result.ProbedAddresses));
+        if (result.Decision.ShouldReport && result.DuplicateNode is { StartedFirst: true } olderDuplicate)
+            DiscoveryLog.IdentityTaken(Logger, olderDuplicate.Address);
+        else if (result.Decision.ShouldReport)
+            DiscoveryLog.IdentityShared(Logger, result.DuplicateNode?.Address ?? result.ProbedAddresses);
         if (result.Decision.IsResolved)
             DiscoveryLog.DuplicateGone(Logger);
-        if (result.Decision.Report || result.Decision.IsResolved)
-            Node.RecordEvent(new NodeEvent(result.Decision.IsResolved ? NodeEventKind.IdentityFree : NodeEventKind.IdentityShared) { Text = result.DuplicateNode?.Address ?? result.ProbedAt });
+        if (result.Decision.ShouldReport || result.Decision.IsResolved)
+            Node.RecordEvent(new NodeEvent(result.Decision.IsResolved ? NodeEventKind.IdentityFree : NodeEventKind.IdentityShared) { Text = result.DuplicateNode?.Address ?? result.ProbedAddresses });
 
         // When the duplicate leaves, its leave notification makes peers reject this node's earlier peer entries. Sign a newer version.
-        if (result.Decision is { IsResolved: true, Supersede: null })
+        if (result.Decision is { IsResolved: true, VersionToSupersede: null })
             SignInBackground(() => Local.RenewVersion(WallMs));
-        if (result.Decision.Supersede is not { } found)
+        if (result.Decision.VersionToSupersede is not { } foreignVersion)
             return;
         if (result.DuplicateNode is null)
             DiscoveryLog.SupersededEarlierRun(Logger);
-        SignInBackground(() => Local.Supersede(found, WallMs));
+        SignInBackground(() => Local.Supersede(foreignVersion, WallMs));
     }
 }

@@ -17,11 +17,11 @@ internal sealed partial class DiscoveryDriver
     /// </summary>
     private static readonly TimeSpan SharedFailureWindow = TimeSpan.FromSeconds(1);
 
-    private readonly Dictionary<long, SyncRun> _runs = [];
-    private readonly Dictionary<PeerId, List<SyncWaiter>> _waiting = [];
+    private readonly Dictionary<long, SyncRun> _runningSyncs = [];
+    private readonly Dictionary<PeerId, List<SyncWaiter>> _nextSyncWaiters = [];
 
     // The user-specified peers whose first sync has not finished. If that sync fails, a warning is logged to reveal a wrong address or id.
-    private readonly HashSet<PeerId> _untried = [];
+    private readonly HashSet<PeerId> _peersAwaitingFirstSync = [];
 
     /// <summary>Exchanges catalogs with a peer. <see cref="SyncTable"/> decides whether the call can share a running sync.</summary>
     public async ValueTask SyncWithAsync(EndpointAddress address, CancellationToken cancellationToken)
@@ -34,7 +34,7 @@ internal sealed partial class DiscoveryDriver
         await InvokeAsync(_ => JoinOrStartSync(address.Id, waiter), cancellationToken).ConfigureAwait(false);
         try
         {
-            await waiter.Done.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await waiter.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
@@ -48,7 +48,7 @@ internal sealed partial class DiscoveryDriver
     /// </summary>
     public async ValueTask DialAsync(IReadOnlyList<EndpointAddress> peers, CancellationToken cancellationToken)
     {
-        InitialSync.Expect(peers.Select(static p => p.Id).Where(id => id != Node.Id));
+        InitialSync.ExpectPeers(peers.Select(static p => p.Id).Where(id => id != Node.Id));
         Node.UpdateAddresses((book, now) =>
         {
             foreach (var peer in peers)
@@ -57,7 +57,7 @@ internal sealed partial class DiscoveryDriver
         await InvokeAsync(
             now =>
             {
-                _untried.UnionWith(peers.Select(static p => p.Id));
+                _peersAwaitingFirstSync.UnionWith(peers.Select(static p => p.Id));
                 _core.Dial(peers.Select(static p => p.Id), now);
                 return true;
             },
@@ -65,33 +65,33 @@ internal sealed partial class DiscoveryDriver
     }
 
     /// <summary>Retries a peer that was dialed before, without repeating the failure warning.</summary>
-    public ValueTask DialAgainAsync(PeerId peer) => PostAsync(now => _core.Dial([peer], now));
+    public ValueTask RedialAsync(PeerId peer) => PostAsync(now => _core.Dial([peer], now));
 
     /// <summary>
     /// Called just before a sync sends the local catalog snapshot. From then on, new callers cannot share the sync. Returns false if the
     /// sync should be abandoned for now and retried later.
     /// </summary>
-    public ValueTask<bool> OnSnapshotSentAsync(long syncId, CancellationToken cancellationToken) => InvokeAsync(
+    public ValueTask<bool> OnSendingSnapshotAsync(long syncId, CancellationToken cancellationToken) => InvokeAsync(
         _ =>
         {
-            _core.OnSnapshotSent(syncId);
-            var run = _runs[syncId]; // the entry exists until the sync finishes
-            run.IsDeferred = run.Waiters.Count == 0 && _core.IsDeferred(syncId);
+            _core.OnSendingSnapshot(syncId);
+            var run = _runningSyncs[syncId]; // the entry exists until the sync finishes
+            run.IsDeferred = run.Waiters.Count == 0 && _core.ShouldDeferSync(syncId);
             return !run.IsDeferred;
         },
         cancellationToken);
 
-    public ValueTask OnInboundSyncAsync(PeerId peer, bool completed) => PostAsync(now =>
+    public ValueTask OnInboundSyncFinishedAsync(PeerId peer, bool isCompleted) => PostAsync(now =>
     {
-        _core.OnInboundSync(peer, completed, now);
-        if (completed)
+        _core.OnInboundSyncFinished(peer, isCompleted, now);
+        if (isCompleted)
             OnPeerReached(peer);
     });
 
     private void OnPeerReached(PeerId peer)
     {
-        var at = Node.PathTo(peer)?.ToString();
-        Node.Faults.Clear(fault => fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == at));
+        var path = Node.PathTo(peer)?.ToString();
+        Node.Faults.RemoveResolved(fault => fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == path));
         Seeds.OnCatalogReceived(peer);
         InitialSync.OnCatalogReceived(peer);
     }
@@ -99,12 +99,12 @@ internal sealed partial class DiscoveryDriver
     /// <summary>
     /// Reports a NoAnswer fault after a failed sync, if the peer is a configured bootstrap peer and has no more specific fault.
     /// </summary>
-    private void ReportUnanswered(PeerId peer)
+    private void ReportUnresponsivePeer(PeerId peer)
     {
-        if (_options.BootstrapPeers.FirstOrDefault(p => p.Id == peer) is not { } configured || Node.Faults.Current.Any(f => f.Peer == peer && f.Kind != ContactFaultKind.NoAnswer))
+        if (_options.BootstrapPeers.FirstOrDefault(p => p.Id == peer) is not { } bootstrapPeer || Node.Faults.Current.Any(f => f.Peer == peer && f.Kind != ContactFaultKind.NoAnswer))
             return;
-        IEnumerable<TransportAddress> tried = configured.Addresses.IsEmpty ? Node.ResolveKnown(peer) : configured.Addresses;
-        Node.Faults.Report(new ContactFault(ContactFaultKind.NoAnswer, $"{peer:S}@{string.Join(',', tried)}".TrimEnd('@')) { Peer = peer });
+        IEnumerable<TransportAddress> attemptedAddresses = bootstrapPeer.Addresses.IsEmpty ? Node.GetKnownAddresses(peer) : bootstrapPeer.Addresses;
+        Node.Faults.Report(new ContactFault(ContactFaultKind.NoAnswer, $"{peer:S}@{string.Join(',', attemptedAddresses)}".TrimEnd('@')) { Peer = peer });
     }
 
     private bool JoinOrStartSync(PeerId peer, SyncWaiter waiter)
@@ -116,7 +116,7 @@ internal sealed partial class DiscoveryDriver
         }
         if (start.IsNew)
             Run(start, isBackground: false);
-        var run = _runs[start.SyncId];
+        var run = _runningSyncs[start.SyncId];
         waiter.RetriesOnFailure = waiter.Run is null && (run.IsBackground || TimeProvider.GetElapsedTime(run.StartedAt) >= SharedFailureWindow);
         waiter.Run = run;
         run.Waiters.Add(waiter);
@@ -128,8 +128,8 @@ internal sealed partial class DiscoveryDriver
     /// </summary>
     private void RemoveWaiter(PeerId peer, SyncWaiter waiter)
     {
-        if (_waiting.TryGetValue(peer, out var waiters) && waiters.Remove(waiter) && waiters.Count == 0)
-            _waiting.Remove(peer);
+        if (_nextSyncWaiters.TryGetValue(peer, out var waiters) && waiters.Remove(waiter) && waiters.Count == 0)
+            _nextSyncWaiters.Remove(peer);
         if (waiter.Run is not { } run || !run.Waiters.Remove(waiter))
             return;
         if (run.Waiters.Count == 0 && !run.IsBackground)
@@ -139,17 +139,17 @@ internal sealed partial class DiscoveryDriver
     /// <summary>Fails all waiting callers after the loop has exited.</summary>
     private void AbandonSyncs()
     {
-        var closed = new NetworkClosedException();
-        foreach (var run in _runs.Values)
-            run.Complete(closed);
-        foreach (var waiter in _waiting.Values.SelectMany(static w => w))
-            waiter.Done.TrySetException(closed);
+        var exception = new NetworkClosedException();
+        foreach (var run in _runningSyncs.Values)
+            run.Complete(exception);
+        foreach (var waiter in _nextSyncWaiters.Values.SelectMany(static w => w))
+            waiter.Result.TrySetException(exception);
     }
 
     private void Run(SyncStart start, bool isBackground)
     {
         var run = new SyncRun(CancellationTokenSource.CreateLinkedTokenSource(Node.Termination), isBackground, TimeProvider.GetTimestamp());
-        _runs[start.SyncId] = run;
+        _runningSyncs[start.SyncId] = run;
         _tasks.Start(async () =>
         {
             var error = await TrySyncAsync(start, run.Cancellation.Token).ConfigureAwait(false);
@@ -176,7 +176,7 @@ internal sealed partial class DiscoveryDriver
 
     private void OnSyncEnded(SyncStart start, SyncRun run, Exception? error, DiscoveryTime now)
     {
-        _runs.Remove(start.SyncId);
+        _runningSyncs.Remove(start.SyncId);
         var outcome = error switch
         {
             null when run.IsDeferred => SyncOutcome.Deferred,
@@ -188,13 +188,13 @@ internal sealed partial class DiscoveryDriver
         if (outcome == SyncOutcome.Succeeded)
             OnPeerReached(start.Peer);
         else if (outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException)
-            ReportUnanswered(start.Peer);
+            ReportUnresponsivePeer(start.Peer);
         if (error is not (OperationCanceledException or NetworkClosedException))
             _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.Deferred);
-        var isFirst = _untried.Remove(start.Peer);
+        var isFirstSync = _peersAwaitingFirstSync.Remove(start.Peer);
         if (outcome == SyncOutcome.DifferentNetwork)
             DiscoveryLog.DifferentNetwork(Logger, start.Peer);
-        else if (isFirst && outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException)
+        else if (isFirstSync && outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException)
             DiscoveryLog.NotReached(Logger, Local.Entry.Groups.IsEmpty ? LogLevel.Warning : Node.WaitingLogLevel, start.Peer, error.Message);
         else if (error is not null && outcome != SyncOutcome.Succeeded)
             DiscoveryLog.SyncFailed(Logger, start.Peer, error.Message);
@@ -203,7 +203,7 @@ internal sealed partial class DiscoveryDriver
         run.Complete(error);
         run.Cancellation.Dispose(); // disposed only now, because RemoveWaiter can use it until the waiters are completed
         // Serve the callers that were waiting for this sync to finish. The first caller starts a new sync, and the others share it.
-        if (!_waiting.Remove(start.Peer, out var waiters))
+        if (!_nextSyncWaiters.Remove(start.Peer, out var waiters))
             return;
         ApplyEffects(now); // first start any follow-up sync, so that the waiters can join it
         foreach (var waiter in waiters)
@@ -225,17 +225,17 @@ internal sealed partial class DiscoveryDriver
 
     private void WaitForNextSync(PeerId peer, SyncWaiter waiter)
     {
-        if (!_waiting.TryGetValue(peer, out var waiters))
-            _waiting[peer] = waiters = [];
+        if (!_nextSyncWaiters.TryGetValue(peer, out var waiters))
+            _nextSyncWaiters[peer] = waiters = [];
         waiters.Add(waiter);
     }
 
-    private void Probe(PeerId peer) => _tasks.Start(async () =>
+    private void StartRttProbe(PeerId peer) => _tasks.Start(async () =>
     {
-        if (Node.TryGetRtt(peer) is { } live)
+        if (Node.TryGetRtt(peer) is { } connectionRtt)
         {
             // An existing connection already provides the RTT, so no ping is needed.
-            SampleRtt(peer, live);
+            RecordRttSample(peer, connectionRtt);
             await PostAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
             return;
         }
@@ -243,7 +243,7 @@ internal sealed partial class DiscoveryDriver
         {
             var result = await Ping.RunAsync(this, peer, Node.Termination).ConfigureAwait(false);
             if (result.Rtt is { } rtt)
-                SampleRtt(peer, rtt);
+                RecordRttSample(peer, rtt);
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {
@@ -269,9 +269,9 @@ internal sealed partial class DiscoveryDriver
             foreach (var waiter in Waiters)
             {
                 if (error is null)
-                    waiter.Done.TrySetResult();
+                    waiter.Result.TrySetResult();
                 else
-                    waiter.Done.TrySetException(error);
+                    waiter.Result.TrySetException(error);
             }
 
             Waiters.Clear(); // a later cancellation must not touch the disposed token source
@@ -280,7 +280,7 @@ internal sealed partial class DiscoveryDriver
 
     private sealed class SyncWaiter(TaskScheduler scheduler)
     {
-        public Completion Done { get; } = new(scheduler);
+        public Completion Result { get; } = new(scheduler);
 
         public SyncRun? Run { get; set; }
 

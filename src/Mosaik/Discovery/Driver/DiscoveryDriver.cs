@@ -31,22 +31,22 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private const int MailboxCapacity = 4096;
     private const int MaxInputsPerIteration = 64;
 
-    private static readonly TimeSpan ChangeWindow = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan SigningDelay = TimeSpan.FromMilliseconds(5);
     private static readonly Tag EmptyTag = "";
 
     private readonly DiscoveryOptions _options;
     private readonly DiscoveryCore _core;
     private readonly Mailbox<DiscoveryInput> _mailbox;
     private readonly DiscoveryMetrics _metrics;
-    private readonly LogLimiter _limiter;
+    private readonly LogLimiter _logLimiter;
     private readonly TaskSet _tasks;
     private readonly IGossip? _gossip;
     private readonly Announcer? _announcer;
     private readonly Alarm _alarm;
-    private readonly long _epoch;
+    private readonly long _startTimestamp;
     private CatalogState _state;
-    private SignedPeerEntry _published;
-    private TimeSpan? _windowEnd;
+    private SignedPeerEntry _publishedEntry;
+    private TimeSpan? _signingDeadline;
     private Task _loop = Task.CompletedTask;
     private int _localChanged;
 
@@ -63,30 +63,30 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Node = node;
         Logger = logger;
         _options = options;
-        _epoch = TimeProvider.GetTimestamp();
+        _startTimestamp = TimeProvider.GetTimestamp();
         _mailbox = new Mailbox<DiscoveryInput>(MailboxCapacity, Scheduler);
         _metrics = new DiscoveryMetrics(meter, node.NetworkId);
-        _limiter = new LogLimiter(TimeProvider);
+        _logLimiter = new LogLimiter(TimeProvider);
         _tasks = new TaskSet(Scheduler);
-        _core = new DiscoveryCore(node.NetworkId, node.Id, options, random, announces: gossip is not null);
+        _core = new DiscoveryCore(node.NetworkId, node.Id, options, random, usesGossip: gossip is not null);
         _gossip = gossip;
         _announcer = gossip is null ? null : new Announcer(this, gossip);
-        _untried.UnionWith(options.BootstrapPeers.Select(static p => p.Id));
+        _peersAwaitingFirstSync.UnionWith(options.BootstrapPeers.Select(static p => p.Id));
         InitialSync = new InitialSyncTracker(TimeProvider);
-        InitialSync.Expect(_untried.Where(id => id != node.Id));
+        InitialSync.ExpectPeers(_peersAwaitingFirstSync.Where(id => id != node.Id));
         _state = _core.State;
-        _metrics.SetCatalogSize(_state.PeersCountAt(WallMs));
+        _metrics.SetCatalogSize(_state.CountPeers(WallMs));
         Random = random;
-        _core.WatchClock(Now);
+        _core.SetClockBaseline(Now);
         Local = new LocalEntry(node.SecretKey, node.NetworkId, node.Address, options.Tags, WallMs, options.Gossip.EmulatesRust);
         Hub = new DiscoveryHub(Scheduler, options.EventsBacklog);
-        Verification = new EntryVerification(new SignatureVerifier(SignatureCache.Shared), new SignatureBudget(), Scheduler, TimeProvider);
-        Clocks = new PeerClocks(this, options.MaxTimeDrift);
+        Verification = new PeerEntryVerifier(new SignatureVerifier(SignatureCache.Shared), new SignatureBudget(), Scheduler, TimeProvider);
+        ClockSkew = new ClockSkewDetector(this, options.MaxTimeDrift);
         Duplicates = new DuplicateDetector(this);
         Seeds = new SeedTracker(this);
         Readiness = new ReadinessRegistry(Seeds);
         Poller = options.IsObserver ? new CatalogPoller(this) : null;
-        _published = Local.LastSigned;
+        _publishedEntry = Local.LastSigned;
         _alarm = new Alarm(TimeProvider, () => _mailbox.TryPost(DiscoveryInput.Wake)); // if the mailbox is full, the loop is awake
     }
 
@@ -108,7 +108,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     public DiscoveryHub Hub { get; }
 
-    public EntryVerification Verification { get; }
+    public PeerEntryVerifier Verification { get; }
 
     /// <summary>Tracks whether the initial catalog syncs with the expected peers have completed.</summary>
     public InitialSyncTracker InitialSync { get; }
@@ -120,13 +120,13 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public ReadinessRegistry Readiness { get; }
 
     /// <summary>Detects and reports clock skew.</summary>
-    public PeerClocks Clocks { get; }
+    public ClockSkewDetector ClockSkew { get; }
 
     /// <summary>Polls other nodes' catalogs if this node is an observer (a read-only node that does not gossip). Otherwise null.</summary>
     public CatalogPoller? Poller { get; }
 
     /// <summary>Whether the node has no gossip neighbors. An observer counts as isolated if its catalog is empty.</summary>
-    public bool IsIsolated => Poller is null ? Neighbors.Count == 0 : State.Signed.Count == 0;
+    public bool IsIsolated => Poller is null ? Neighbors.Count == 0 : State.SignedEntries.Count == 0;
 
     public TimeProvider TimeProvider => Node.Links.TimeProvider;
 
@@ -135,32 +135,32 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>Milliseconds since the Unix epoch.</summary>
     public long WallMs => TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
-    public DiscoveryTime Now => new(WallMs, TimeProvider.GetElapsedTime(_epoch));
+    public DiscoveryTime Now => new(WallMs, TimeProvider.GetElapsedTime(_startTimestamp));
 
-    public SignedPeerEntry Published => Volatile.Read(ref _published);
+    public SignedPeerEntry PublishedEntry => Volatile.Read(ref _publishedEntry);
 
     /// <summary>The current snapshot of other nodes' entries. Reading it takes no lock.</summary>
     public CatalogState State => Volatile.Read(ref _state);
 
     /// <summary>The current catalog. If the local entry has unsigned changes, the getter signs the entry first.</summary>
-    public Catalog Catalog => CatalogOf(State);
+    public Catalog Catalog => CreateCatalog(State);
 
     /// <summary>Combines a state snapshot with the signed local entry.</summary>
-    public Catalog CatalogOf(CatalogState state) => new(state, Local.Sign(WallMs), TimeProvider);
+    public Catalog CreateCatalog(CatalogState state) => new(state, Local.Sign(WallMs), TimeProvider);
 
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
         WarnIfEmptyTag(_options.Tags.AsSpan());
-        Local.Changed = OnLocalChanged;
+        Local.Changed = OnLocalEntryChanged;
         Node.AddressChanged = OnAddressChanged;
         Node.ConnectionLost = peer => Post(new DiscoveryInput.Command(now => _core.OnConnectionLost(peer, now)));
         Local.Change(e => e.WithAddress(Node.Address, TimeProvider.GetUtcNow())); // may have changed since construction
-        Node.Links.RttObserver = SampleRtt;
+        Node.Links.RttObserver = RecordRttSample;
         Node.HedgeDelays = peer => _options.BootstrapPeers.Any(p => p.Id == peer) ? BootstrapRedials.CreateSchedule(Random) : [];
         Node.UpdateAddresses((book, now) =>
         {
-            book.Catalog = AddressesInCatalog;
+            book.CatalogLookup = GetCatalogAddresses;
             foreach (var peer in _options.BootstrapPeers)
                 book.Add(peer.Id, AddressSource.Explicit, peer.Addresses, now);
         });
@@ -177,7 +177,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Post(new DiscoveryInput.Command(_core.GoOnline));
         _announcer?.Start();
         if (Poller is { } poller)
-            Start(poller.RunAsync);
+            StartBackgroundTask(poller.RunAsync);
     }
 
     /// <summary>Stops the loops and waits for their background tasks.</summary>
@@ -195,7 +195,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         await _loop.ConfigureAwait(false);
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
         await _alarm.DisposeAsync().ConfigureAwait(false);
-        Hub.End(Node.Failure);
+        Hub.Complete(Node.Failure);
     }
 
     /// <summary>Runs a function on the loop, and returns its result after its effects have been applied.</summary>
@@ -213,16 +213,16 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         await _mailbox.PostAsync(new DiscoveryInput.Command(body)).ConfigureAwait(false);
 
     /// <summary>Records an RTT sample, or drops it if the mailbox is full.</summary>
-    public void SampleRtt(PeerId peer, TimeSpan rtt) =>
-        _mailbox.TryPost(new DiscoveryInput.Command(now => _core.SampleRtt(peer, rtt, now)));
+    public void RecordRttSample(PeerId peer, TimeSpan rtt) =>
+        _mailbox.TryPost(new DiscoveryInput.Command(now => _core.RecordRttSample(peer, rtt, now)));
 
     /// <summary>Submits verified entries to the catalog, which accepts or rejects each entry.</summary>
     public ValueTask<UpsertResult[]> OfferAsync(
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, CancellationToken cancellationToken = default) =>
         InvokeAsync(now => _core.Offer(entries, source, now), cancellationToken);
 
-    public ValueTask<bool> InsertAsync(PeerEntry entry, CancellationToken cancellationToken) =>
-        InvokeAsync(now => _core.Insert(entry, now), cancellationToken);
+    public ValueTask<bool> InsertUnsignedAsync(PeerEntry entry, CancellationToken cancellationToken) =>
+        InvokeAsync(now => _core.InsertUnsigned(entry, now), cancellationToken);
 
     public ValueTask<bool> RemoveUnsignedAsync(PeerId id, CancellationToken cancellationToken) =>
         InvokeAsync(now => _core.RemoveUnsigned(id, now), cancellationToken);
@@ -230,40 +230,40 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public ValueTask<bool> ClearUnsignedAsync(CancellationToken cancellationToken) => InvokeAsync(_core.ClearUnsigned, cancellationToken);
 
     /// <summary>Applies a peer's leave notification. The caller must have verified the signature.</summary>
-    public ValueTask<DepartureDecision> DepartAsync(Departure departure, CancellationToken cancellationToken = default) =>
-        InvokeAsync(now => _core.Depart(departure, now), cancellationToken);
+    public ValueTask<DepartureDecision> ApplyDepartureAsync(Departure departure, CancellationToken cancellationToken = default) =>
+        InvokeAsync(now => _core.ApplyDeparture(departure, now), cancellationToken);
 
     /// <summary>Removes a peer from an observer's catalog, after polling has shown that the peer left the network.</summary>
-    public ValueTask OnDepartureDetectedAsync(SignedPeerEntry entry) => PostAsync(now => _core.Depart(entry.Id, entry.Version, now.WallMs, now));
+    public ValueTask OnDepartureDetectedAsync(SignedPeerEntry entry) => PostAsync(now => _core.ApplyDeparture(entry.Id, entry.Version, now.WallMs, now));
 
     /// <summary>
     /// Reports a candidate peer whose address was just added to the address book. The report is dropped if the mailbox is full, which is
     /// safe because the sources repeat their reports.
     /// </summary>
-    public void OnHint(PeerId peer) => _mailbox.TryPost(new DiscoveryInput.Command(now => _core.OnHint(peer, now)));
+    public void OnPeerHint(PeerId peer) => _mailbox.TryPost(new DiscoveryInput.Command(now => _core.OnPeerHint(peer, now)));
 
     /// <summary>
     /// Updates the metrics for entries that a catalog sync rejected before they reached the core, and logs the invalid entries.
     /// </summary>
-    public void CountRefused(PeerId sender, IReadOnlyList<(PeerId Id, UpsertResult Result)> refused, IReadOnlyList<EntryFault> unverified)
+    public void RecordRejectedEntries(PeerId sender, IReadOnlyList<(PeerId Id, UpsertResult Result)> rejections, IReadOnlyList<EntryFault> verificationFaults)
     {
         // Before signature verification, an entry can be invalid only because of its size.
-        var faults = unverified.Concat(refused.Where(static r => r.Result == UpsertResult.Invalid).Select(static _ => EntryFault.TooLarge));
+        var faults = verificationFaults.Concat(rejections.Where(static r => r.Result == UpsertResult.Invalid).Select(static _ => EntryFault.TooLarge));
         foreach (var (fault, count) in faults.CountBy(static f => f).OrderBy(static f => f.Key))
         {
-            if (_limiter.TryPass($"invalid entries: {fault}", out var suppressed))
-                DiscoveryLog.InvalidEntries(Logger, count, sender, Describe(fault), suppressed);
+            if (_logLimiter.ShouldLog($"invalid entries: {fault}", out var suppressed))
+                DiscoveryLog.InvalidEntries(Logger, count, sender, DescribeFault(fault), suppressed);
         }
-        for (var i = 0; i < unverified.Count; i++)
-            _metrics.OnEntry(UpsertResult.Invalid);
-        CountRefused(refused);
+        for (var i = 0; i < verificationFaults.Count; i++)
+            _metrics.RecordUpsertResult(UpsertResult.Invalid);
+        RecordRejectedEntries(rejections);
     }
 
     /// <summary>Updates the metrics for entries that were rejected before they reached the core.</summary>
-    public void CountRefused(IReadOnlyList<(PeerId Id, UpsertResult Result)> refused)
+    public void RecordRejectedEntries(IReadOnlyList<(PeerId Id, UpsertResult Result)> rejections)
     {
-        foreach ((_, var result) in refused)
-            _metrics.OnEntry(result);
+        foreach ((_, var result) in rejections)
+            _metrics.RecordUpsertResult(result);
     }
 
     /// <summary>Warns about an empty tag, which usually comes from a missing configuration value.</summary>
@@ -274,9 +274,9 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     }
 
     /// <summary>Starts a background task, which the driver awaits on disposal.</summary>
-    public void Start(Func<Task> work) => _tasks.Start(work);
+    public void StartBackgroundTask(Func<Task> work) => _tasks.Start(work);
 
-    private static string Describe(EntryFault fault) => fault switch
+    private static string DescribeFault(EntryFault fault) => fault switch
     {
         EntryFault.TooLarge =>
             $"are larger than {ParsedPeerEntry.MaxLength} bytes, because their nodes have too many tags, streams and groups",
@@ -295,25 +295,25 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     private async Task RunAsync()
     {
-        DiscoveryInput? current = null;
+        DiscoveryInput? currentInput = null;
         try
         {
             while (await _mailbox.WaitToReadAsync().ConfigureAwait(false))
             {
                 // The batch is bounded, so that a busy mailbox cannot starve the timers.
-                for (var i = 0; i < MaxInputsPerIteration && _mailbox.TryRead(out current); i++)
+                for (var i = 0; i < MaxInputsPerIteration && _mailbox.TryRead(out currentInput); i++)
                 {
                     var now = Now;
                     _core.DetectClockJump(now);
-                    current.Apply(now);
+                    currentInput.Apply(now);
                     ApplyEffects(now);
-                    current.Complete();
+                    currentInput.Complete();
                 }
-                var after = Now;
-                _core.HandleTimeout(after);
-                ApplyEffects(after);
-                FlushLocalChangesIfDue(after);
-                SetAlarm(after);
+                var timeAfterBatch = Now;
+                _core.HandleTimeout(timeAfterBatch);
+                ApplyEffects(timeAfterBatch);
+                FlushLocalChangesIfDue(timeAfterBatch);
+                SetAlarm(timeAfterBatch);
             }
         }
         catch (Exception e)
@@ -324,19 +324,19 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         }
         finally
         {
-            current?.Abort(); // has no effect on an input that was completed
-            while (_mailbox.TryRead(out var remaining))
-                remaining.Abort();
+            currentInput?.Abort(); // has no effect on an input that was completed
+            while (_mailbox.TryRead(out var remainingInput))
+                remainingInput.Abort();
             AbandonSyncs();
         }
     }
 
     private void SetAlarm(DiscoveryTime now)
     {
-        var next = _core.NextTimeout(now);
-        if (_windowEnd is { } end && !(next < end - now.Monotonic))
-            next = end > now.Monotonic ? end - now.Monotonic : TimeSpan.Zero;
-        if (next is { } delay)
+        var nextTimeout = _core.GetNextTimeout(now);
+        if (_signingDeadline is { } signingDeadline && !(nextTimeout < signingDeadline - now.Monotonic))
+            nextTimeout = signingDeadline > now.Monotonic ? signingDeadline - now.Monotonic : TimeSpan.Zero;
+        if (nextTimeout is { } delay)
             _alarm.Set(now.Monotonic + delay, now.Monotonic);
     }
 }

@@ -15,12 +15,12 @@ namespace Mosaik.Discovery.Driver;
 internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
 {
     private readonly Lock _lock = new();
-    private readonly List<WeakReference<EventSubscription>> _events = [];
-    private readonly HashSet<EventSubscription> _awaited = [];
+    private readonly List<WeakReference<EventSubscription>> _eventSubscriptions = [];
+    private readonly HashSet<EventSubscription> _awaitedSubscriptions = [];
     private readonly List<CatalogWatch> _watches = [];
-    private readonly Dictionary<StreamId, List<StreamPeers>> _streams = [];
-    private readonly Dictionary<PeerId, List<PeerFollower>> _peers = [];
-    private bool _ended;
+    private readonly Dictionary<StreamId, List<StreamPeerSubscription>> _streamSubscriptions = [];
+    private readonly Dictionary<PeerId, List<PeerUpdateSubscription>> _peerSubscriptions = [];
+    private bool _isCompleted;
     private Exception? _failure;
 
     /// <summary>Publishes a state and notifies subscribers of its changes, atomically.</summary>
@@ -31,11 +31,11 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             publish(state);
             foreach (var change in changes)
             {
-                if (_events.Count > 0)
+                if (_eventSubscriptions.Count > 0)
                     PostEvent(ToEvent(change));
-                PostToStreams(change);
-                if (change.New is not null)
-                    PostToFollowers(new FollowedPeerUpdate(change.Id, change.New, RttChanged: false));
+                PostToStreamSubscriptions(change);
+                if (change.NewEntry is not null)
+                    PostToPeerSubscriptions(new SubscribedPeerUpdate(change.Id, change.NewEntry, RttChanged: false));
             }
             foreach (var watch in _watches)
                 watch.Post(changes, state);
@@ -43,28 +43,28 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     }
 
     /// <summary>Notifies the subscribers of these peers that the peers' smoothed round-trip times have changed.</summary>
-    public void PostRtts(IReadOnlyList<PeerId> peers)
+    public void PostRttChanges(IReadOnlyList<PeerId> peers)
     {
         lock (_lock)
         {
-            if (_peers.Count == 0)
+            if (_peerSubscriptions.Count == 0)
                 return;
             foreach (var peer in peers)
-                PostToFollowers(new FollowedPeerUpdate(peer, null, RttChanged: true));
+                PostToPeerSubscriptions(new SubscribedPeerUpdate(peer, null, RttChanged: true));
         }
     }
 
     /// <summary>Notifies subscribers of a new version of the local entry.</summary>
-    public void PostLocal(PeerEntry entry, bool contentChanged)
+    public void PostLocalEntryChanged(PeerEntry entry, bool contentChanged)
     {
         lock (_lock)
         {
             foreach (var watch in _watches)
-                watch.PostLocal();
+                watch.PostLocalEntryChanged();
             if (!contentChanged)
                 return;
-            PostToFollowers(new FollowedPeerUpdate(entry.Id, entry, RttChanged: false));
-            foreach (var peers in _streams.Values.SelectMany(static p => p).Distinct())
+            PostToPeerSubscriptions(new SubscribedPeerUpdate(entry.Id, entry, RttChanged: false));
+            foreach (var peers in _streamSubscriptions.Values.SelectMany(static p => p).Distinct())
                 peers.PostOwnEntryChanged();
         }
     }
@@ -74,21 +74,21 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         var subscription = new EventSubscription(options, eventsBacklog, scheduler, SetAwaited);
         lock (_lock)
         {
-            if (_ended)
-                subscription.End(_failure);
+            if (_isCompleted)
+                subscription.Complete(_failure);
             else
-                _events.Add(new WeakReference<EventSubscription>(subscription));
+                _eventSubscriptions.Add(new WeakReference<EventSubscription>(subscription));
         }
         return subscription;
     }
 
-    public CatalogWatch Watch(Func<CatalogState> current)
+    public CatalogWatch Watch(Func<CatalogState> getCurrent)
     {
         lock (_lock)
         {
-            var watch = new CatalogWatch(current(), scheduler);
-            if (_ended)
-                watch.End(_failure);
+            var watch = new CatalogWatch(getCurrent(), scheduler);
+            if (_isCompleted)
+                watch.Complete(_failure);
             else
                 _watches.Add(watch);
             return watch;
@@ -105,84 +105,84 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     /// Subscribes to changes in a stream's producers. A stream can have several ids, so <paramref name="streams"/> lists all of them. The
     /// current producers are delivered first.
     /// </summary>
-    public StreamPeers Follow(
-        StreamId[] streams, PeerId self, Func<StreamId[], IEnumerable<PeerEntry>> current, Signal? signal = null)
+    public StreamPeerSubscription SubscribeToProducers(
+        StreamId[] streams, PeerId localId, Func<StreamId[], IEnumerable<PeerEntry>> getCurrent, Signal? signal = null)
     {
-        var peers = new StreamPeers(streams, self, signal ?? new Signal(scheduler), Unfollow);
+        var peers = new StreamPeerSubscription(streams, localId, signal ?? new Signal(scheduler), UnsubscribeFromProducers);
         lock (_lock)
         {
-            foreach (var entry in current(streams))
+            foreach (var entry in getCurrent(streams))
                 peers.PostInitial(entry);
-            if (_ended)
+            if (_isCompleted)
             {
-                peers.End();
+                peers.Complete();
                 return peers;
             }
 
             foreach (var stream in streams)
             {
-                if (!_streams.TryGetValue(stream, out var followers))
-                    _streams[stream] = followers = [];
-                followers.Add(peers);
+                if (!_streamSubscriptions.TryGetValue(stream, out var subscriptions))
+                    _streamSubscriptions[stream] = subscriptions = [];
+                subscriptions.Add(peers);
             }
         }
         return peers;
     }
 
-    public void FollowPeer(PeerId peer, PeerFollower follower)
+    public void SubscribeToPeer(PeerId peer, PeerUpdateSubscription subscription)
     {
         lock (_lock)
         {
-            if (!_peers.TryGetValue(peer, out var followers))
-                _peers[peer] = followers = [];
-            if (!followers.Contains(follower))
-                followers.Add(follower);
+            if (!_peerSubscriptions.TryGetValue(peer, out var subscriptions))
+                _peerSubscriptions[peer] = subscriptions = [];
+            if (!subscriptions.Contains(subscription))
+                subscriptions.Add(subscription);
         }
     }
 
-    public void UnfollowPeer(PeerId peer, PeerFollower follower)
+    public void UnsubscribeFromPeer(PeerId peer, PeerUpdateSubscription subscription)
     {
         lock (_lock)
         {
-            if (_peers.TryGetValue(peer, out var followers) && followers.Remove(follower) && followers.Count == 0)
-                _peers.Remove(peer);
+            if (_peerSubscriptions.TryGetValue(peer, out var subscriptions) && subscriptions.Remove(subscription) && subscriptions.Count == 0)
+                _peerSubscriptions.Remove(peer);
         }
     }
 
-    public void UnfollowAll(PeerFollower follower)
+    public void UnsubscribeFromAllPeers(PeerUpdateSubscription subscription)
     {
         lock (_lock)
         {
-            foreach (var peer in _peers.Keys.ToArray())
+            foreach (var peer in _peerSubscriptions.Keys.ToArray())
             {
-                if (_peers[peer].Remove(follower) && _peers[peer].Count == 0)
-                    _peers.Remove(peer);
+                if (_peerSubscriptions[peer].Remove(subscription) && _peerSubscriptions[peer].Count == 0)
+                    _peerSubscriptions.Remove(peer);
             }
         }
     }
 
     /// <summary>Completes all subscriptions.</summary>
     /// <param name="failure">The node's failure, if any. Subscribers and watchers then get an exception.</param>
-    public void End(Exception? failure)
+    public void Complete(Exception? failure)
     {
         lock (_lock)
         {
-            _ended = true;
+            _isCompleted = true;
             _failure = failure;
-            foreach (var reference in _events)
+            foreach (var reference in _eventSubscriptions)
             {
                 if (reference.TryGetTarget(out var subscription))
-                    subscription.End(failure);
+                    subscription.Complete(failure);
             }
             foreach (var watch in _watches)
-                watch.End(failure);
-            foreach (var peers in _streams.Values.SelectMany(static p => p))
-                peers.End();
-            _events.Clear();
-            _awaited.Clear();
+                watch.Complete(failure);
+            foreach (var peers in _streamSubscriptions.Values.SelectMany(static p => p))
+                peers.Complete();
+            _eventSubscriptions.Clear();
+            _awaitedSubscriptions.Clear();
             _watches.Clear();
-            _streams.Clear();
-            _peers.Clear();
+            _streamSubscriptions.Clear();
+            _peerSubscriptions.Clear();
         }
     }
 
@@ -190,60 +190,60 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     {
         lock (_lock)
         {
-            if (isAwaited && !_ended)
-                _awaited.Add(subscription);
+            if (isAwaited && !_isCompleted)
+                _awaitedSubscriptions.Add(subscription);
             else
-                _awaited.Remove(subscription);
+                _awaitedSubscriptions.Remove(subscription);
         }
     }
 
     private static DiscoveryEvent ToEvent(PeerChange change) => change.Kind switch
     {
-        PeerChangeKind.Added => new DiscoveryEvent.PeerDiscovered(change.New!, change.Signed), // not null for Added
-        PeerChangeKind.Updated => new DiscoveryEvent.PeerUpdated(change.New!, change.Signed, change.ContentChanged), // not null for Updated
+        PeerChangeKind.Added => new DiscoveryEvent.PeerDiscovered(change.NewEntry!, change.SignedEntry), // not null for Added
+        PeerChangeKind.Updated => new DiscoveryEvent.PeerUpdated(change.NewEntry!, change.SignedEntry, change.ContentChanged), // not null for Updated
         _ => new DiscoveryEvent.PeerDeparted(change.Id),
     };
 
     private void PostEvent(DiscoveryEvent item)
     {
-        for (var i = _events.Count - 1; i >= 0; i--)
+        for (var i = _eventSubscriptions.Count - 1; i >= 0; i--)
         {
-            if (_events[i].TryGetTarget(out var subscription) && !subscription.IsAbandoned)
+            if (_eventSubscriptions[i].TryGetTarget(out var subscription) && !subscription.IsFinished)
                 subscription.Post(item);
             else
-                _events.RemoveAt(i);
+                _eventSubscriptions.RemoveAt(i);
         }
     }
 
-    private void PostToStreams(PeerChange change)
+    private void PostToStreamSubscriptions(PeerChange change)
     {
-        if (_streams.Count == 0)
+        if (_streamSubscriptions.Count == 0)
             return;
         // Notify only the subscribers of the streams that the peer's old or new entry lists. Subscribers of other streams are not woken.
-        IEnumerable<StreamId> affected = change.Old?.Streams ?? [];
-        if (change.ContentChanged && change.New is not null)
-            affected = affected.Union(change.New.Streams);
+        IEnumerable<StreamId> affectedStreams = change.OldEntry?.Streams ?? [];
+        if (change.ContentChanged && change.NewEntry is not null)
+            affectedStreams = affectedStreams.Union(change.NewEntry.Streams);
         // Distinct ensures that a subscription with two stream ids is notified only once.
-        foreach (var peers in affected.Where(_streams.ContainsKey).SelectMany(id => _streams[id]).Distinct())
+        foreach (var peers in affectedStreams.Where(_streamSubscriptions.ContainsKey).SelectMany(id => _streamSubscriptions[id]).Distinct())
             peers.Post(change);
     }
 
-    private void PostToFollowers(in FollowedPeerUpdate update)
+    private void PostToPeerSubscriptions(in SubscribedPeerUpdate update)
     {
-        if (!_peers.TryGetValue(update.PeerId, out var followers))
+        if (!_peerSubscriptions.TryGetValue(update.PeerId, out var subscriptions))
             return;
-        foreach (var follower in followers)
-            follower.Post(update);
+        foreach (var subscription in subscriptions)
+            subscription.Post(update);
     }
 
-    private void Unfollow(StreamPeers peers)
+    private void UnsubscribeFromProducers(StreamPeerSubscription peers)
     {
         lock (_lock)
         {
             foreach (var stream in peers.Streams)
             {
-                if (_streams.TryGetValue(stream, out var followers) && followers.Remove(peers) && followers.Count == 0)
-                    _streams.Remove(stream);
+                if (_streamSubscriptions.TryGetValue(stream, out var subscriptions) && subscriptions.Remove(peers) && subscriptions.Count == 0)
+                    _streamSubscriptions.Remove(stream);
             }
         }
     }

@@ -10,77 +10,77 @@ namespace Mosaik.Discovery.Driver;
 internal sealed class DiscoveryMetrics
 {
     private readonly GuardedGauge _catalogSize;
-    private readonly GuardedCounter _discovered;
-    private readonly GuardedCounter _updated;
-    private readonly GuardedCounter _departed;
+    private readonly GuardedCounter _peersDiscovered;
+    private readonly GuardedCounter _peersUpdated;
+    private readonly GuardedCounter _peersDeparted;
     private readonly GuardedCounter _syncs;
     private readonly GuardedCounter _syncsFailed;
-    private readonly GuardedCounter _rejected;
-    private readonly GuardedGauge _oversized;
-    private readonly TagList _network;
-    private readonly Dictionary<UpsertResult, TagList> _reasons = [];
+    private readonly GuardedCounter _entriesRejected;
+    private readonly GuardedGauge _oversizedGauge;
+    private readonly TagList _networkTags;
+    private readonly Dictionary<UpsertResult, TagList> _rejectionTags = [];
 
     public DiscoveryMetrics(Meter meter, NetworkId network)
     {
         var label = network.ToString("S", null);
-        _network = new TagList { { "network", label } };
-        foreach ((var result, var reason) in Reasons)
-            _reasons[result] = new TagList { { "network", label }, { "reason", reason } };
+        _networkTags = new TagList { { "network", label } };
+        foreach ((var result, var reason) in RejectionReasons)
+            _rejectionTags[result] = new TagList { { "network", label }, { "reason", reason } };
         _catalogSize = meter.CreateGauge<long>("mosaik.discovery.catalog.size", null, "Number of peers in the catalog.");
-        _discovered = meter.CreateCounter<long>("mosaik.discovery.peers.discovered", null,
+        _peersDiscovered = meter.CreateCounter<long>("mosaik.discovery.peers.discovered", null,
             "Signed peer entries added to the catalog, from any source.");
-        _updated = meter.CreateCounter<long>("mosaik.discovery.peers.updated", null,
+        _peersUpdated = meter.CreateCounter<long>("mosaik.discovery.peers.updated", null,
             "Signed peer entries updated in the catalog, from any source.");
-        _departed = meter.CreateCounter<long>("mosaik.discovery.peers.departed", null,
+        _peersDeparted = meter.CreateCounter<long>("mosaik.discovery.peers.departed", null,
             "Signed peer entries removed because the peer left or the entry expired.");
         _syncs = meter.CreateCounter<long>("mosaik.discovery.catalog.syncs", null, "Successful outgoing catalog syncs.");
         _syncsFailed = meter.CreateCounter<long>("mosaik.discovery.catalog.syncs.failed", null, "Failed outgoing catalog syncs.");
-        _oversized = meter.CreateGauge<long>(
+        _oversizedGauge = meter.CreateGauge<long>(
             "mosaik.discovery.announce.oversized", null,
                 "1 while this node's peer entry is too large for a gossip announcement, otherwise 0.");
-        _rejected = meter.CreateCounter<long>("mosaik.discovery.entries.rejected", null, "Received peer entries that were rejected.");
-        GuardedCounter.Initialize(_network, _discovered, _updated, _departed, _syncs, _syncsFailed);
-        _rejected.Initialize(_network, "reason", [.. Reasons.Select(static r => r.Reason)]);
+        _entriesRejected = meter.CreateCounter<long>("mosaik.discovery.entries.rejected", null, "Received peer entries that were rejected.");
+        GuardedCounter.Initialize(_networkTags, _peersDiscovered, _peersUpdated, _peersDeparted, _syncs, _syncsFailed);
+        _entriesRejected.Initialize(_networkTags, "reason", [.. RejectionReasons.Select(static r => r.Reason)]);
         SetOversized(false);
     }
 
-    private static (UpsertResult Result, string Reason)[] Reasons =>
+    private static (UpsertResult Result, string Reason)[] RejectionReasons =>
     [
         (UpsertResult.DifferentNetwork, "network"), (UpsertResult.FromFuture, "future"), (UpsertResult.Outdated, "outdated"),
         (UpsertResult.Departed, "departed"), (UpsertResult.Invalid, "invalid"), (UpsertResult.Full, "full"),
         (UpsertResult.Throttled, "throttled"),
     ];
 
-    public void SetCatalogSize(int peers) => _catalogSize.Record(peers, _network);
+    public void SetCatalogSize(int peers) => _catalogSize.Record(peers, _networkTags);
 
-    public void SetOversized(bool isOversized) => _oversized.Record(isOversized ? 1 : 0, _network);
+    public void SetOversized(bool isOversized) => _oversizedGauge.Record(isOversized ? 1 : 0, _networkTags);
 
     /// <summary>
     /// Counts an attempt to store a peer entry in the catalog. An entry that is rejected only because the catalog already has the same or a
     /// newer version is not counted.
     /// </summary>
-    public void OnEntry(UpsertResult result)
+    public void RecordUpsertResult(UpsertResult result)
     {
         switch (result)
         {
             case UpsertResult.New:
-                _discovered.Add(1, _network);
+                _peersDiscovered.Add(1, _networkTags);
                 break;
             case UpsertResult.Updated:
-                _updated.Add(1, _network);
+                _peersUpdated.Add(1, _networkTags);
                 break;
             default:
-                if (_rejected.Enabled && _reasons.TryGetValue(result, out var tags))
-                    _rejected.Add(1, tags);
+                if (_entriesRejected.Enabled && _rejectionTags.TryGetValue(result, out var tags))
+                    _entriesRejected.Add(1, tags);
                 break;
         }
     }
 
     public void OnDeparted(int count)
     {
-        if (count > 0 && _departed.Enabled)
-            _departed.Add(count, _network);
+        if (count > 0 && _peersDeparted.Enabled)
+            _peersDeparted.Add(count, _networkTags);
     }
 
-    public void OnSync(bool succeeded) => (succeeded ? _syncs : _syncsFailed).Add(1, _network);
+    public void OnSync(bool succeeded) => (succeeded ? _syncs : _syncsFailed).Add(1, _networkTags);
 }

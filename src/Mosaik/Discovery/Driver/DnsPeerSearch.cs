@@ -16,7 +16,7 @@ namespace Mosaik.Discovery.Driver;
 /// class finds out which node id listens at each address, and then asks the discovery driver to connect to that peer.
 /// </summary>
 internal sealed partial class DnsPeerSearch(
-    DiscoveryDriver discovery, IReadOnlyList<DnsEndPoint> names, Func<string, CancellationToken, Task<IPAddress[]>> lookUp) : ISubsystem
+    DiscoveryDriver discovery, IReadOnlyList<DnsEndPoint> names, Func<string, CancellationToken, Task<IPAddress[]>> resolveHost) : ISubsystem
 {
     /// <summary>
     /// The maximum number of addresses probed per DNS lookup. Reaching one peer is enough, because its catalog lists the other peers.
@@ -52,37 +52,37 @@ internal sealed partial class DnsPeerSearch(
 
     /// <summary>Returns the id of the node at an address, or a description of the failure.</summary>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
-    public static async Task<(PeerId? Peer, string Problem)> IdentifyAsync(LocalNode node, IPEndPoint at, TimeSpan timeout, CancellationToken cancellationToken)
+    public static async Task<(PeerId? Peer, string Problem)> IdentifyAsync(LocalNode node, IPEndPoint endPoint, TimeSpan timeout, CancellationToken cancellationToken)
     {
         const string NoAnswer = "does not answer";
         using var deadline = new Deadline(node.Links.TimeProvider, timeout, "Identifying the peer", null, null, cancellationToken);
         try
         {
-            return (await node.Endpoint.IdentifyAsync(at, WireProtocol.Ping.Alpn, deadline.Token).ConfigureAwait(false), "");
+            return (await node.Endpoint.IdentifyAsync(endPoint, WireProtocol.Ping.Alpn, deadline.Token).ConfigureAwait(false), "");
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
-            return (null, $"{at} {NoAnswer}");
+            return (null, $"{endPoint} {NoAnswer}");
         }
         catch (TransportException error)
         {
-            return (null, error.CloseInfo?.Kind == TransportCloseKind.TimedOut ? $"{at} {NoAnswer}" : $"{at}: {error.Message.TrimEnd('.')}");
+            return (null, error.CloseInfo?.Kind == TransportCloseKind.TimedOut ? $"{endPoint} {NoAnswer}" : $"{endPoint}: {error.Message.TrimEnd('.')}");
         }
     }
 
-    private static string TargetOf(DnsEndPoint name) => name.Host.Contains(':', StringComparison.Ordinal) ? $"dns:[{name.Host}]:{name.Port}" : $"dns:{name.Host}:{name.Port}";
+    private static string FormatTarget(DnsEndPoint name) => name.Host.Contains(':', StringComparison.Ordinal) ? $"dns:[{name.Host}]:{name.Port}" : $"dns:{name.Host}:{name.Port}";
 
     private async Task PollAsync(DnsEndPoint name, CancellationToken cancellationToken)
     {
         var timer = new Signal(discovery.Scheduler, discovery.TimeProvider);
         var (delay, lastConnectedAt, hasWarned) = (InitialDelay, _node.Now, false);
-        var dialled = new Dictionary<IPEndPoint, PeerId>();
+        var dialedPeers = new Dictionary<IPEndPoint, PeerId>();
         try
         {
             while (true)
             {
-                var fault = await DiscoverAsync(name, dialled, cancellationToken).ConfigureAwait(false);
-                _node.Faults.Clear(known => known.Target == TargetOf(name) && known.Kind != fault?.Kind);
+                var fault = await DiscoverAsync(name, dialedPeers, cancellationToken).ConfigureAwait(false);
+                _node.Faults.RemoveResolved(known => known.Target == FormatTarget(name) && known.Kind != fault?.Kind);
                 if (fault is not null)
                     _node.Faults.Report(fault);
                 if (!IsIsolated)
@@ -99,10 +99,10 @@ internal sealed partial class DnsPeerSearch(
                 // Keep polling even if this node has neighbors, because other replicas may have formed a separate cluster while the DNS
                 // record was incomplete. Isolated nodes and observers (read-only nodes) poll more often. An observer has no other way to
                 // find isolated nodes.
-                var due = _node.Now + delay;
+                var nextLookupAt = _node.Now + delay;
                 do
                     await timer.WaitAsync(delay < MaxDelayWhileIsolated ? delay : MaxDelayWhileIsolated, cancellationToken).ConfigureAwait(false);
-                while (_node.Now < due && !IsIsolated && !discovery.Options.IsObserver);
+                while (_node.Now < nextLookupAt && !IsIsolated && !discovery.Options.IsObserver);
                 delay = 2 * delay < MaxDelay ? 2 * delay : MaxDelay;
             }
         }
@@ -114,58 +114,58 @@ internal sealed partial class DnsPeerSearch(
 
     /// <summary>Resolves a name and probes the addresses that belong to no known peer.</summary>
     /// <returns>The reason why no peer was found. Null if a peer was found, or if the name resolves only to this node.</returns>
-    private async Task<ContactFault?> DiscoverAsync(DnsEndPoint name, Dictionary<IPEndPoint, PeerId> dialled, CancellationToken cancellationToken)
+    private async Task<ContactFault?> DiscoverAsync(DnsEndPoint name, Dictionary<IPEndPoint, PeerId> dialedPeers, CancellationToken cancellationToken)
     {
-        IPAddress[] found;
+        IPAddress[] result;
         try
         {
-            found = IPAddress.TryParse(name.Host, out var literal) ? [literal] : await lookUp(name.Host, cancellationToken).WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
+            result = IPAddress.TryParse(name.Host, out var literal) ? [literal] : await resolveHost(name.Host, cancellationToken).WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is SocketException or ArgumentException)
         {
-            return new ContactFault(ContactFaultKind.NameNotResolved, TargetOf(name)) { Detail = error.Message.TrimEnd('.') };
+            return new ContactFault(ContactFaultKind.NameNotResolved, FormatTarget(name)) { Detail = error.Message.TrimEnd('.') };
         }
 
-        if (found.Length == 0)
-            return new ContactFault(ContactFaultKind.NameNotResolved, TargetOf(name)) { Detail = "the name has no addresses" };
+        if (result.Length == 0)
+            return new ContactFault(ContactFaultKind.NameNotResolved, FormatTarget(name)) { Detail = "the name has no addresses" };
 
-        List<IPEndPoint> endPoints = [.. found.Select(a => new IPEndPoint(a, name.Port)).Distinct()];
-        discovery.Seeds.OnResolved(name, endPoints.FindAll(at => !IsOwn(at)), listsSelf: endPoints.Exists(IsOwn));
-        foreach (var gone in dialled.Keys.Except(endPoints).ToList())
-            dialled.Remove(gone);
+        List<IPEndPoint> endPoints = [.. result.Select(a => new IPEndPoint(a, name.Port)).Distinct()];
+        discovery.Seeds.OnResolved(name, endPoints.FindAll(endPoint => !IsLocalEndPoint(endPoint)), includesLocalNode: endPoints.Exists(IsLocalEndPoint));
+        foreach (var staleEndPoint in dialedPeers.Keys.Except(endPoints).ToList())
+            dialedPeers.Remove(staleEndPoint);
         var known = IsIsolated ? [] : discovery.Catalog.SignedPeers.SelectMany(static p => p.Entry.Address.EndPoints).ToHashSet();
-        var hasMember = endPoints.Exists(at => !IsOwn(at) && known.Contains(at));
-        endPoints.RemoveAll(at => IsOwn(at) || known.Contains(at));
+        var hasKnownPeer = endPoints.Exists(endPoint => !IsLocalEndPoint(endPoint) && known.Contains(endPoint));
+        endPoints.RemoveAll(endPoint => IsLocalEndPoint(endPoint) || known.Contains(endPoint));
         while (endPoints.Count > MaxProbes)
             endPoints.RemoveAt(discovery.Random.NextBelow(endPoints.Count));
-        var problems = await Task.WhenAll(endPoints.Select(at => ProbeAsync(at, dialled, cancellationToken))).ConfigureAwait(false);
-        return hasMember || problems.Length == 0 || problems.Contains(null)
+        var problems = await Task.WhenAll(endPoints.Select(endPoint => ProbeAsync(endPoint, dialedPeers, cancellationToken))).ConfigureAwait(false);
+        return hasKnownPeer || problems.Length == 0 || problems.Contains(null)
             ? null
-            : new ContactFault(ContactFaultKind.NoAnswer, TargetOf(name)) { Detail = string.Join("; ", problems) };
+            : new ContactFault(ContactFaultKind.NoAnswer, FormatTarget(name)) { Detail = string.Join("; ", problems) };
     }
 
-    private async Task<string?> ProbeAsync(IPEndPoint at, Dictionary<IPEndPoint, PeerId> dialled, CancellationToken cancellationToken)
+    private async Task<string?> ProbeAsync(IPEndPoint endPoint, Dictionary<IPEndPoint, PeerId> dialedPeers, CancellationToken cancellationToken)
     {
-        var (found, problem) = await IdentifyAsync(_node, at, IdentifyTimeout, cancellationToken).ConfigureAwait(false);
-        if (found is not { } peer)
-            return discovery.Seeds.FindFamilyProblem(at) ?? problem;
-        discovery.Seeds.OnAnswered(at, peer);
+        var (result, problem) = await IdentifyAsync(_node, endPoint, IdentifyTimeout, cancellationToken).ConfigureAwait(false);
+        if (result is not { } peer)
+            return discovery.Seeds.DescribeAddressFamilyMismatch(endPoint) ?? problem;
+        discovery.Seeds.OnPeerIdentified(endPoint, peer);
         if (peer == _node.Id)
-            return $"{at} is this node, or shares its secret key";
+            return $"{endPoint} is this node, or shares its secret key";
 
         // Use an address source whose entries expire. Replicas may get a new id on every start, so permanent entries would accumulate.
-        _node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Gossip, [new TransportAddress.Ip(at)], now));
+        _node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Gossip, [new TransportAddress.Ip(endPoint)], now));
         bool isNew;
-        lock (dialled)
-            (isNew, dialled[at]) = (dialled.GetValueOrDefault(at) != peer, peer);
+        lock (dialedPeers)
+            (isNew, dialedPeers[endPoint]) = (dialedPeers.GetValueOrDefault(endPoint) != peer, peer);
         if (IsIsolated || discovery.Catalog.GetSigned(peer) is null)
-            await (isNew ? discovery.DialAsync([new EndpointAddress(peer)], cancellationToken) : discovery.DialAgainAsync(peer)).ConfigureAwait(false);
+            await (isNew ? discovery.DialAsync([new EndpointAddress(peer)], cancellationToken) : discovery.RedialAsync(peer)).ConfigureAwait(false);
         return null;
     }
 
-    private bool IsOwn(IPEndPoint at) => _node.Endpoint.LocalAddresses.Contains(at)
-        || (IPAddress.IsLoopback(at.Address) && _node.Endpoint.LocalEndPoints.Any(
-            own => own.Port == at.Port && (own.Address.Equals(IPAddress.Any) || own.Address.Equals(IPAddress.IPv6Any))));
+    private bool IsLocalEndPoint(IPEndPoint endPoint) => _node.Endpoint.LocalAddresses.Contains(endPoint)
+        || (IPAddress.IsLoopback(endPoint.Address) && _node.Endpoint.LocalEndPoints.Any(
+            localEndPoint => localEndPoint.Port == endPoint.Port && (localEndPoint.Address.Equals(IPAddress.Any) || localEndPoint.Address.Equals(IPAddress.IPv6Any))));
 
     [LoggerMessage(EventId = 2041, Message = "No peer found at dns:{Host}:{Port}: {Problem}. This node keeps retrying.", EventName = "LogNobody")]
     private static partial void LogNoPeerFound(ILogger logger, LogLevel level, string host, int port, string problem);

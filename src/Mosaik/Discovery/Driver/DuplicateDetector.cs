@@ -18,11 +18,11 @@ internal sealed class DuplicateDetector(DiscoveryDriver driver)
     /// <summary>The timeout is short, because a running process responds within a few round trips.</summary>
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
 
-    private const int MaxResponses = 16;
+    private const int MaxSentSignatures = 16;
 
     private readonly Lock _lock = new();
-    private readonly Queue<Signature> _sentResponses = new();
-    private DuplicateNode? _known;
+    private readonly Queue<Signature> _sentSignatures = new();
+    private DuplicateNode? _duplicate;
 
     /// <summary>Called on any thread when <see cref="MustYield"/> changes. Must not block or throw.</summary>
     public Action? Changed { get; set; }
@@ -31,33 +31,33 @@ internal sealed class DuplicateDetector(DiscoveryDriver driver)
     /// Whether a duplicate exists that started before this process. If so, this process must not do anything that requires a unique node
     /// id.
     /// </summary>
-    public bool MustYield => Volatile.Read(ref _known) is { WasFirst: true };
+    public bool MustYield => Volatile.Read(ref _duplicate) is { StartedFirst: true };
 
     /// <summary>Publishes the result of the latest probe.</summary>
-    public void Publish(DuplicateNode? duplicate)
+    public void SetProbeResult(DuplicateNode? duplicate)
     {
-        var before = MustYield;
-        Volatile.Write(ref _known, duplicate);
-        if (MustYield != before)
+        var wasYielding = MustYield;
+        Volatile.Write(ref _duplicate, duplicate);
+        if (MustYield != wasYielding)
             Changed?.Invoke();
     }
 
     /// <summary>Probes the addresses. Returns null if no other process responds.</summary>
     public async ValueTask<DuplicateNode?> FindAsync(IEnumerable<TransportAddress> addresses, CancellationToken cancellationToken)
     {
-        TransportAddress[] others = [.. addresses.Except(driver.Local.Entry.Address.Addresses)];
-        if (others.Length == 0)
+        TransportAddress[] remoteAddresses = [.. addresses.Except(driver.Local.Entry.Address.Addresses)];
+        if (remoteAddresses.Length == 0)
             return null;
         using var deadline = new Deadline(driver.TimeProvider, ProbeTimeout, "A ping", driver.Node.Id, null, cancellationToken);
         try
         {
             var link = await driver.Node
-                .OpenLinkToDuplicateAsync(WireProtocol.Ping, others, driver.Node.Termination, deadline.Token).ConfigureAwait(false);
+                .OpenLinkToDuplicateAsync(WireProtocol.Ping, remoteAddresses, driver.Node.Termination, deadline.Token).ConfigureAwait(false);
             await using (link.ConfigureAwait(false))
             {
-                var at = link.Connection.RemoteEndPoint;
+                var remoteEndPoint = link.Connection.RemoteEndPoint;
                 var response = await Ping.ExchangeAsync(driver, link, driver.Node.Id, deadline).ConfigureAwait(false);
-                return IsOwn(response.Entry) ? null : new DuplicateNode(at.ToString(), response.Entry.Version.Start <= driver.Local.FirstStart);
+                return IsOwnResponse(response.Entry) ? null : new DuplicateNode(remoteEndPoint.ToString(), response.Entry.Version.Start <= driver.Local.ProcessStartMs);
             }
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
@@ -72,16 +72,16 @@ internal sealed class DuplicateDetector(DiscoveryDriver driver)
         var response = driver.Local.SignForDuplicate(driver.WallMs);
         lock (_lock)
         {
-            if (_sentResponses.Count == MaxResponses)
-                _sentResponses.Dequeue();
-            _sentResponses.Enqueue(response.Signature);
+            if (_sentSignatures.Count == MaxSentSignatures)
+                _sentSignatures.Dequeue();
+            _sentSignatures.Enqueue(response.Signature);
         }
         return response.Bytes;
     }
 
-    private bool IsOwn(SignedPeerEntry response)
+    private bool IsOwnResponse(SignedPeerEntry response)
     {
         lock (_lock)
-            return _sentResponses.Contains(response.Signature);
+            return _sentSignatures.Contains(response.Signature);
     }
 }

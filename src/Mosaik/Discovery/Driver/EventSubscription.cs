@@ -7,23 +7,23 @@ namespace Mosaik.Discovery.Driver;
 /// One subscriber's bounded event queue. The writer never blocks: when the queue is full, the oldest event is dropped and counted.
 /// </summary>
 /// <param name="options">Selects the events to deliver.</param>
-/// <param name="backlog">The capacity of the queue.</param>
+/// <param name="capacity">The capacity of the queue.</param>
 /// <param name="scheduler">Runs the subscriber's continuations.</param>
 /// <param name="setAwaited">
 /// Called with true before each wait for events, and with false afterward. The publisher normally references subscriptions weakly, and must
 /// hold a strong reference during the wait. Otherwise the waiting subscriber could be garbage-collected.
 /// </param>
 internal sealed class EventSubscription(
-    DiscoveryEventOptions options, int backlog, TaskScheduler scheduler, Action<EventSubscription, bool> setAwaited)
+    DiscoveryEventOptions options, int capacity, TaskScheduler scheduler, Action<EventSubscription, bool> setAwaited)
     : IAsyncEnumerable<DiscoveryEvent>
 {
-    private readonly EventQueue<DiscoveryEvent> _queue = new(backlog, scheduler);
+    private readonly EventQueue<DiscoveryEvent> _queue = new(capacity, scheduler);
     private CancellationToken _cancellationToken;
-    private volatile bool _abandoned;
+    private volatile bool _isFinished;
     private Exception? _failure;
-    private bool _enumerated;
+    private bool _hasEnumerator;
 
-    public bool IsAbandoned => _abandoned;
+    public bool IsFinished => _isFinished;
 
     public void Post(DiscoveryEvent item)
     {
@@ -33,14 +33,14 @@ internal sealed class EventSubscription(
 
     /// <summary>Completes the subscription. Queued events can still be read.</summary>
     /// <param name="failure">The node's failure, if any. The enumeration then throws after the queued events.</param>
-    public void End(Exception? failure)
+    public void Complete(Exception? failure)
     {
         _failure = failure;
-        _queue.End();
+        _queue.Complete();
     }
 
     /// <summary>Sets a token that cancels the enumeration, in addition to the enumerator's token.</summary>
-    public EventSubscription With(CancellationToken cancellationToken)
+    public EventSubscription WithCancellationToken(CancellationToken cancellationToken)
     {
         _cancellationToken = cancellationToken;
         return this;
@@ -48,19 +48,19 @@ internal sealed class EventSubscription(
 
     public async IAsyncEnumerator<DiscoveryEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
-        if (Interlocked.Exchange(ref _enumerated, true))
+        if (Interlocked.Exchange(ref _hasEnumerator, true))
             throw new InvalidOperationException("An event subscription can be enumerated only once. Create a new subscription.");
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);
+        using var linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);
         try
         {
             for (var isOpen = true; isOpen;)
             {
-                while (_queue.TryRead(static missed => new DiscoveryEvent.Lagged(missed), out var item))
+                while (_queue.TryRead(static missedCount => new DiscoveryEvent.Lagged(missedCount), out var item))
                     yield return item;
                 setAwaited(this, true);
                 try
                 {
-                    isOpen = await _queue.WaitToReadAsync(linked.Token).ConfigureAwait(false);
+                    isOpen = await _queue.WaitToReadAsync(linkedCancellation.Token).ConfigureAwait(false);
                 }
                 finally
                 {
@@ -70,7 +70,7 @@ internal sealed class EventSubscription(
         }
         finally
         {
-            _abandoned = true;
+            _isFinished = true;
         }
 
         if (_failure is not null)

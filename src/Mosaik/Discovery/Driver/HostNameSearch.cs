@@ -18,7 +18,7 @@ internal sealed partial class HostNameSearch(
     LocalNode node,
     NetworkDiscovery discovery,
     IEnumerable<(PeerId Peer, DnsEndPoint At)> hosts,
-    Func<string, CancellationToken, Task<IPAddress[]>> lookUp,
+    Func<string, CancellationToken, Task<IPAddress[]>> resolveHost,
     ILogger logger) : ISubsystem, IAddressLookup
 {
     private static readonly TimeSpan InitialDelay = TimeSpan.FromSeconds(1), MaxDelayWhileMissing = TimeSpan.FromSeconds(8);
@@ -52,7 +52,7 @@ internal sealed partial class HostNameSearch(
     public async ValueTask<IReadOnlyList<TransportAddress>> LookupAsync(PeerId peer, CancellationToken cancellationToken)
     {
         await Task.WhenAll(_hosts.Where(h => h.Peer == peer).Select(h => ResolveAsync(h, cancellationToken))).ConfigureAwait(false);
-        return node.ResolveKnown(peer);
+        return node.GetKnownAddresses(peer);
     }
 
     private async Task PollAsync(Host host, CancellationToken shutdown)
@@ -82,11 +82,11 @@ internal sealed partial class HostNameSearch(
     /// <summary>Resolves the host and updates the address book. Returns true if an address is new.</summary>
     private async Task<bool> ResolveAsync(Host host, CancellationToken cancellationToken)
     {
-        IPAddress[] found = [];
+        IPAddress[] addresses = [];
         var problem = "the name has no addresses";
         try
         {
-            found = await lookUp(host.At.Host, cancellationToken).WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
+            addresses = await resolveHost(host.EndPoint.Host, cancellationToken).WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (SocketException error)
         {
@@ -94,28 +94,28 @@ internal sealed partial class HostNameSearch(
         }
 
         node.UpdateAddresses((book, now) =>
-            book.Add(host.Peer, AddressSource.Explicit, found.Select(a => new TransportAddress.Ip(a, host.At.Port)), now));
-        IPAddress[]? before;
+            book.Add(host.Peer, AddressSource.Explicit, addresses.Select(a => new TransportAddress.Ip(a, host.EndPoint.Port)), now));
+        IPAddress[]? previousAddresses;
         lock (_lock)
-            (before, host.Addresses) = (host.Addresses, found);
-        var target = $"{host.At.Host}:{host.At.Port}";
-        if (found.Length == 0)
+            (previousAddresses, host.Addresses) = (host.Addresses, addresses);
+        var target = $"{host.EndPoint.Host}:{host.EndPoint.Port}";
+        if (addresses.Length == 0)
             node.Faults.Report(new ContactFault(ContactFaultKind.NameNotResolved, target) { Peer = host.Peer, Detail = problem.TrimEnd('.') });
         else
-            node.Faults.Clear(fault => fault.Kind == ContactFaultKind.NameNotResolved && fault.Target == target);
-        if (found.Length == 0 && before is not [])
-            LogNotFound(logger, host.At.Host, host.Peer, problem);
-        return found.Except(before ?? []).Any();
+            node.Faults.RemoveResolved(fault => fault.Kind == ContactFaultKind.NameNotResolved && fault.Target == target);
+        if (addresses.Length == 0 && previousAddresses is not [])
+            LogNotFound(logger, host.EndPoint.Host, host.Peer, problem);
+        return addresses.Except(previousAddresses ?? []).Any();
     }
 
     [LoggerMessage(2040, LogLevel.Warning, "Cannot resolve the host '{Host}' of peer {Peer:N}: {Problem}. This node keeps retrying.")]
     private static partial void LogNotFound(ILogger logger, string host, PeerId peer, string problem);
 
-    private sealed class Host(PeerId peer, DnsEndPoint at)
+    private sealed class Host(PeerId peer, DnsEndPoint endPoint)
     {
         public PeerId Peer => peer;
 
-        public DnsEndPoint At => at;
+        public DnsEndPoint EndPoint => endPoint;
 
         /// <summary>The addresses from the last lookup, or null before the first lookup.</summary>
         public IPAddress[]? Addresses { get; set; }

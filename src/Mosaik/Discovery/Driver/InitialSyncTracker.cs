@@ -12,19 +12,19 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
-    private readonly long _epoch = time.GetTimestamp();
+    private readonly long _startTimestamp = time.GetTimestamp();
     private readonly Dictionary<PeerId, TimeSpan> _peerDeadlines = [];
     private TimeSpan _searchDeadline;
-    private TimeSpan _isolationDeadline;
+    private TimeSpan _firstSyncDeadline;
     private TimeSpan? _firstSyncAt;
-    private bool _isAwaited;
+    private bool _hasWaiter;
     private volatile bool _hasListedPeer;
 
-    /// <summary>Called when the waiting period may end sooner than <see cref="TimeLeft"/> last reported. Must not block or throw.</summary>
+    /// <summary>Called when the waiting period may end sooner than <see cref="GetRemainingTime"/> last reported. Must not block or throw.</summary>
     public Action? Changed { get; set; }
 
     /// <summary>The time since this node first received a catalog from any peer, or null if that has not happened yet.</summary>
-    public TimeSpan? SinceFirstContact
+    public TimeSpan? TimeSinceFirstSync
     {
         get
         {
@@ -34,7 +34,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     }
 
     /// <summary>Whether DNS, mDNS or DHT discovery is enabled, which implies that the node expects to have peers.</summary>
-    public bool LooksForPeers { get; set; }
+    public bool IsPeerSearchEnabled { get; set; }
 
     /// <summary>Whether the node has never known or expected a peer. Once false, it stays false.</summary>
     public bool IsStandalone
@@ -42,26 +42,26 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         get
         {
             lock (_lock)
-                return !LooksForPeers && !_hasListedPeer && _isolationDeadline == TimeSpan.Zero;
+                return !IsPeerSearchEnabled && !_hasListedPeer && _firstSyncDeadline == TimeSpan.Zero;
         }
     }
 
-    private TimeSpan Now => time.GetElapsedTime(_epoch);
+    private TimeSpan Now => time.GetElapsedTime(_startTimestamp);
 
     /// <summary>
     /// Returns the time until the waiting period ends, assuming that no more peers respond. Returns zero if the period has ended. Returns
     /// null, meaning no deadline, if peers were specified explicitly and no catalog has arrived yet.
     /// </summary>
-    public TimeSpan? TimeLeft()
+    public TimeSpan? GetRemainingTime()
     {
         lock (_lock)
         {
             var now = Now;
-            var until = _firstSyncAt is not null || _isolationDeadline < _searchDeadline ? _searchDeadline : _isolationDeadline;
-            foreach (var other in _peerDeadlines.Values)
-                until = other > until ? other : until;
-            _isAwaited |= until > now;
-            return until == TimeSpan.MaxValue ? null : until > now ? until - now : TimeSpan.Zero;
+            var deadline = _firstSyncAt is not null || _firstSyncDeadline < _searchDeadline ? _searchDeadline : _firstSyncDeadline;
+            foreach (var peerDeadline in _peerDeadlines.Values)
+                deadline = peerDeadline > deadline ? peerDeadline : deadline;
+            _hasWaiter |= deadline > now;
+            return deadline == TimeSpan.MaxValue ? null : deadline > now ? deadline - now : TimeSpan.Zero;
         }
     }
 
@@ -77,25 +77,25 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     {
         lock (_lock)
         {
-            if (_isolationDeadline == TimeSpan.Zero)
-                _isolationDeadline = Now + ResponseTimeout;
+            if (_firstSyncDeadline == TimeSpan.Zero)
+                _firstSyncDeadline = Now + ResponseTimeout;
         }
     }
 
     /// <summary>Starts waiting for explicitly specified peers.</summary>
-    public void Expect(IEnumerable<PeerId> peers)
+    public void ExpectPeers(IEnumerable<PeerId> peers)
     {
         lock (_lock)
         {
             var now = Now;
-            foreach (var (peer, until) in _peerDeadlines)
+            foreach (var (peer, deadline) in _peerDeadlines)
             {
-                if (until <= now)
+                if (deadline <= now)
                     _peerDeadlines.Remove(peer);
             }
 
             foreach (var peer in peers)
-                (_peerDeadlines[peer], _isolationDeadline) = (now + ResponseTimeout, TimeSpan.MaxValue);
+                (_peerDeadlines[peer], _firstSyncDeadline) = (now + ResponseTimeout, TimeSpan.MaxValue);
         }
     }
 
@@ -106,9 +106,9 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         {
             var shortensWait = _peerDeadlines.Remove(peer) || _firstSyncAt is null;
             _firstSyncAt ??= Now;
-            if (!shortensWait || !_isAwaited)
+            if (!shortensWait || !_hasWaiter)
                 return;
-            _isAwaited = false;
+            _hasWaiter = false;
         }
 
         Changed?.Invoke();

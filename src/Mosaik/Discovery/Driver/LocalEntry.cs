@@ -37,14 +37,14 @@ internal sealed class LocalEntry
         SecretKey secretKey, NetworkId networkId, EndpointAddress address, ImmutableArray<Tag> tags, long nowMs, bool emulatesRust = false)
     {
         _secretKey = secretKey;
-        var first = PeerVersion.First(nowMs);
-        var entry = (emulatesRust ? PeerEntry.Create(networkId, address, first) : PeerEntry.CreateOwn(networkId, address, first))
+        var firstVersion = PeerVersion.CreateInitial(nowMs);
+        var entry = (emulatesRust ? PeerEntry.Create(networkId, address, firstVersion) : PeerEntry.CreateLocal(networkId, address, firstVersion))
             .AddTags(DateTimeOffset.UnixEpoch, tags.AsSpan())
-            .WithVersion(first);
+            .WithVersion(firstVersion);
         if (entry.Bytes.Length > MaxBytes)
             throw new EntryLimitException(entry);
-        FirstStart = first.Start;
-        _state = new Snapshot(entry, entry.Sign(secretKey), first, [first.Start], NeedsSigning: false, SignEvenIfUnchanged: false, HasFinalVersion: false);
+        ProcessStartMs = firstVersion.Start;
+        _state = new Snapshot(entry, entry.Sign(secretKey), firstVersion, [firstVersion.Start], NeedsSigning: false, SignEvenIfUnchanged: false, HasFinalVersion: false);
     }
 
     /// <summary>Called after every content change, on the thread that made the change. Must not block or throw.</summary>
@@ -54,12 +54,12 @@ internal sealed class LocalEntry
     public PeerEntry Entry => Volatile.Read(ref _state).Entry;
 
     /// <summary>The greatest version assigned so far.</summary>
-    public PeerVersion HighWater => Volatile.Read(ref _state).HighWater;
+    public PeerVersion HighWaterMark => Volatile.Read(ref _state).HighWaterMark;
 
     /// <summary>
     /// The wall-clock time at which this process started, in Unix milliseconds. Unlike the start time in the version, it never changes.
     /// </summary>
-    public long FirstStart { get; }
+    public long ProcessStartMs { get; }
 
     public SignedPeerEntry LastSigned => Volatile.Read(ref _state).LastSigned;
 
@@ -69,18 +69,18 @@ internal sealed class LocalEntry
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            var changed = change(state.Entry);
-            if (ReferenceEquals(changed, state.Entry) || changed.ContentEquals(state.Entry))
+            var changedEntry = change(state.Entry);
+            if (ReferenceEquals(changedEntry, state.Entry) || changedEntry.ContentEquals(state.Entry))
                 return false;
-            CheckTickets(changed);
-            if (changed.Bytes.Length > MaxBytes && ListedBytes(changed) > ListedBytes(state.Entry))
-                throw new EntryLimitException(changed);
+            ValidateTicketLimits(changedEntry);
+            if (changedEntry.Bytes.Length > MaxBytes && GetApplicationDataSize(changedEntry) > GetApplicationDataSize(state.Entry))
+                throw new EntryLimitException(changedEntry);
             // If the change restores the last signed content, there is nothing to publish.
-            var undone = !state.SignEvenIfUnchanged && changed.ContentEquals(state.LastSigned.Entry);
-            var next = undone
+            var isReverted = !state.SignEvenIfUnchanged && changedEntry.ContentEquals(state.LastSigned.Entry);
+            var nextState = isReverted
                 ? state with { Entry = state.LastSigned.Entry, NeedsSigning = false, HasFinalVersion = false }
-                : state with { Entry = changed, NeedsSigning = true, HasFinalVersion = false };
-            if (!TryReplace(state, next))
+                : state with { Entry = changedEntry, NeedsSigning = true, HasFinalVersion = false };
+            if (!TryReplace(state, nextState))
                 continue;
             Changed?.Invoke();
             return true;
@@ -96,16 +96,16 @@ internal sealed class LocalEntry
             if (!state.NeedsSigning)
                 return state.LastSigned;
             // Assign a new version if the entry has none yet, or if a ping response or leave notification has since used a greater version.
-            if (!state.HasFinalVersion || state.Entry.Version != state.HighWater)
+            if (!state.HasFinalVersion || state.Entry.Version != state.HighWaterMark)
             {
-                var version = state.HighWater.Next(nowMs);
-                TryReplace(state, state with { Entry = state.Entry.WithVersion(version), HighWater = version, HasFinalVersion = true });
+                var version = state.HighWaterMark.GetNext(nowMs);
+                TryReplace(state, state with { Entry = state.Entry.WithVersion(version), HighWaterMark = version, HasFinalVersion = true });
                 continue;
             }
-            var signed = state.Entry.Sign(_secretKey);
-            var next = state with { Entry = signed.Entry, LastSigned = signed, NeedsSigning = false, SignEvenIfUnchanged = false, HasFinalVersion = false };
-            if (TryReplace(state, next))
-                return signed;
+            var signedEntry = state.Entry.Sign(_secretKey);
+            var nextState = state with { Entry = signedEntry.Entry, LastSigned = signedEntry, NeedsSigning = false, SignEvenIfUnchanged = false, HasFinalVersion = false };
+            if (TryReplace(state, nextState))
+                return signedEntry;
         }
     }
 
@@ -126,27 +126,27 @@ internal sealed class LocalEntry
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            var version = state.HighWater.Next(nowMs);
-            if (TryReplace(state, state with { HighWater = version }))
+            var version = state.HighWaterMark.GetNext(nowMs);
+            if (TryReplace(state, state with { HighWaterMark = version }))
                 return state.Entry.WithVersion(version).Sign(_secretKey);
         }
     }
 
     /// <summary>Signs an entry with this process's real start time. Send it only to another process that has the same node id.</summary>
     public SignedPeerEntry SignForDuplicate(long nowMs) =>
-        Entry.WithVersion(new PeerVersion(FirstStart, nowMs)).Sign(_secretKey);
+        Entry.WithVersion(new PeerVersion(ProcessStartMs, nowMs)).Sign(_secretKey);
 
     /// <summary>
     /// Signs the entry that an observer (a read-only node) sends in a catalog sync. The entry identifies the observer's network, but its
     /// version is already expired, so that peers do not store it.
     /// </summary>
-    public SignedPeerEntry SignAsObserver() => Entry.WithVersion(PeerVersion.OfObserver).Sign(_secretKey);
+    public SignedPeerEntry SignAsObserver() => Entry.WithVersion(PeerVersion.ObserverVersion).Sign(_secretKey);
 
     /// <summary>Whether the version originates from this process, as opposed to another process with the same node id.</summary>
     public bool IsOwnVersion(PeerVersion version)
     {
         var state = Volatile.Read(ref _state);
-        return state.StartTimes.Contains(version.Start) && !version.IsNewerThan(state.HighWater);
+        return state.StartTimes.Contains(version.Start) && !version.IsNewerThan(state.HighWaterMark);
     }
 
     /// <summary>Signs a leave notification with a new version.</summary>
@@ -155,19 +155,19 @@ internal sealed class LocalEntry
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            var version = state.HighWater.Next(now.ToUnixTimeMilliseconds());
-            if (TryReplace(state, state with { HighWater = version }))
+            var version = state.HighWaterMark.GetNext(now.ToUnixTimeMilliseconds());
+            if (TryReplace(state, state with { HighWaterMark = version }))
                 return Departure.Sign(_secretKey, version, now);
         }
     }
 
-    /// <summary>Signs the entry with a version greater than <paramref name="foreign"/>, which another process published under this id.</summary>
-    public SignedPeerEntry Supersede(PeerVersion foreign, long nowMs)
+    /// <summary>Signs the entry with a version greater than <paramref name="foreignVersion"/>, which another process published under this id.</summary>
+    public SignedPeerEntry Supersede(PeerVersion foreignVersion, long nowMs)
     {
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            if (!foreign.IsNewerThan(state.HighWater) || TryRestartVersion(state, foreign.NextRun(nowMs)))
+            if (!foreignVersion.IsNewerThan(state.HighWaterMark) || TryRestartVersion(state, foreignVersion.GetNextAfterRestart(nowMs)))
                 return Sign(nowMs);
         }
     }
@@ -182,7 +182,7 @@ internal sealed class LocalEntry
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            if (TryRestartVersion(state, state.HighWater.NextRun(nowMs)))
+            if (TryRestartVersion(state, state.HighWaterMark.GetNextAfterRestart(nowMs)))
                 return Sign(nowMs);
         }
     }
@@ -190,7 +190,7 @@ internal sealed class LocalEntry
     private bool TryRestartVersion(Snapshot state, PeerVersion version) => TryReplace(state, state with
     {
         Entry = state.Entry.WithVersion(version),
-        HighWater = version,
+        HighWaterMark = version,
         StartTimes = [.. state.StartTimes.TakeLast(MaxStartTimes - 1), version.Start],
         NeedsSigning = true,
         SignEvenIfUnchanged = true,
@@ -201,9 +201,9 @@ internal sealed class LocalEntry
     /// Returns the encoded size of the tags, streams, groups and tickets. The size limit rejects a change only if it increases this size,
     /// so address changes and removals always succeed.
     /// </summary>
-    private static int ListedBytes(PeerEntry entry) => entry.Layout.Length - entry.Layout.Tags.CountStart;
+    private static int GetApplicationDataSize(PeerEntry entry) => entry.Layout.Length - entry.Layout.Tags.CountStart;
 
-    private static void CheckTickets(PeerEntry entry)
+    private static void ValidateTicketLimits(PeerEntry entry)
     {
         if (entry.Layout.TicketCount == 0)
             return;
@@ -213,12 +213,12 @@ internal sealed class LocalEntry
             throw new TicketLimitException(count, bytes);
     }
 
-    private bool TryReplace(Snapshot state, Snapshot next) =>
-        ReferenceEquals(Interlocked.CompareExchange(ref _state, next, state), state);
+    private bool TryReplace(Snapshot state, Snapshot nextState) =>
+        ReferenceEquals(Interlocked.CompareExchange(ref _state, nextState, state), state);
 
     /// <param name="Entry">The entry with all changes.</param>
     /// <param name="LastSigned">The last signed entry, which equals <paramref name="Entry"/> unless changes are pending.</param>
-    /// <param name="HighWater">The greatest version assigned.</param>
+    /// <param name="HighWaterMark">The greatest version assigned.</param>
     /// <param name="StartTimes">The start times that this process has used in versions, oldest first.</param>
     /// <param name="NeedsSigning">Whether the entry needs to be signed.</param>
     /// <param name="SignEvenIfUnchanged">Whether to sign the entry even if its content is unchanged.</param>
@@ -226,7 +226,7 @@ internal sealed class LocalEntry
     private sealed record Snapshot(
         PeerEntry Entry,
         SignedPeerEntry LastSigned,
-        PeerVersion HighWater,
+        PeerVersion HighWaterMark,
         ImmutableArray<long> StartTimes,
         bool NeedsSigning,
         bool SignEvenIfUnchanged,

@@ -21,8 +21,8 @@ namespace Mosaik.Discovery.Driver;
 internal sealed class MdnsSearch : ISubsystem, IAddressLookup
 {
     private const string Service = "_mosaik._udp.local";
-    private const string RelayKey = "relay";
-    private const string NetworkKey = "mosaik-net";
+    private const string RelayTxtKey = "relay";
+    private const string NetworkTxtKey = "mosaik-net";
     private const int MarkerBytes = 8;
 
     private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(5);
@@ -32,11 +32,11 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
     private readonly LocalNode _node;
     private readonly DiscoveryDriver _discovery;
     private readonly ILogger _logger;
-    private readonly MdnsDriver _search;
+    private readonly MdnsDriver _driver;
     private readonly string _instance;
     private readonly string _networkMarker;
 
-    public MdnsSearch(LocalNode node, DiscoveryDriver discovery, RandomSource random, ILogger logger, IMulticast multicast)
+    public MdnsSearch(LocalNode node, DiscoveryDriver discovery, RandomSource random, ILogger logger, IMulticastTransport multicast)
     {
         _node = node;
         _discovery = discovery;
@@ -55,7 +55,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
             TimeProvider = node.Links.TimeProvider,
             Scheduler = node.Links.Scheduler,
         };
-        _search = new MdnsDriver(options, multicast);
+        _driver = new MdnsDriver(options, multicast);
     }
 
     /// <inheritdoc/>
@@ -69,13 +69,13 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
     }
 
     /// <inheritdoc/>
-    public void OnOnline() => _search.Start();
+    public void OnOnline() => _driver.Start();
 
     /// <inheritdoc/>
     public ValueTask LeaveAsync(CancellationToken cancellationToken) => DisposeAsync(); // stops answering queries
 
     /// <inheritdoc/>
-    public ValueTask DisposeAsync() => _search.DisposeAsync();
+    public ValueTask DisposeAsync() => _driver.DisposeAsync();
 
     /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<TransportAddress>> LookupAsync(PeerId peer, CancellationToken cancellationToken)
@@ -83,7 +83,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
         var lookup = (peer, Found: new Completion(_node.Links.Scheduler));
         lock (_lock)
             _lookups.Add(lookup);
-        _search.BoostQueryRate();
+        _driver.BoostQueryRate();
         using var deadline = new Deadline(_node.Links.TimeProvider, LookupTimeout, "The mDNS lookup", peer, null, cancellationToken);
         try
         {
@@ -99,43 +99,43 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
                 _lookups.Remove(lookup);
         }
 
-        return _node.ResolveKnown(peer);
+        return _node.GetKnownAddresses(peer);
     }
 
     private MdnsAnnouncement CreateAnnouncement()
     {
         var address = _node.Address;
-        ImmutableArray<string> texts = _discovery.Options.IsObserver ? [] : [$"{NetworkKey}={_networkMarker}"]; // observers omit the marker so that peers do not contact them
+        ImmutableArray<string> txtStrings = _discovery.Options.IsObserver ? [] : [$"{NetworkTxtKey}={_networkMarker}"]; // observers omit the marker so that peers do not contact them
         if (address.Addresses.OfType<TransportAddress.Relay>().FirstOrDefault() is { } relay)
-            texts = texts.Add($"{RelayKey}={relay.Url}");
-        return new MdnsAnnouncement(_instance, [.. address.EndPoints], texts);
+            txtStrings = txtStrings.Add($"{RelayTxtKey}={relay.Url}");
+        return new MdnsAnnouncement(_instance, [.. address.EndPoints], txtStrings);
     }
 
     private void OnAnnouncement(MdnsAnnouncement announcement, TimeSpan lifetime, bool isNewOrMoved)
     {
         var peer = PeerId.Parse(announcement.Instance, null); // already validated by the mDNS driver
         IEnumerable<TransportAddress> addresses = announcement.EndPoints.Select(static e => new TransportAddress.Ip(e));
-        if (announcement.Texts.ValueOf(RelayKey) is { } url && RelayUrl.IsCanonical(url))
+        if (announcement.TxtStrings.FindValue(RelayTxtKey) is { } url && RelayUrl.IsCanonical(url))
             addresses = addresses.Append(new TransportAddress.Relay(url));
         _node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Mdns, addresses, now, lifetime));
         lock (_lock)
         {
-            foreach (var (_, found) in _lookups.Where(l => l.Peer == peer))
-                found.TrySetResult();
+            foreach (var (_, completion) in _lookups.Where(l => l.Peer == peer))
+                completion.TrySetResult();
         }
 
         // An isolated node contacts the peer after every announcement, because earlier connection attempts may have failed.
-        if (announcement.Texts.ValueOf(NetworkKey) == _networkMarker && (isNewOrMoved || _discovery.IsIsolated))
-            _discovery.OnHint(peer);
+        if (announcement.TxtStrings.FindValue(NetworkTxtKey) == _networkMarker && (isNewOrMoved || _discovery.IsIsolated))
+            _discovery.OnPeerHint(peer);
         if (isNewOrMoved)
             DiscoveryLog.MdnsPeerFound(_logger, peer, string.Join(", ", announcement.EndPoints));
     }
 
-    private void OnAvailabilityChanged(Exception? problem)
+    private void OnAvailabilityChanged(Exception? error)
     {
-        if (problem is null)
+        if (error is null)
             DiscoveryLog.MdnsStarted(_logger);
         else
-            DiscoveryLog.MdnsUnavailable(_logger, (problem as SocketException)?.SocketErrorCode.ToString() ?? problem.Message);
+            DiscoveryLog.MdnsUnavailable(_logger, (error as SocketException)?.SocketErrorCode.ToString() ?? error.Message);
     }
 }

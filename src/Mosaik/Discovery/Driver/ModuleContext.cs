@@ -18,7 +18,7 @@ namespace Mosaik.Discovery.Driver;
 internal abstract class ModuleContext(NetworkDiscovery discovery, WireProtocol protocol, ILogger logger)
 {
     private readonly LocalNode _node = discovery.Driver.Node;
-    private readonly long _epoch = discovery.Driver.Node.Links.TimeProvider.GetTimestamp();
+    private readonly long _startTimestamp = discovery.Driver.Node.Links.TimeProvider.GetTimestamp();
 
     public NetworkId NetworkId => _node.NetworkId;
 
@@ -46,7 +46,7 @@ internal abstract class ModuleContext(NetworkDiscovery discovery, WireProtocol p
     public CancellationToken Termination => _node.Termination;
 
     /// <summary>The monotonic time to pass to the protocol state machines.</summary>
-    public TimeSpan Now => TimeProvider.GetElapsedTime(_epoch);
+    public TimeSpan Now => TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <summary>Adds an event to the node's diagnostic history.</summary>
     public void RecordEvent(NodeEvent item) => _node.RecordEvent(item);
@@ -56,5 +56,5 @@ internal abstract class ModuleContext(NetworkDiscovery discovery, WireProtocol p
         _node.OpenLinkAsync(protocol, address, _node.Termination, cancellationToken);
 
     /// <summary>Converts a clock timestamp to the time scale of <see cref="Now"/>.</summary>
-    public TimeSpan TimeOf(long timestamp) => TimeProvider.GetElapsedTime(_epoch, timestamp);
+    public TimeSpan ToElapsedTime(long timestamp) => TimeProvider.GetElapsedTime(_startTimestamp, timestamp);
 }

@@ -12,12 +12,12 @@ namespace Mosaik.Discovery.Driver;
 /// </summary>
 internal static class Ping
 {
-    public static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     public static async ValueTask<PingResult> RunAsync(
         DiscoveryDriver driver, EndpointAddress address, CancellationToken cancellationToken)
     {
-        using var deadline = new Deadline(driver.TimeProvider, Limit, "A ping", address.Id, null, cancellationToken);
+        using var deadline = new Deadline(driver.TimeProvider, Timeout, "A ping", address.Id, null, cancellationToken);
         try
         {
             var link = await driver.Node
@@ -33,24 +33,24 @@ internal static class Ping
         }
     }
 
-    public static async ValueTask<PingResult> ExchangeAsync(DiscoveryDriver driver, Link link, PeerId dialled, Deadline deadline)
+    public static async ValueTask<PingResult> ExchangeAsync(DiscoveryDriver driver, Link link, PeerId expectedPeer, Deadline deadline)
     {
         await link.SendRawAsync(ReadOnlyMemory<byte>.Empty, deadline).ConfigureAwait(false);
-        var answer = await link.ReceiveAsync(deadline).ConfigureAwait(false);
-        var entry = Check(driver, link, dialled, answer);
+        var response = await link.ReceiveAsync(deadline).ConfigureAwait(false);
+        var entry = VerifyResponse(driver, link, expectedPeer, response);
         var result = new PingResult(entry, link.Rtt);
         await link.CloseAsync(CloseCode.Success).ConfigureAwait(false);
         return result;
     }
 
-    private static SignedPeerEntry Check(DiscoveryDriver driver, Link link, PeerId dialled, ReadOnlyMemory<byte> answer)
+    private static SignedPeerEntry VerifyResponse(DiscoveryDriver driver, Link link, PeerId expectedPeer, ReadOnlyMemory<byte> response)
     {
-        if (!ParsedPeerEntry.TryRead(answer, out var parsed))
+        if (!ParsedPeerEntry.TryRead(response, out var parsedEntry))
             throw link.Receiver.AbortUndecodable(new DecodeError("not a signed peer entry", 0));
-        if (parsed.Id != dialled)
-            throw DiscoveryException.UnexpectedPeer(dialled, parsed.Id);
-        if (parsed.TryVerify(driver.Verification.Verifier, out var entry) != EntryFault.None || entry is null)
-            throw DiscoveryException.InvalidSignature(dialled);
+        if (parsedEntry.Id != expectedPeer)
+            throw DiscoveryException.UnexpectedPeer(expectedPeer, parsedEntry.Id);
+        if (parsedEntry.TryVerify(driver.Verification.Verifier, out var entry) != EntryFault.None || entry is null)
+            throw DiscoveryException.InvalidSignature(expectedPeer);
         return entry.NetworkId == driver.Node.NetworkId
             ? entry
             : throw DiscoveryException.DifferentNetwork(driver.Node.NetworkId, entry.NetworkId);

@@ -9,7 +9,7 @@ internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
 {
     private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(50);
 
-    private CachedResponse? _last;
+    private CachedResponse? _cachedResponse;
 
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
@@ -38,12 +38,12 @@ internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
         var now = driver.Now.Monotonic;
         driver.Local.Sign(driver.WallMs); // sign pending changes first
         // The response must carry the newest version, so reuse the cached response only if this node has not signed a newer version.
-        if (Volatile.Read(ref _last) is { } last && now - last.At < CacheDuration && last.Entry.Version == driver.Local.HighWater)
-            return last.Entry.Bytes;
+        if (Volatile.Read(ref _cachedResponse) is { } cachedResponse && now - cachedResponse.CreatedAt < CacheDuration && cachedResponse.Entry.Version == driver.Local.HighWaterMark)
+            return cachedResponse.Entry.Bytes;
         var entry = driver.Local.SignForPingResponse(driver.WallMs);
-        Volatile.Write(ref _last, new CachedResponse(entry, now));
+        Volatile.Write(ref _cachedResponse, new CachedResponse(entry, now));
         return entry.Bytes;
     }
 
-    private sealed record CachedResponse(SignedPeerEntry Entry, TimeSpan At);
+    private sealed record CachedResponse(SignedPeerEntry Entry, TimeSpan CreatedAt);
 }

@@ -16,9 +16,9 @@ namespace Mosaik.Discovery.Driver;
 /// </summary>
 internal sealed class SharedRecordSearch : DhtSearch
 {
-    private const int MaxAttempts = 11;
-    private const int ManyPeers = 24; // above this peer count, nodes randomly skip publishing to a full record
-    private const uint TimeToLive = 900;
+    private const int MaxPublishAttempts = 11;
+    private const int LargeNetworkPeerCount = 24; // above this peer count, nodes randomly skip publishing to a full record
+    private const uint TimeToLiveSeconds = 900;
 
     private static readonly TimeSpan MaxInitialDelay = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan MinPublishInterval = TimeSpan.FromSeconds(10);
@@ -40,20 +40,20 @@ internal sealed class SharedRecordSearch : DhtSearch
     protected override async Task SearchAsync(DhtNode dht)
     {
         var (pollAt, publishAt, publishedAt) = (Node.Now, Node.Now + (MaxInitialDelay * Options.Random.NextDouble()), TimeSpan.MinValue);
-        var published = ImmutableArray<TransportAddress>.Empty;
+        var publishedAddresses = ImmutableArray<TransportAddress>.Empty;
         var wasIsolated = true;
         while (true)
         {
             if (IsIsolated && !wasIsolated)
                 pollAt = Node.Now; // poll immediately after losing the last neighbor
             wasIsolated = IsIsolated;
-            var addresses = Discovery.Options.IsObserver ? [] : AddressText.Choose(Node.Address); // an observer (read-only node) never publishes itself
-            if (!addresses.SequenceEqual(published) && publishedAt != TimeSpan.MinValue)
+            var addresses = Discovery.Options.IsObserver ? [] : DhtAddressCodec.SelectForPublishing(Node.Address); // an observer (read-only node) never publishes itself
+            if (!addresses.SequenceEqual(publishedAddresses) && publishedAt != TimeSpan.MinValue)
                 publishAt = Min(publishAt, publishedAt + MinPublishInterval);
             if (Node.Now >= pollAt)
             {
-                var (entries, hasFound) = await PollAsync(dht).ConfigureAwait(false);
-                pollAt = Node.Now + _backoff.Next(IsIsolated, hasFound);
+                var (entries, hasFoundPeer) = await PollAsync(dht).ConfigureAwait(false);
+                pollAt = Node.Now + _backoff.GetNextDelay(IsIsolated, hasFoundPeer);
                 if (publishedAt != TimeSpan.MinValue && entries.All(e => e.Peer != Node.Id) && (IsIsolated || !_record.IsFull(entries)))
                     publishAt = Min(publishAt, publishedAt + MinPublishInterval); // another writer removed this node's entry
                 WarnIfUnreachable(dht);
@@ -61,14 +61,14 @@ internal sealed class SharedRecordSearch : DhtSearch
 
             if (Node.Now >= publishAt && addresses.Length > 0)
             {
-                (publishedAt, published) = (Node.Now, addresses);
-                var isDone = await PublishAsync(dht, addresses).ConfigureAwait(false);
+                (publishedAt, publishedAddresses) = (Node.Now, addresses);
+                var hasSucceeded = await PublishAsync(dht, addresses).ConfigureAwait(false);
                 var interval = Discovery.Options.DhtPublishInterval;
-                publishAt = Node.Now + DhtPollBackoff.Jittered(isDone ? interval : Min(interval, FailureRetryDelay), Options.Random.NextDouble);
+                publishAt = Node.Now + DhtPollBackoff.AddJitter(hasSucceeded ? interval : Min(interval, FailureRetryDelay), Options.Random.NextDouble);
             }
 
-            var next = Min(pollAt, addresses.Length > 0 ? publishAt : pollAt) - Node.Now;
-            await PauseAsync(Min(next, MaxSleep)).ConfigureAwait(false);
+            var delay = Min(pollAt, addresses.Length > 0 ? publishAt : pollAt) - Node.Now;
+            await PauseAsync(Min(delay, MaxSleep)).ConfigureAwait(false);
         }
     }
 
@@ -77,41 +77,41 @@ internal sealed class SharedRecordSearch : DhtSearch
     {
         var item = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), ShutdownToken).ConfigureAwait(false);
         var entries = item is null ? [] : _record.Read(item.Value.Span) ?? [];
-        return (entries, Contact(entries));
+        return (entries, ContactPeers(entries));
     }
 
     /// <summary>Adds this node to the record with compare-and-swap, rereading the record after each conflict.</summary>
     /// <returns>False if publishing failed and should be retried soon.</returns>
     private async ValueTask<bool> PublishAsync(DhtNode dht, ImmutableArray<TransportAddress> addresses)
     {
-        for (var attempt = 0; attempt < MaxAttempts; attempt++)
+        for (var attempt = 0; attempt < MaxPublishAttempts; attempt++)
         {
-            var old = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), ShutdownToken).ConfigureAwait(false);
-            var entries = old is null ? [] : _record.Read(old.Value.Span) ?? [];
-            Contact(entries);
-            var peers = Discovery.State.PeersCountAt(Discovery.WallMs);
-            if (NextSequence(old?.Sequence) is not { } sequence)
+            var storedItem = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), ShutdownToken).ConfigureAwait(false);
+            var entries = storedItem is null ? [] : _record.Read(storedItem.Value.Span) ?? [];
+            ContactPeers(entries);
+            var peerCount = Discovery.State.CountPeers(Discovery.WallMs);
+            if (GetNextSequence(storedItem?.Sequence) is not { } sequence)
                 return false;
-            var others = SharedRecord.Age(entries, Node.Id, sequence, old?.Sequence ?? sequence);
-            if (others.Count == entries.Count && _record.IsFull(others) && !IsIsolated && peers > ManyPeers
-                && Options.Random.NextDouble() < 1 - ((double)ManyPeers / peers))
+            var otherEntries = SharedRecord.ReduceTimeToLive(entries, Node.Id, sequence, storedItem?.Sequence ?? sequence);
+            if (otherEntries.Count == entries.Count && _record.IsFull(otherEntries) && !IsIsolated && peerCount > LargeNetworkPeerCount
+                && Options.Random.NextDouble() < 1 - ((double)LargeNetworkPeerCount / peerCount))
                 return true; // the record already lists enough other nodes
 
-            var merged = _record.Add(
-                others, count => RecordEntry.Of(Node.Id, TimeToLive, peers, addresses.Take(count)), addresses.Length, Options.Random,
-                out var evicted);
-            Contact(evicted);
-            var item = MutableItem.Sign(_record.Key.ExportSeed(), _record.Write(merged), sequence);
-            var result = await dht.PutAsync(item, old?.Sequence, ShutdownToken).ConfigureAwait(false);
-            DiscoveryLog.PublishedInDht(Logger, merged.Count, result);
+            var mergedEntries = _record.Add(
+                otherEntries, count => RecordEntry.Create(Node.Id, TimeToLiveSeconds, peerCount, addresses.Take(count)), addresses.Length, Options.Random,
+                out var evictedEntries);
+            ContactPeers(evictedEntries);
+            var item = MutableItem.Sign(_record.Key.ExportSeed(), _record.Write(mergedEntries), sequence);
+            var result = await dht.PutAsync(item, storedItem?.Sequence, ShutdownToken).ConfigureAwait(false);
+            DiscoveryLog.PublishedInDht(Logger, mergedEntries.Count, result);
             if (result is not (PutResult.CasMismatch or PutResult.NotMostRecent or PutResult.Conflict))
                 return result == PutResult.Stored;
-            await PauseAsync(DhtPollBackoff.Jittered(ConflictRetryDelay, Options.Random.NextDouble)).ConfigureAwait(false);
+            await PauseAsync(DhtPollBackoff.AddJitter(ConflictRetryDelay, Options.Random.NextDouble)).ConfigureAwait(false);
         }
 
         return false;
     }
 
-    private bool Contact(IEnumerable<RecordEntry> entries) =>
-        entries.Aggregate(false, (found, entry) => Contact(new EndpointAddress(entry.Peer, entry.Addresses)) || found);
+    private bool ContactPeers(IEnumerable<RecordEntry> entries) =>
+        entries.Aggregate(false, (hasNewPeer, entry) => ContactPeer(new EndpointAddress(entry.Peer, entry.Addresses)) || hasNewPeer);
 }

@@ -10,26 +10,26 @@ namespace Mosaik.Discovery.Driver;
 /// <remarks>This is a token bucket whose balance can go negative: a reservation always succeeds and returns a delay. Thread-safe.</remarks>
 internal sealed class SignatureBudget
 {
-    public const int PerSecond = 2_000;
-    public const int Burst = 20_000;
+    public const int VerificationsPerSecond = 2_000;
+    public const int BurstSize = 20_000;
 
     /// <summary>Below this balance, the per-neighbor limit applies.</summary>
-    private const int LowWaterMark = Burst / 2;
+    private const int LowWaterMark = BurstSize / 2;
     private const int NeighborDivisor = 4;
     private const int MaxNeighbors = 1_024;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, Bucket> _neighbors = [];
-    private readonly Bucket _all = new(1);
+    private readonly Dictionary<PeerId, Bucket> _neighborBuckets = [];
+    private readonly Bucket _globalBucket = new(1);
 
     /// <summary>Reserves verifications. Returns how long the caller must wait before performing them.</summary>
     public TimeSpan Reserve(int count, TimeSpan now)
     {
         lock (_lock)
         {
-            var available = _all.Refill(now) - count;
-            _all.Available = available;
-            return available >= 0 ? TimeSpan.Zero : TimeSpan.FromSeconds(-available / PerSecond);
+            var globalTokens = _globalBucket.Refill(now) - count;
+            _globalBucket.Tokens = globalTokens;
+            return globalTokens >= 0 ? TimeSpan.Zero : TimeSpan.FromSeconds(-globalTokens / VerificationsPerSecond);
         }
     }
 
@@ -38,18 +38,18 @@ internal sealed class SignatureBudget
     {
         lock (_lock)
         {
-            if (!_neighbors.TryGetValue(neighbor, out var share))
+            if (!_neighborBuckets.TryGetValue(neighbor, out var neighborBucket))
             {
-                if (_neighbors.Count >= MaxNeighbors)
-                    _neighbors.Clear(); // a node has only a few neighbors at a time, so most buckets are unused
-                _neighbors[neighbor] = share = new Bucket(NeighborDivisor);
+                if (_neighborBuckets.Count >= MaxNeighbors)
+                    _neighborBuckets.Clear(); // a node has only a few neighbors at a time, so most buckets are unused
+                _neighborBuckets[neighbor] = neighborBucket = new Bucket(NeighborDivisor);
             }
-            var left = share.Refill(now);
-            var available = _all.Refill(now);
-            if (available < 1 || (available < LowWaterMark && left < 1))
+            var neighborTokens = neighborBucket.Refill(now);
+            var globalTokens = _globalBucket.Refill(now);
+            if (globalTokens < 1 || (globalTokens < LowWaterMark && neighborTokens < 1))
                 return false;
-            share.Available = Math.Max(0, left - 1);
-            _all.Available = available - 1;
+            neighborBucket.Tokens = Math.Max(0, neighborTokens - 1);
+            _globalBucket.Tokens = globalTokens - 1;
             return true;
         }
     }
@@ -57,19 +57,19 @@ internal sealed class SignatureBudget
     /// <summary>A token bucket whose rate and burst size are the overall limits divided by <c>divisor</c>.</summary>
     private sealed class Bucket(int divisor)
     {
-        private TimeSpan _updated;
+        private TimeSpan _refilledAt;
 
-        public double Available { get; set; } = (double)Burst / divisor;
+        public double Tokens { get; set; } = (double)BurstSize / divisor;
 
         public double Refill(TimeSpan now)
         {
-            if (now > _updated)
+            if (now > _refilledAt)
             {
-                var refilled = Available + ((now - _updated).TotalSeconds * PerSecond / divisor);
-                Available = Math.Min((double)Burst / divisor, refilled);
-                _updated = now;
+                var tokens = Tokens + ((now - _refilledAt).TotalSeconds * VerificationsPerSecond / divisor);
+                Tokens = Math.Min((double)BurstSize / divisor, tokens);
+                _refilledAt = now;
             }
-            return Available;
+            return Tokens;
         }
     }
 }

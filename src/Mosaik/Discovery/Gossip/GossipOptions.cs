@@ -132,28 +132,28 @@ public sealed record GossipOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid.</exception>
     internal void Validate()
     {
-        OptionCheck.Within(ActiveViewCapacity, 1, 256, NamePrefix + nameof(ActiveViewCapacity));
-        OptionCheck.Within(PassiveViewCapacity, 1, 4096, NamePrefix + nameof(PassiveViewCapacity));
-        OptionCheck.Within(ActiveRandomWalkLength, 0, 1000, NamePrefix + nameof(ActiveRandomWalkLength));
-        OptionCheck.Within(PassiveRandomWalkLength, 0, 1000, NamePrefix + nameof(PassiveRandomWalkLength));
-        OptionCheck.Within(ShuffleRandomWalkLength, 0, 1000, NamePrefix + nameof(ShuffleRandomWalkLength));
-        OptionCheck.Within(ShuffleActiveCount, 0, 15, NamePrefix + nameof(ShuffleActiveCount));
-        OptionCheck.Within(ShufflePassiveCount, 0, 16, NamePrefix + nameof(ShufflePassiveCount));
-        OptionCheck.PositiveUpTo(1, ShuffleInterval, NamePrefix + nameof(ShuffleInterval));
-        OptionCheck.PositiveUpTo(1, NeighborRequestTimeout, NamePrefix + nameof(NeighborRequestTimeout));
-        OptionCheck.PositiveUpTo(1, GraftTimeout1, NamePrefix + nameof(GraftTimeout1));
-        OptionCheck.PositiveUpTo(1, GraftTimeout2, NamePrefix + nameof(GraftTimeout2));
-        OptionCheck.PositiveUpTo(1, DispatchTimeout, NamePrefix + nameof(DispatchTimeout));
-        OptionCheck.PositiveUpTo(1, DispatchInterval, NamePrefix + nameof(DispatchInterval));
-        OptionCheck.PositiveUpTo(1, SendInterval, NamePrefix + nameof(SendInterval));
-        OptionCheck.Within(OptimizationThreshold, 1, ushort.MaxValue, NamePrefix + nameof(OptimizationThreshold));
-        OptionCheck.PositiveUpTo(1, MessageCacheRetention, NamePrefix + nameof(MessageCacheRetention));
-        OptionCheck.PositiveUpTo(1, MessageIdRetention, NamePrefix + nameof(MessageIdRetention));
-        OptionCheck.PositiveUpTo(1, CacheSweepInterval, NamePrefix + nameof(CacheSweepInterval));
-        OptionCheck.Within(MaxMessageSize, MinMaxMessageSize, LargestMaxMessageSize, NamePrefix + nameof(MaxMessageSize));
-        OptionCheck.Within(SendQueueCapacity, 8, 65_536, NamePrefix + nameof(SendQueueCapacity));
-        OptionCheck.Within(CommandQueueCapacity, 1, 65_536, NamePrefix + nameof(CommandQueueCapacity));
-        OptionCheck.Within(InboundQueueCapacity, 1, 65_536, NamePrefix + nameof(InboundQueueCapacity));
-        OptionCheck.Within(SubscriberQueueCapacity, 1, 1_048_576, NamePrefix + nameof(SubscriberQueueCapacity));
+        OptionCheck.RequireInRange(ActiveViewCapacity, 1, 256, NamePrefix + nameof(ActiveViewCapacity));
+        OptionCheck.RequireInRange(PassiveViewCapacity, 1, 4096, NamePrefix + nameof(PassiveViewCapacity));
+        OptionCheck.RequireInRange(ActiveRandomWalkLength, 0, 1000, NamePrefix + nameof(ActiveRandomWalkLength));
+        OptionCheck.RequireInRange(PassiveRandomWalkLength, 0, 1000, NamePrefix + nameof(PassiveRandomWalkLength));
+        OptionCheck.RequireInRange(ShuffleRandomWalkLength, 0, 1000, NamePrefix + nameof(ShuffleRandomWalkLength));
+        OptionCheck.RequireInRange(ShuffleActiveCount, 0, 15, NamePrefix + nameof(ShuffleActiveCount));
+        OptionCheck.RequireInRange(ShufflePassiveCount, 0, 16, NamePrefix + nameof(ShufflePassiveCount));
+        OptionCheck.RequirePositiveUpTo(1, ShuffleInterval, NamePrefix + nameof(ShuffleInterval));
+        OptionCheck.RequirePositiveUpTo(1, NeighborRequestTimeout, NamePrefix + nameof(NeighborRequestTimeout));
+        OptionCheck.RequirePositiveUpTo(1, GraftTimeout1, NamePrefix + nameof(GraftTimeout1));
+        OptionCheck.RequirePositiveUpTo(1, GraftTimeout2, NamePrefix + nameof(GraftTimeout2));
+        OptionCheck.RequirePositiveUpTo(1, DispatchTimeout, NamePrefix + nameof(DispatchTimeout));
+        OptionCheck.RequirePositiveUpTo(1, DispatchInterval, NamePrefix + nameof(DispatchInterval));
+        OptionCheck.RequirePositiveUpTo(1, SendInterval, NamePrefix + nameof(SendInterval));
+        OptionCheck.RequireInRange(OptimizationThreshold, 1, ushort.MaxValue, NamePrefix + nameof(OptimizationThreshold));
+        OptionCheck.RequirePositiveUpTo(1, MessageCacheRetention, NamePrefix + nameof(MessageCacheRetention));
+        OptionCheck.RequirePositiveUpTo(1, MessageIdRetention, NamePrefix + nameof(MessageIdRetention));
+        OptionCheck.RequirePositiveUpTo(1, CacheSweepInterval, NamePrefix + nameof(CacheSweepInterval));
+        OptionCheck.RequireInRange(MaxMessageSize, MinMaxMessageSize, LargestMaxMessageSize, NamePrefix + nameof(MaxMessageSize));
+        OptionCheck.RequireInRange(SendQueueCapacity, 8, 65_536, NamePrefix + nameof(SendQueueCapacity));
+        OptionCheck.RequireInRange(CommandQueueCapacity, 1, 65_536, NamePrefix + nameof(CommandQueueCapacity));
+        OptionCheck.RequireInRange(InboundQueueCapacity, 1, 65_536, NamePrefix + nameof(InboundQueueCapacity));
+        OptionCheck.RequireInRange(SubscriberQueueCapacity, 1, 1_048_576, NamePrefix + nameof(SubscriberQueueCapacity));
     }
 }

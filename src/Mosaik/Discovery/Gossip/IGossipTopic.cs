@@ -48,5 +48,5 @@ internal interface IGossipTopic : IDisposable
     /// <returns>A task that completes when the request is queued.</returns>
     /// <exception cref="ObjectDisposedException">The handle was disposed.</exception>
     /// <exception cref="NetworkClosedException">Gossip has stopped.</exception>
-    ValueTask WithdrawJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default);
+    ValueTask CancelJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default);
 }

@@ -5,7 +5,7 @@ namespace Mosaik.Discovery.Gossip;
 /// <summary>The 32-byte id of a gossip topic. Mosaik uses a single topic, whose id is the network id.</summary>
 internal readonly record struct TopicId(UniqueId Value)
 {
-    public static TopicId Of(NetworkId network) => new(network);
+    public static TopicId FromNetworkId(NetworkId network) => new(network);
 
     /// <inheritdoc/>
     public override string ToString() => Value.ToAbbreviatedString(10);

@@ -10,12 +10,12 @@ namespace Mosaik.Discovery.Protocol;
 internal sealed partial class DiscoveryCore
 {
     private DiscoveryTime _now; // the time of the current input
-    private long _departuresSeen;
+    private long _reportedRemovalCount;
 
     /// <summary>
-    /// Starts an input. Use it as <c>using var input = BeginInput(now);</c> so that <see cref="Finish"/> runs on every exit path.
+    /// Starts an input. Use it as <c>using var input = BeginInput(now);</c> so that <see cref="CompleteInput"/> runs on every exit path.
     /// </summary>
-    private InputScope Begin(DiscoveryTime now)
+    private InputScope BeginInput(DiscoveryTime now)
     {
         _now = now;
         return new InputScope(this);
@@ -25,60 +25,60 @@ internal sealed partial class DiscoveryCore
     /// Completes an input. Passes changes between the core's components, publishes the catalog, and requests the catalog syncs and
     /// round-trip time probes that are due.
     /// </summary>
-    private void Finish(DiscoveryTime now)
+    private void CompleteInput(DiscoveryTime now)
     {
-        if (_announce is not null)
-            TakeAnnounceEffects(_announce.Effects, now);
+        if (_announceCore is not null)
+            MergeAnnounceEffects(_announceCore.Effects, now);
         foreach (var change in _catalog.Changes)
         {
-            if (change.IsPurge && _catalog.GetSigned(change.Id) is null)
-                MarkMissing(change.Old!, now); // not null for a removal
+            if (change.IsExpiry && _catalog.GetSigned(change.Id) is null)
+                MarkMissing(change.OldEntry!, now); // not null for a removal
             if (change.Kind == PeerChangeKind.Removed)
                 OnRemoved(change.Id);
         }
-        Effects.Published |= _catalog.Publish();
+        Effects.HasNewSnapshot |= _catalog.Publish();
         Effects.Changes.AddRange(_catalog.Changes);
         _catalog.Changes.Clear();
-        Effects.SignedDepartures += (int)(_catalog.SignedDepartures - _departuresSeen);
-        _departuresSeen = _catalog.SignedDepartures;
-        if (!_online)
+        Effects.RemovedSignedCount += (int)(_catalog.RemovedSignedCount - _reportedRemovalCount);
+        _reportedRemovalCount = _catalog.RemovedSignedCount;
+        if (!_isOnline)
             return;
-        var started = Effects.Syncs.Count;
-        _syncs.TakeDue(now.Monotonic, _isFresh, Effects.Syncs);
-        for (var i = started; i < Effects.Syncs.Count; i++)
+        var firstNewSync = Effects.Syncs.Count;
+        _syncs.CollectDue(now.Monotonic, _isFresh, Effects.Syncs);
+        for (var i = firstNewSync; i < Effects.Syncs.Count; i++)
             RestoreAddress(Effects.Syncs[i].Peer);
-        _prober.TakeDue(now.Monotonic, _signed, _isFreshSigned, Effects.Probes);
+        _prober.CollectDue(now.Monotonic, _getSignedPeers, _isFreshSigned, Effects.RttProbes);
     }
 
-    private void TakeAnnounceEffects(AnnounceEffects effects, DiscoveryTime now)
+    private void MergeAnnounceEffects(AnnounceEffects effects, DiscoveryTime now)
     {
         Effects.Announce |= effects.Announce;
         Effects.RenewVersion |= effects.RenewVersion;
-        Effects.WithdrawnJoins.AddRange(effects.WithdrawnJoins);
+        Effects.CanceledJoins.AddRange(effects.CanceledJoins);
         Effects.Joins.AddRange(effects.Joins);
         foreach (var id in effects.Joins)
             RestoreAddress(id);
         foreach (var id in effects.UnknownNeighbors)
-            _syncs.Observe(id, SyncReason.Neighbor, now.Monotonic, _options.PurgeAfter);
+            _syncs.AddCandidate(id, SyncReason.Neighbor, now.Monotonic, _options.PurgeAfter);
         foreach (var id in effects.PeersToResync)
-            _syncs.Refresh(id, now.Monotonic);
+            _syncs.QueueResync(id, now.Monotonic);
         effects.Clear();
     }
 
     [Conditional("CHECKED")]
-    private void Check()
+    private void CheckInvariants()
     {
-        _catalog.Check();
-        Invariant.Holds(_missing.Ids.Count <= MissingPeers.MaxPeers && !_missing.Contains(State.Self));
-        Invariant.Holds(_online || Effects.Probes.Count == 0, "no peer is pinged before the node is online");
+        _catalog.CheckInvariants();
+        Invariant.Holds(_missingPeers.Ids.Count <= MissingPeers.MaxPeers && !_missingPeers.Contains(State.LocalId));
+        Invariant.Holds(_isOnline || Effects.RttProbes.Count == 0, "no peer is pinged before the node is online");
     }
 
     private readonly ref struct InputScope(DiscoveryCore core)
     {
         public void Dispose()
         {
-            core.Finish(core._now);
-            core.Check();
+            core.CompleteInput(core._now);
+            core.CheckInvariants();
         }
     }
 }

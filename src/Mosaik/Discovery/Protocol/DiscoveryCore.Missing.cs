@@ -6,14 +6,14 @@ namespace Mosaik.Discovery.Protocol;
 // This part of the core reconnects to missing peers: peers that disappeared without sending a leave notification.
 internal sealed partial class DiscoveryCore
 {
-    private readonly MissingPeers _missing = new();
+    private readonly MissingPeers _missingPeers = new();
     private TimeSpan _nextScanAt;
 
     /// <summary>Returns the peers that can be asked to become gossip neighbors: peers with unexpired entries, and missing peers.</summary>
-    private List<PeerId> JoinablePeers(DiscoveryTime now) =>
+    private List<PeerId> GetJoinablePeers(DiscoveryTime now) =>
     [
-        .. _catalog.State.Signed.Keys.Concat(_catalog.State.Unsigned.Keys).Where(id => _catalog.IsFresh(id, now.WallMs)),
-        .. _missing.Ids.Where(id => !_catalog.IsFresh(id, now.WallMs)),
+        .. _catalog.State.SignedEntries.Keys.Concat(_catalog.State.UnsignedEntries.Keys).Where(id => _catalog.IsFresh(id, now.WallMs)),
+        .. _missingPeers.Ids.Where(id => !_catalog.IsFresh(id, now.WallMs)),
     ];
 
     /// <summary>
@@ -21,12 +21,12 @@ internal sealed partial class DiscoveryCore
     /// </summary>
     private void RestoreAddress(PeerId id)
     {
-        if (_missing.AddressOf(id) is { } address)
+        if (_missingPeers.GetLastAddress(id) is { } address)
             Effects.RestoredAddresses.Add(address);
     }
 
     /// <summary>Whether to scan for missing peers. Scanning requires gossip, which delivers the keep-alives.</summary>
-    private bool DetectsMissingPeers => _announce is not null && _online && !_hasLeft;
+    private bool DetectsMissingPeers => _announceCore is not null && _isOnline && !_hasLeft;
 
     /// <summary>Marks peers as missing if their keep-alives are overdue, and gives up on peers that have been missing for too long.</summary>
     private void ScanForMissingPeers(DiscoveryTime now)
@@ -34,13 +34,13 @@ internal sealed partial class DiscoveryCore
         if (!DetectsMissingPeers || now.Monotonic < _nextScanAt)
             return;
         _nextScanAt = now.Monotonic + MissingPeers.ScanInterval;
-        _rustPings.TakeDue(
-            now.Monotonic, _catalog.State.Signed.Keys.Where(id => _isFreshSigned(id) && _catalog.GetSigned(id) is { Entry.IsRustPeer: true }), Effects.Pings);
+        _rustPings.CollectDue(
+            now.Monotonic, _catalog.State.SignedEntries.Keys.Where(id => _isFreshSigned(id) && _catalog.GetSigned(id) is { Entry.IsRustPeer: true }), Effects.Pings);
         foreach (var entry in _catalog.TakeOverdue(now.WallMs))
             MarkMissing(entry.Entry, now);
-        if (_announce is { IsIsolated: true })
+        if (_announceCore is { IsIsolated: true })
             return; // a node without neighbors never gives up on missing peers
-        foreach (var id in _missing.TakeExpired(now.Monotonic))
+        foreach (var id in _missingPeers.TakeExpired(now.Monotonic))
             _syncs.StopReconnecting(id);
     }
 
@@ -50,20 +50,20 @@ internal sealed partial class DiscoveryCore
     /// </summary>
     private void MarkMissing(PeerEntry entry, DiscoveryTime now)
     {
-        if (_hasLeft || _missing.Contains(entry.Id) || !_syncs.Knows(entry.Id) || !_syncs.IsRandomlySelected())
+        if (_hasLeft || _missingPeers.Contains(entry.Id) || !_syncs.Contains(entry.Id) || !_syncs.IsRandomlySelected())
             return;
-        _missing.TryAdd(entry, now.Monotonic, out var evicted);
-        if (evicted is { } other)
-            _syncs.StopReconnecting(other);
+        _missingPeers.TryAdd(entry, now.Monotonic, out var evicted);
+        if (evicted is { } evictedPeer)
+            _syncs.StopReconnecting(evictedPeer);
         _syncs.StartReconnecting(entry.Id, now.Monotonic);
     }
 
     private void OnPeerSeen(PeerId id, bool isDirect, DiscoveryTime now)
     {
-        if (_catalog.GetSigned(id) is not { } entry || !_missing.TryMarkReturned(id, entry.Version, isDirect, now.Monotonic))
+        if (_catalog.GetSigned(id) is not { } entry || !_missingPeers.TryMarkReturned(id, entry.Version, isDirect, now.Monotonic))
             return;
         _syncs.StopReconnecting(id);
         if (isDirect)
-            _announce?.OnMissingPeerFound(id);
+            _announceCore?.OnMissingPeerFound(id);
     }
 }

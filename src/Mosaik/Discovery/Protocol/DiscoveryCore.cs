@@ -14,13 +14,13 @@ namespace Mosaik.Discovery.Protocol;
 /// </summary>
 /// <remarks>
 /// <para>The core coordinates independent components: the peer catalog (<see cref="CatalogStore"/>), the scheduling of catalog exchanges,
-/// called syncs (<see cref="SyncTable"/>), keep-alives (<see cref="AnnounceClock"/>), gossip announcements and joins
+/// called syncs (<see cref="SyncTable"/>), keep-alives (<see cref="KeepAliveSchedule"/>), gossip announcements and joins
 /// (<see cref="AnnounceCore"/>), reconnection (<see cref="MissingPeers"/>), pings (<see cref="RttProber"/>, <see cref="RustPeerPings"/>)
 /// and duplicate id detection (<see cref="IdentityGuard"/>). A new or updated peer becomes a candidate for a sync, unless the application
 /// supplied its entry. A removed peer is either discarded or marked as missing for reconnection.</para>
 /// <para>The driver calls <see cref="GoOnline"/> once. After each input it performs and clears the effects, and it calls
-/// <see cref="HandleTimeout"/> no later than <see cref="NextTimeout"/>. Every input method that can produce effects must first call
-/// <see cref="Begin"/>.</para>
+/// <see cref="HandleTimeout"/> no later than <see cref="GetNextTimeout"/>. Every input method that can produce effects must first call
+/// <see cref="BeginInput"/>.</para>
 /// <para>The core does not verify, sign or send anything. The driver verifies entries, runs syncs and pings, and reports their results.
 /// This node's own entry is stored in <c>LocalEntry</c>.</para>
 /// </remarks>
@@ -29,41 +29,41 @@ internal sealed partial class DiscoveryCore
     private readonly DiscoveryOptions _options;
     private readonly CatalogStore _catalog;
     private readonly SyncTable _syncs;
-    private readonly AnnounceClock _clock;
-    private readonly AnnounceCore? _announce;
+    private readonly KeepAliveSchedule _keepAlives;
+    private readonly AnnounceCore? _announceCore;
     private readonly RttProber _prober;
     private readonly RustPeerPings _rustPings = new();
-    private readonly IdentityGuard _identity;
-    private readonly WallClockJumpDetector _wallClock;
-    private bool _online;
+    private readonly IdentityGuard _identityGuard;
+    private readonly WallClockJumpDetector _clockJumpDetector;
+    private bool _isOnline;
     private bool _hasLeft;
 
     // Cached delegates, because they are used after every input.
     private readonly Predicate<PeerId> _isFresh;
     private readonly Predicate<PeerId> _isFreshSigned;
-    private readonly Func<IEnumerable<PeerId>> _signed;
-    private readonly Func<List<PeerId>> _joinable;
+    private readonly Func<IEnumerable<PeerId>> _getSignedPeers;
+    private readonly Func<List<PeerId>> _getJoinablePeers;
 
     /// <summary>Creates the core of one node.</summary>
     /// <param name="network">The network id.</param>
-    /// <param name="self">The local node id.</param>
+    /// <param name="localId">The local node id.</param>
     /// <param name="options">The discovery options.</param>
     /// <param name="random">The random source.</param>
-    /// <param name="announces">Whether the node uses gossip. If false, periodic syncs keep the node's entry from expiring on its peers.</param>
-    public DiscoveryCore(NetworkId network, PeerId self, DiscoveryOptions options, RandomSource random, bool announces = false)
+    /// <param name="usesGossip">Whether the node uses gossip. If false, periodic syncs keep the node's entry from expiring on its peers.</param>
+    public DiscoveryCore(NetworkId network, PeerId localId, DiscoveryOptions options, RandomSource random, bool usesGossip = false)
     {
         _options = options;
-        _catalog = new CatalogStore(network, self, options);
-        _syncs = new SyncTable(random, announces || options.IsObserver ? null : RefreshInterval);
-        _clock = new AnnounceClock(options, random);
-        _announce = announces ? new AnnounceCore(options, random) : null;
+        _catalog = new CatalogStore(network, localId, options);
+        _syncs = new SyncTable(random, usesGossip || options.IsObserver ? null : RefreshInterval);
+        _keepAlives = new KeepAliveSchedule(options, random);
+        _announceCore = usesGossip ? new AnnounceCore(options, random) : null;
         _prober = new RttProber(options, random);
-        _identity = new IdentityGuard(options);
-        _wallClock = new WallClockJumpDetector();
+        _identityGuard = new IdentityGuard(options);
+        _clockJumpDetector = new WallClockJumpDetector();
         _isFresh = id => _catalog.IsFresh(id, _now.WallMs);
         _isFreshSigned = id => _catalog.IsFreshSigned(id, _now.WallMs);
-        _signed = () => _catalog.State.Signed.Keys;
-        _joinable = () => JoinablePeers(_now);
+        _getSignedPeers = () => _catalog.State.SignedEntries.Keys;
+        _getJoinablePeers = () => GetJoinablePeers(_now);
     }
 
     /// <summary>How often each peer is synced while the local entry is not announced by gossip.</summary>
@@ -76,20 +76,20 @@ internal sealed partial class DiscoveryCore
     public CatalogState State => _catalog.State;
 
     /// <summary>Sets the baseline for detecting clock jumps. Call it before the local entry is created.</summary>
-    public void WatchClock(DiscoveryTime now) => _wallClock.Detect(now);
+    public void SetClockBaseline(DiscoveryTime now) => _clockJumpDetector.Detect(now);
 
     /// <summary>Starts the timers and schedules syncs with the bootstrap peers.</summary>
     public void GoOnline(DiscoveryTime now)
     {
-        if (_online)
+        if (_isOnline)
             return;
-        using var input = Begin(now);
-        _online = true;
-        _clock.Start(now.Monotonic);
+        using var input = BeginInput(now);
+        _isOnline = true;
+        _keepAlives.Start(now.Monotonic);
         _prober.Start(now.Monotonic);
-        _rustPings.Begin(now.Monotonic);
+        _rustPings.Start(now.Monotonic);
         foreach (var peer in _options.BootstrapPeers)
-            Observe(peer.Id, SyncReason.Bootstrap, now);
+            AddSyncCandidate(peer.Id, SyncReason.Bootstrap, now);
     }
 
     /// <summary>Submits verified entries to the catalog, and returns one result per entry.</summary>
@@ -99,82 +99,82 @@ internal sealed partial class DiscoveryCore
     public UpsertResult[] Offer(
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, DiscoveryTime now)
     {
-        using var input = Begin(now);
+        using var input = BeginInput(now);
         var results = new UpsertResult[entries.Count];
-        var countBefore = _catalog.Count;
+        var countBefore = _catalog.SignedCount;
         for (var i = 0; i < entries.Count; i++)
         {
             var entry = entries[i];
             results[i] = _catalog.Upsert(entry, now.WallMs);
-            Effects.Results.Add((entry.Id, results[i]));
+            Effects.UpsertResults.Add((entry.Id, results[i]));
             if (results[i] == UpsertResult.Self)
                 OnEntryWithLocalId(entry, now);
         }
         // In a large network, only a random sample of peers is synced. The sampling rate depends on the catalog size, so update the size
         // before scheduling syncs.
-        _syncs.CatalogSize = _catalog.Count;
+        _syncs.CatalogSize = _catalog.SignedCount;
         for (var i = 0; i < entries.Count; i++)
         {
             if (results[i] is not (UpsertResult.New or UpsertResult.Updated))
                 continue;
             if (source.TriggersSync)
-                OnLearned(entries[i].Id, now);
+                OnPeerLearned(entries[i].Id, now);
             if (results[i] == UpsertResult.New)
-                _announce?.OnDiscovered(entries[i].Version.Start, _catalog.Count, now);
+                _announceCore?.OnDiscovered(entries[i].Version.Start, _catalog.SignedCount, now);
             if (source.IsSync)
                 continue;
             OnPeerSeen(entries[i].Id, isDirect: false, now);
             if (source.TriggersSync)
-                _announce?.OnAnnounced(entries[i].Id);
+                _announceCore?.OnAnnouncementReceived(entries[i].Id);
         }
-        if (_catalog.Count > countBefore && source.IsSync)
+        if (_catalog.SignedCount > countBefore && source.IsSync)
             _syncs.OnNewPeersFound(source.SyncId);
-        if (source.IsSync && _announce is { IsIsolated: false })
+        if (source.IsSync && _announceCore is { IsIsolated: false })
             ForwardMissedEntries(entries, results, countBefore, now);
         if (source.SyncingPeer is { } peer && _catalog.Contains(peer))
-            _syncs.OnInbound(peer, now.Monotonic);
+            _syncs.OnInboundSync(peer, now.Monotonic);
         return results;
     }
 
     /// <summary>Inserts an unsigned entry. Returns false if it is rejected.</summary>
-    public bool Insert(PeerEntry entry, DiscoveryTime now)
+    public bool InsertUnsigned(PeerEntry entry, DiscoveryTime now)
     {
-        using var input = Begin(now);
-        return _catalog.Insert(entry, now.WallMs);
+        using var input = BeginInput(now);
+        return _catalog.InsertUnsigned(entry, now.WallMs);
     }
 
     /// <summary>Removes an unsigned entry; false when there is none.</summary>
     public bool RemoveUnsigned(PeerId id, DiscoveryTime now)
     {
-        using var input = Begin(now);
+        using var input = BeginInput(now);
         return _catalog.RemoveUnsigned(id);
     }
 
     /// <summary>Removes all unsigned entries; false when there are none.</summary>
     public bool ClearUnsigned(DiscoveryTime now)
     {
-        using var input = Begin(now);
+        using var input = BeginInput(now);
         return _catalog.ClearUnsigned();
     }
 
     /// <summary>Applies a departure whose signature is valid.</summary>
-    public DepartureDecision Depart(Departure departure, DiscoveryTime now) => Depart(departure.PeerId, departure.LastVersion, departure.TimestampMs, now);
+    public DepartureDecision ApplyDeparture(Departure departure, DiscoveryTime now) => ApplyDeparture(departure.PeerId, departure.LastVersion, departure.TimestampMs, now);
 
-    /// <summary>Applies the departure of the process that signed version <paramref name="last"/>.</summary>
-    public DepartureDecision Depart(PeerId peer, PeerVersion last, long timestampMs, DiscoveryTime now)
+    /// <summary>Applies the departure of the process that signed version <paramref name="lastVersion"/>.</summary>
+    public DepartureDecision ApplyDeparture(PeerId peer, PeerVersion lastVersion, long timestampMs, DiscoveryTime now)
     {
-        using var input = Begin(now);
-        var decision = _catalog.Depart(peer, last, timestampMs, now.WallMs);
+        using var input = BeginInput(now);
+        var decision = _catalog.ApplyDeparture(peer, lastVersion, timestampMs, now.WallMs);
         if (decision is DepartureDecision.Removed or DepartureDecision.TombstoneOnly)
             OnDeparted(peer);
         return decision;
     }
 
-    public void SampleRtt(PeerId id, TimeSpan rtt, DiscoveryTime now)
+    public void RecordRttSample(PeerId id, TimeSpan rtt, DiscoveryTime now)
     {
-        using var input = Begin(now);
-        if (_catalog.SampleRtt(id, rtt))
-            Effects.Rtts.Add(id);
+        using var input = BeginInput(now);
+        if (_catalog.RecordRttSample(id, rtt))
+            Effects.RttChanges.Add(id);
         if (_catalog.Contains(id))
             _prober.OnSample(id, now.Monotonic);
     }
@@ -182,110 +182,110 @@ internal sealed partial class DiscoveryCore
     /// <summary>Starts or restarts announcing and joining after the topic was subscribed.</summary>
     public void OnSubscribed(DiscoveryTime now)
     {
-        using var input = Begin(now);
-        _announce?.OnSubscribed(now);
-        _announce?.HandleTimeout(now, _joinable);
+        using var input = BeginInput(now);
+        _announceCore?.OnSubscribed(now);
+        _announceCore?.HandleTimeout(now, _getJoinablePeers);
     }
 
     public void OnNeighborUp(PeerId id, DiscoveryTime now)
     {
-        using var input = Begin(now);
-        _announce?.OnNeighborUp(id, _catalog.IsFreshSigned(id, now.WallMs), now);
+        using var input = BeginInput(now);
+        _announceCore?.OnNeighborUp(id, _catalog.IsFreshSigned(id, now.WallMs), now);
     }
 
     public void OnNeighborDown(PeerId id, DiscoveryTime now)
     {
-        using var input = Begin(now);
-        _announce?.OnNeighborDown(id, now);
-        _announce?.HandleTimeout(now, _joinable);
+        using var input = BeginInput(now);
+        _announceCore?.OnNeighborDown(id, now);
+        _announceCore?.HandleTimeout(now, _getJoinablePeers);
     }
 
     /// <summary>Replaces the neighbor set after gossip events were dropped.</summary>
-    public void OnLagged(IReadOnlyCollection<PeerId> neighbors, DiscoveryTime now)
+    public void OnGossipLagged(IReadOnlyCollection<PeerId> neighbors, DiscoveryTime now)
     {
-        using var input = Begin(now);
-        _announce?.OnLagged(neighbors, id => _catalog.IsFreshSigned(id, now.WallMs), now);
-        _announce?.HandleTimeout(now, _joinable);
+        using var input = BeginInput(now);
+        _announceCore?.OnGossipLagged(neighbors, id => _catalog.IsFreshSigned(id, now.WallMs), now);
+        _announceCore?.HandleTimeout(now, _getJoinablePeers);
     }
 
     public void OnLocalEntryPublished(PeerVersion version, bool isOversized, DiscoveryTime now)
     {
-        if (_announce is null)
+        if (_announceCore is null)
             return;
-        using var input = Begin(now);
-        _announce.OnPublished(version, isOversized, now);
-        _syncs.SetRefreshInterval(_announce.IsOversized ? RefreshInterval : null, now.Monotonic);
+        using var input = BeginInput(now);
+        _announceCore.OnPublished(version, isOversized, now);
+        _syncs.SetRefreshInterval(_announceCore.IsOversized ? RefreshInterval : null, now.Monotonic);
     }
 
     /// <summary>Retries unreachable peers after the local address has changed.</summary>
     public void OnAddressChanged(DiscoveryTime now)
     {
-        using var input = Begin(now);
+        using var input = BeginInput(now);
         _syncs.RetryFailed();
-        _rustPings.Begin(now.Monotonic);
-        _announce?.RetryIfIsolated(now);
-        _announce?.HandleTimeout(now, _joinable);
+        _rustPings.Start(now.Monotonic);
+        _announceCore?.RetryIfIsolated(now);
+        _announceCore?.HandleTimeout(now, _getJoinablePeers);
     }
 
     /// <summary>Stops announcing. Returns the number of gossip neighbors to send a leave notification to.</summary>
     public int Leave()
     {
         _hasLeft = true;
-        _announce?.Leave();
-        return _announce?.NeighborCount ?? 0;
+        _announceCore?.Leave();
+        return _announceCore?.NeighborCount ?? 0;
     }
 
     /// <summary>Syncs with and joins peers that the application has specified.</summary>
     public void Dial(IEnumerable<PeerId> peers, DiscoveryTime now)
     {
-        using var input = Begin(now);
-        PeerId[] others = [.. peers.Where(id => id != _catalog.State.Self)];
-        foreach (var id in others)
-            _syncs.Observe(id, SyncReason.Dialled, now.Monotonic, _options.PurgeAfter);
-        _announce?.OnDialled(others);
+        using var input = BeginInput(now);
+        PeerId[] remotePeers = [.. peers.Where(id => id != _catalog.State.LocalId)];
+        foreach (var id in remotePeers)
+            _syncs.AddCandidate(id, SyncReason.ExplicitDial, now.Monotonic, _options.PurgeAfter);
+        _announceCore?.OnDialRequested(remotePeers);
     }
 
     /// <summary>Makes a peer a candidate for a sync.</summary>
-    public void Observe(PeerId id, SyncReason reason, DiscoveryTime now)
+    public void AddSyncCandidate(PeerId id, SyncReason reason, DiscoveryTime now)
     {
-        if (id == _catalog.State.Self)
+        if (id == _catalog.State.LocalId)
             return;
-        using var input = Begin(now);
-        _syncs.Observe(id, reason, now.Monotonic, _options.PurgeAfter);
+        using var input = BeginInput(now);
+        _syncs.AddCandidate(id, reason, now.Monotonic, _options.PurgeAfter);
     }
 
     /// <summary>Handles an unverified report of a peer. The peer becomes a sync candidate, and is joined if this node is isolated.</summary>
-    public void OnHint(PeerId id, DiscoveryTime now)
+    public void OnPeerHint(PeerId id, DiscoveryTime now)
     {
-        if (id == _catalog.State.Self)
+        if (id == _catalog.State.LocalId)
             return;
-        using var input = Begin(now);
-        OnLearned(id, now);
+        using var input = BeginInput(now);
+        OnPeerLearned(id, now);
     }
 
     /// <summary>Handles a connection that was lost without a graceful close. The peer may have restarted with an empty catalog.</summary>
     public void OnConnectionLost(PeerId id, DiscoveryTime now)
     {
-        using var input = Begin(now);
+        using var input = BeginInput(now);
         _syncs.OnConnectionLost(id, now.Monotonic);
         if (_catalog.GetSigned(id) is { } entry)
             MarkMissing(entry.Entry, now);
     }
 
     /// <summary>Handles an inbound sync that has completed or failed.</summary>
-    public void OnInboundSync(PeerId id, bool completed, DiscoveryTime now)
+    public void OnInboundSyncFinished(PeerId id, bool isCompleted, DiscoveryTime now)
     {
-        using var input = Begin(now);
-        if (completed && _catalog.Contains(id))
+        using var input = BeginInput(now);
+        if (isCompleted && _catalog.Contains(id))
         {
-            _syncs.OnInbound(id, now.Monotonic);
-            _announce?.OnReached(id, now);
+            _syncs.OnInboundSync(id, now.Monotonic);
+            _announceCore?.OnPeerSynced(id, now);
             if (_catalog.GetSigned(id) is { Entry.IsRustPeer: true })
-                _announce?.OnRustPeerSynced(id, now);
+                _announceCore?.OnRustPeerSynced(id, now);
             OnPeerSeen(id, isDirect: true, now);
         }
-        else if (!completed)
-            _syncs.OnInboundFailed(id);
+        else if (!isCompleted)
+            _syncs.OnInboundSyncFailed(id);
     }
 
     /// <summary>
@@ -294,58 +294,58 @@ internal sealed partial class DiscoveryCore
     /// </summary>
     public SyncStart? RequestSync(PeerId id) => _syncs.Request(id);
 
-    public void OnSnapshotSent(long syncId) => _syncs.OnSnapshotSent(syncId);
+    public void OnSendingSnapshot(long syncId) => _syncs.OnSendingSnapshot(syncId);
 
     /// <summary>
     /// Whether to postpone the first sync with a bootstrap peer. A bootstrap peer that starts late would otherwise receive syncs from all
     /// nodes. About 32 randomly selected nodes are enough, because gossip spreads the remaining entries. A node never postpones the sync if
     /// gossip cannot deliver its own entry.
     /// </summary>
-    public bool IsDeferred(long syncId) =>
-        _announce is { IsIsolated: false, IsOversized: false } && _syncs.IsFirstBootstrapSync(syncId) && !_syncs.IsRandomlySelected();
+    public bool ShouldDeferSync(long syncId) =>
+        _announceCore is { IsIsolated: false, IsOversized: false } && _syncs.IsFirstBootstrapSync(syncId) && !_syncs.IsRandomlySelected();
 
     public void OnSyncFinished(SyncStart sync, SyncOutcome outcome, DiscoveryTime now)
     {
-        using var input = Begin(now);
+        using var input = BeginInput(now);
         _syncs.OnFinished(sync.SyncId, outcome, now.Monotonic);
         if (outcome == SyncOutcome.Succeeded)
         {
-            _announce?.OnReached(sync.Peer, now);
+            _announceCore?.OnPeerSynced(sync.Peer, now);
             OnPeerSeen(sync.Peer, isDirect: true, now);
         }
         else if (outcome != SyncOutcome.Deferred)
         {
-            _announce?.OnUnreachable(sync.Peer);
+            _announceCore?.OnUnreachable(sync.Peer);
         }
     }
 
-    /// <summary>Called when a ping requested through <see cref="DiscoveryEffects.Probes"/> has finished.</summary>
+    /// <summary>Called when a ping requested through <see cref="DiscoveryEffects.RttProbes"/> has finished.</summary>
     public void OnProbeFinished(PeerId id, DiscoveryTime now)
     {
-        using var input = Begin(now);
+        using var input = BeginInput(now);
         _prober.OnProbeFinished(id);
     }
 
     /// <summary>Returns the delay until <see cref="HandleTimeout"/> must be called, or null if no timer is pending.</summary>
-    public TimeSpan? NextTimeout(DiscoveryTime now)
+    public TimeSpan? GetNextTimeout(DiscoveryTime now)
     {
-        TimeSpan? next = _online && !_hasLeft ? _clock.Next - now.Monotonic : null;
+        TimeSpan? next = _isOnline && !_hasLeft ? _keepAlives.NextDueAt - now.Monotonic : null;
         if (DetectsMissingPeers)
             next = Min(next, _nextScanAt - now.Monotonic);
-        if (_announce?.NextDue is { } announce)
-            next = Min(next, announce - now.Monotonic);
-        if (!_hasLeft && _identity.NextProbe is { } look)
-            next = Min(next, look - now.Monotonic);
+        if (_announceCore?.NextDueAt is { } announceAt)
+            next = Min(next, announceAt - now.Monotonic);
+        if (!_hasLeft && _identityGuard.NextProbeAt is { } duplicateProbeAt)
+            next = Min(next, duplicateProbeAt - now.Monotonic);
         if (_catalog.EarliestExpiryMs != long.MaxValue)
         {
             // An entry is still valid at its expiry time, so purge it one millisecond later.
             var delayMs = Saturating.Add(Saturating.Subtract(_catalog.EarliestExpiryMs, now.WallMs), 1);
             next = Min(next, TimeSpan.FromMilliseconds(Math.Min(delayMs, (long)TimeSpan.FromDays(1).TotalMilliseconds)));
         }
-        if (_online && _syncs.NextDue(now.Monotonic) is { } sync)
+        if (_isOnline && _syncs.GetNextDueTime(now.Monotonic) is { } sync)
             next = Min(next, sync - now.Monotonic);
-        if (_online && _prober.NextDue is { } probe)
-            next = Min(next, probe - now.Monotonic);
+        if (_isOnline && _prober.NextDueAt is { } rttProbeAt)
+            next = Min(next, rttProbeAt - now.Monotonic);
         return next < TimeSpan.Zero ? TimeSpan.Zero : next;
     }
 
@@ -355,19 +355,19 @@ internal sealed partial class DiscoveryCore
     /// </summary>
     public void DetectClockJump(DiscoveryTime now)
     {
-        if (_wallClock.Detect(now) is var jump && jump != TimeSpan.Zero)
+        if (_clockJumpDetector.Detect(now) is var jump && jump != TimeSpan.Zero)
             OnClockJump(jump, now);
     }
 
     public void HandleTimeout(DiscoveryTime now)
     {
-        using var input = Begin(now);
+        using var input = BeginInput(now);
         DetectClockJump(now);
         ScanForMissingPeers(now);
-        ProbeForDuplicate(now);
+        ProbeForDuplicateIfDue(now);
         _catalog.Purge(now.WallMs);
-        Effects.RenewVersion |= _online && !_hasLeft && _clock.TryTick(now.Monotonic);
-        _announce?.HandleTimeout(now, _joinable);
+        Effects.RenewVersion |= _isOnline && !_hasLeft && _keepAlives.TryAdvance(now.Monotonic);
+        _announceCore?.HandleTimeout(now, _getJoinablePeers);
     }
 
     /// <summary>
@@ -378,7 +378,7 @@ internal sealed partial class DiscoveryCore
     private void ForwardMissedEntries(
         IReadOnlyList<SignedPeerEntry> entries, UpsertResult[] results, int countBefore, DiscoveryTime now)
     {
-        if (_catalog.Count - countBefore > countBefore)
+        if (_catalog.SignedCount - countBefore > countBefore)
             return; // the catalog more than doubled, so this node has just joined and the other nodes know these entries
         for (var i = 0; i < results.Length; i++)
         {
@@ -386,7 +386,7 @@ internal sealed partial class DiscoveryCore
             // anyway.
             if (results[i] == UpsertResult.New
                 && Saturating.IsWithin(entries[i].Version.Update, now.WallMs, _options.MaxAnnouncedAgeMs))
-                Effects.Forwarded.Add(entries[i]);
+                Effects.EntriesToForward.Add(entries[i]);
         }
     }
 
@@ -398,27 +398,27 @@ internal sealed partial class DiscoveryCore
             return;
         Effects.ClockJump = jump;
         _syncs.RetryFailed();
-        _announce?.OnClockJump(now);
+        _announceCore?.OnClockJump(now);
     }
 
-    private void OnLearned(PeerId id, DiscoveryTime now)
+    private void OnPeerLearned(PeerId id, DiscoveryTime now)
     {
-        _syncs.Observe(id, SyncReason.Learned, now.Monotonic, _options.PurgeAfter);
-        _announce?.OnObserved(id, now);
+        _syncs.AddCandidate(id, SyncReason.Learned, now.Monotonic, _options.PurgeAfter);
+        _announceCore?.OnPeerObserved(id, now);
     }
 
     private void OnDeparted(PeerId id)
     {
-        _missing.Remove(id);
+        _missingPeers.Remove(id);
         OnRemoved(id);
     }
 
     private void OnRemoved(PeerId id)
     {
-        if (!_missing.Contains(id))
-            _syncs.Forget(id);
-        _prober.Forget(id);
-        _announce?.OnUnreachable(id);
+        if (!_missingPeers.Contains(id))
+            _syncs.RemovePeer(id);
+        _prober.RemovePeer(id);
+        _announceCore?.OnUnreachable(id);
     }
 
     private static TimeSpan Min(TimeSpan? x, TimeSpan y) => x < y ? x.Value : y;

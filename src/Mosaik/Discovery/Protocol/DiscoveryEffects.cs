@@ -13,10 +13,10 @@ internal sealed class DiscoveryEffects
     public List<PeerChange> Changes { get; } = [];
 
     /// <summary>Whether a new catalog snapshot was published.</summary>
-    public bool Published { get; set; }
+    public bool HasNewSnapshot { get; set; }
 
     /// <summary>Peers whose smoothed round-trip time has changed.</summary>
-    public List<PeerId> Rtts { get; } = [];
+    public List<PeerId> RttChanges { get; } = [];
 
     /// <summary>The last known addresses of missing peers, to add to the address book before they are dialed.</summary>
     public List<EndpointAddress> RestoredAddresses { get; } = [];
@@ -25,7 +25,7 @@ internal sealed class DiscoveryEffects
     public List<SyncStart> Syncs { get; } = [];
 
     /// <summary>The peers whose round-trip time must be measured.</summary>
-    public List<PeerId> Probes { get; } = [];
+    public List<PeerId> RttProbes { get; } = [];
 
     /// <summary>The peers to ping over a new connection, even if a connection exists.</summary>
     public List<PeerId> Pings { get; } = [];
@@ -34,13 +34,13 @@ internal sealed class DiscoveryEffects
     public bool Announce { get; set; }
 
     /// <summary>Other peers' entries to rebroadcast unchanged, because gossip failed to deliver them.</summary>
-    public List<SignedPeerEntry> Forwarded { get; } = [];
+    public List<SignedPeerEntry> EntriesToForward { get; } = [];
 
     /// <summary>The peers to ask to become gossip neighbors.</summary>
     public List<PeerId> Joins { get; } = [];
 
     /// <summary>The peers whose pending join requests must be canceled. Process this list before <see cref="Joins"/>.</summary>
-    public List<PeerId> WithdrawnJoins { get; } = [];
+    public List<PeerId> CanceledJoins { get; } = [];
 
     /// <summary>Whether to sign a new version of the local entry.</summary>
     public bool RenewVersion { get; set; }
@@ -51,41 +51,41 @@ internal sealed class DiscoveryEffects
     public TimeSpan? ClockJump { get; set; }
 
     /// <summary>The addresses to probe for another process with this node's id.</summary>
-    public ImmutableArray<TransportAddress>? ProbeDuplicateAt { get; set; }
+    public ImmutableArray<TransportAddress>? DuplicateProbeAddresses { get; set; }
 
-    /// <summary>The result of the probe that <see cref="ProbeDuplicateAt"/> requested.</summary>
+    /// <summary>The result of the probe that <see cref="DuplicateProbeAddresses"/> requested.</summary>
     public DuplicateProbeResult? DuplicateNode { get; set; }
 
     /// <summary>The upsert results, for metrics.</summary>
-    public List<(PeerId Id, UpsertResult Result)> Results { get; } = [];
+    public List<(PeerId Id, UpsertResult Result)> UpsertResults { get; } = [];
 
     /// <summary>The number of signed entries removed, for metrics.</summary>
-    public int SignedDepartures { get; set; }
+    public int RemovedSignedCount { get; set; }
 
     public void Clear()
     {
         Changes.Clear();
-        Published = false;
-        Rtts.Clear();
+        HasNewSnapshot = false;
+        RttChanges.Clear();
         RestoredAddresses.Clear();
         Syncs.Clear();
-        Probes.Clear();
+        RttProbes.Clear();
         Pings.Clear();
         Announce = false;
-        Forwarded.Clear();
+        EntriesToForward.Clear();
         Joins.Clear();
-        WithdrawnJoins.Clear();
+        CanceledJoins.Clear();
         RenewVersion = false;
         ClockJump = null;
-        ProbeDuplicateAt = null;
+        DuplicateProbeAddresses = null;
         DuplicateNode = null;
-        Results.Clear();
-        SignedDepartures = 0;
+        UpsertResults.Clear();
+        RemovedSignedCount = 0;
     }
 }
 
 /// <summary>The result of a probe for another process with this node's id.</summary>
 /// <param name="DuplicateNode">The process; null if there is none.</param>
 /// <param name="Decision">The actions to take.</param>
-/// <param name="ProbedAt">The probed addresses, for display.</param>
-internal sealed record DuplicateProbeResult(DuplicateNode? DuplicateNode, IdentityDecision Decision, string ProbedAt);
+/// <param name="ProbedAddresses">The probed addresses, for display.</param>
+internal sealed record DuplicateProbeResult(DuplicateNode? DuplicateNode, IdentityDecision Decision, string ProbedAddresses);

@@ -8,26 +8,26 @@ namespace Mosaik.Discovery.Protocol;
 /// </summary>
 internal sealed class PeerLogLimiter(TimeSpan interval, int capacity)
 {
-    private readonly Dictionary<PeerId, (TimeSpan At, int Suppressed)> _last = [];
+    private readonly Dictionary<PeerId, (TimeSpan At, int Suppressed)> _lastLogByPeer = [];
 
     /// <summary>Returns whether a message may be logged and, if so, how many were suppressed since the last one.</summary>
-    public bool TryPass(PeerId peer, TimeSpan now, out int suppressed)
+    public bool TryPass(PeerId peer, TimeSpan now, out int suppressedCount)
     {
-        suppressed = 0;
-        if (_last.TryGetValue(peer, out var last))
+        suppressedCount = 0;
+        if (_lastLogByPeer.TryGetValue(peer, out var lastLog))
         {
-            if (now - last.At < interval)
+            if (now - lastLog.At < interval)
             {
-                _last[peer] = (last.At, last.Suppressed + 1);
+                _lastLogByPeer[peer] = (lastLog.At, lastLog.Suppressed + 1);
                 return false;
             }
-            suppressed = last.Suppressed;
+            suppressedCount = lastLog.Suppressed;
         }
-        else if (_last.Count >= capacity)
+        else if (_lastLogByPeer.Count >= capacity)
         {
-            _last.Clear();
+            _lastLogByPeer.Clear();
         }
-        _last[peer] = (now, 0);
+        _lastLogByPeer[peer] = (now, 0);
         return true;
     }
 }

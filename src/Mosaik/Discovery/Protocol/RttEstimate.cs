@@ -14,10 +14,10 @@ internal readonly record struct RttEstimate(long SmoothedNs, long VarianceNs)
     public TimeSpan Smoothed => TimeSpan.FromTicks(SmoothedNs / TimeSpan.NanosecondsPerTick);
 
     /// <summary>The estimate after the first sample.</summary>
-    public static RttEstimate First(long sampleNs) => new(sampleNs, sampleNs / 2);
+    public static RttEstimate FromFirstSample(long sampleNs) => new(sampleNs, sampleNs / 2);
 
     /// <summary>Returns the estimate after another sample. The sample's deviation is measured against the previous average.</summary>
-    public RttEstimate Next(long sampleNs)
+    public RttEstimate WithSample(long sampleNs)
     {
         var difference = Math.Abs(SmoothedNs - sampleNs);
         return new RttEstimate(

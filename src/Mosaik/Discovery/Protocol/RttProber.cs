@@ -11,60 +11,60 @@ namespace Mosaik.Discovery.Protocol;
 /// </remarks>
 internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
 {
-    public const int MaxRunning = 8;
+    public const int MaxConcurrentProbes = 8;
 
-    private readonly Dictionary<PeerId, TimeSpan> _sampled = [];
-    private readonly PriorityQueue<PeerId, TimeSpan> _planned = new();
-    private readonly HashSet<PeerId> _running = [];
-    private TimeSpan _nextRound;
+    private readonly Dictionary<PeerId, TimeSpan> _lastSampledAt = [];
+    private readonly PriorityQueue<PeerId, TimeSpan> _scheduledProbes = new();
+    private readonly HashSet<PeerId> _runningProbes = [];
+    private TimeSpan _nextRoundAt;
 
-    /// <summary>The time at which <see cref="TakeDue"/> must be called next, or null if probing is disabled.</summary>
-    public TimeSpan? NextDue => options.RttProbe == RttProbe.Never ? null
-        : _running.Count < MaxRunning && _planned.TryPeek(out _, out var planned) && planned < _nextRound ? planned
-        : _nextRound;
+    /// <summary>The time at which <see cref="CollectDue"/> must be called next, or null if probing is disabled.</summary>
+    public TimeSpan? NextDueAt => options.RttProbe == RttProbe.Never ? null
+        : _runningProbes.Count < MaxConcurrentProbes && _scheduledProbes.TryPeek(out _, out var probeAt) && probeAt < _nextRoundAt ? probeAt
+        : _nextRoundAt;
 
-    public void Start(TimeSpan now) => _nextRound = now + Interval();
+    public void Start(TimeSpan now) => _nextRoundAt = now + GetJitteredInterval();
 
-    public void OnSample(PeerId id, TimeSpan now) => _sampled[id] = now;
+    public void OnSample(PeerId id, TimeSpan now) => _lastSampledAt[id] = now;
 
-    public void Forget(PeerId id) => _sampled.Remove(id);
+    public void RemovePeer(PeerId id) => _lastSampledAt.Remove(id);
 
-    public void OnProbeFinished(PeerId id) => _running.Remove(id);
+    public void OnProbeFinished(PeerId id) => _runningProbes.Remove(id);
 
     /// <summary>Collects the peers to ping now.</summary>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="freshSigned">Returns the peers that have unexpired signed entries, sorted by id.</param>
+    /// <param name="getSignedPeers">Returns the peers that have unexpired signed entries, sorted by id.</param>
     /// <param name="isFresh">Returns true if a peer's entry has not expired.</param>
     /// <param name="probes">Receives the peers.</param>
-    public void TakeDue(
-        TimeSpan now, Func<IEnumerable<PeerId>> freshSigned, Predicate<PeerId> isFresh, List<PeerId> probes)
+    public void CollectDue(
+        TimeSpan now, Func<IEnumerable<PeerId>> getSignedPeers, Predicate<PeerId> isFresh, List<PeerId> probes)
     {
         if (options.RttProbe == RttProbe.Never)
             return;
-        if (now >= _nextRound)
+        if (now >= _nextRoundAt)
         {
-            var interval = Interval();
-            _nextRound = now + interval;
-            _planned.Clear(); // probes left over from the last round are rescheduled below
-            foreach (var id in freshSigned())
+            var interval = GetJitteredInterval();
+            _nextRoundAt = now + interval;
+            _scheduledProbes.Clear(); // probes left over from the last round are rescheduled below
+            foreach (var id in getSignedPeers())
             {
-                if (IsNeeded && !_running.Contains(id) && !HasRecentSample(id, now))
-                    _planned.Enqueue(id, now + (interval * random.NextDouble()));
+                if (IsProbingNeeded && !_runningProbes.Contains(id) && !HasRecentSample(id, now))
+                    _scheduledProbes.Enqueue(id, now + (interval * random.NextDouble()));
             }
         }
-        while (_running.Count < MaxRunning && _planned.TryPeek(out var next, out var at) && at <= now)
+        while (_runningProbes.Count < MaxConcurrentProbes && _scheduledProbes.TryPeek(out var peer, out var time) && time <= now)
         {
-            _planned.Dequeue();
-            if (!isFresh(next) || HasRecentSample(next, now) || !_running.Add(next))
+            _scheduledProbes.Dequeue();
+            if (!isFresh(peer) || HasRecentSample(peer, now) || !_runningProbes.Add(peer))
                 continue;
-            probes.Add(next);
+            probes.Add(peer);
         }
     }
 
-    private bool IsNeeded => options.RttProbe == RttProbe.Always || options.MaxRtt is not null;
+    private bool IsProbingNeeded => options.RttProbe == RttProbe.Always || options.MaxRtt is not null;
 
     private bool HasRecentSample(PeerId id, TimeSpan now) =>
-        _sampled.TryGetValue(id, out var at) && now - at < options.RttProbeInterval;
+        _lastSampledAt.TryGetValue(id, out var time) && now - time < options.RttProbeInterval;
 
-    private TimeSpan Interval() => AnnounceClock.Delay(options.RttProbeInterval, 0.5, random.NextDouble());
+    private TimeSpan GetJitteredInterval() => KeepAliveSchedule.ComputeDelay(options.RttProbeInterval, 0.5, random.NextDouble());
 }

@@ -13,7 +13,7 @@ internal sealed class WallClockJumpDetector
     public TimeSpan Detect(DiscoveryTime now)
     {
         var offset = TimeSpan.FromMilliseconds(now.WallMs) - now.Monotonic;
-        var jump = _offset is { } before ? offset - before : TimeSpan.Zero;
+        var jump = _offset is { } previousOffset ? offset - previousOffset : TimeSpan.Zero;
         _offset = offset;
         return jump.Duration() > Tolerance ? jump : TimeSpan.Zero;
     }

@@ -14,9 +14,9 @@ internal sealed class SignatureCache
 
     private readonly Lock _lock = new();
     private readonly int _capacity;
-    private readonly Dictionary<Triple, LinkedListNode<Item>> _known = [];
+    private readonly Dictionary<Triple, LinkedListNode<Item>> _byTriple = [];
     private readonly Dictionary<Signature, LinkedListNode<Item>> _bySignature = []; // only items with a shared entry
-    private readonly LinkedList<Item> _recent = new();
+    private readonly LinkedList<Item> _lruList = new();
 
     public SignatureCache(int capacity = DefaultCapacity)
     {
@@ -31,7 +31,7 @@ internal sealed class SignatureCache
     {
         lock (_lock)
         {
-            if (!_known.TryGetValue(new Triple(key, digest, signature), out var node))
+            if (!_byTriple.TryGetValue(new Triple(key, digest, signature), out var node))
                 return false;
             Touch(node);
             return true;
@@ -43,11 +43,11 @@ internal sealed class SignatureCache
         var triple = new Triple(key, digest, signature);
         lock (_lock)
         {
-            if (_known.ContainsKey(triple))
+            if (_byTriple.ContainsKey(triple))
                 return;
-            if (_known.Count == _capacity)
-                Evict(_recent.Last!); // not empty: the capacity is at least 1
-            _known[triple] = _recent.AddFirst(new Item(triple));
+            if (_byTriple.Count == _capacity)
+                Evict(_lruList.Last!); // not empty: the capacity is at least 1
+            _byTriple[triple] = _lruList.AddFirst(new Item(triple));
         }
     }
 
@@ -76,7 +76,7 @@ internal sealed class SignatureCache
     {
         lock (_lock)
         {
-            if (_known.TryGetValue(new Triple(entry.Id, entry.Digest, entry.Signature), out var node))
+            if (_byTriple.TryGetValue(new Triple(entry.Id, entry.Digest, entry.Signature), out var node))
             {
                 node.Value.Entry = new WeakReference<SignedPeerEntry>(entry);
                 _bySignature[entry.Signature] = node;
@@ -86,17 +86,17 @@ internal sealed class SignatureCache
 
     private void Touch(LinkedListNode<Item> node)
     {
-        _recent.Remove(node);
-        _recent.AddFirst(node);
+        _lruList.Remove(node);
+        _lruList.AddFirst(node);
     }
 
     private void Evict(LinkedListNode<Item> node)
     {
         var triple = node.Value.Triple;
-        _known.Remove(triple);
-        if (_bySignature.TryGetValue(triple.Signature, out var known) && known == node)
+        _byTriple.Remove(triple);
+        if (_bySignature.TryGetValue(triple.Signature, out var indexedNode) && indexedNode == node)
             _bySignature.Remove(triple.Signature);
-        _recent.Remove(node);
+        _lruList.Remove(node);
     }
 
     private sealed class Item(Triple triple)

@@ -10,20 +10,20 @@ namespace Mosaik.Discovery.Signatures;
 /// </summary>
 internal sealed class SignatureVerifier(SignatureCache cache)
 {
-    private long _requested;
+    private long _requestCount;
 
     /// <summary>The verifier for code that is not associated with a node.</summary>
     public static SignatureVerifier Shared { get; } = new(SignatureCache.Shared);
 
     /// <summary>The number of verifications requested, including cache hits.</summary>
-    public long Requested => Volatile.Read(ref _requested);
+    public long RequestCount => Volatile.Read(ref _requestCount);
 
     /// <summary>Looks for an entry with identical bytes that this process has already verified and that is still in memory.</summary>
     public bool TryGetVerified(Signature signature, ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out SignedPeerEntry? entry)
     {
         entry = cache.FindEntry(signature, bytes);
         if (entry is not null)
-            Interlocked.Increment(ref _requested);
+            Interlocked.Increment(ref _requestCount);
         return entry is not null;
     }
 
@@ -32,7 +32,7 @@ internal sealed class SignatureVerifier(SignatureCache cache)
 
     public bool Verify(PeerId key, UniqueId digest, Signature signature)
     {
-        Interlocked.Increment(ref _requested);
+        Interlocked.Increment(ref _requestCount);
         if (cache.Contains(key, digest, signature))
             return true;
         Span<byte> raw = stackalloc byte[Signature.Length];

@@ -12,24 +12,24 @@ internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
     public long Length => RandomAccess.GetLength(_handle);
 
     /// <inheritdoc/>
-    public void Read(long at, Span<byte> into)
+    public void Read(long offset, Span<byte> destination)
     {
-        while (!into.IsEmpty)
+        while (!destination.IsEmpty)
         {
-            var read = RandomAccess.Read(_handle, into, at);
+            var read = RandomAccess.Read(_handle, destination, offset);
             if (read == 0)
             {
-                into.Clear();
+                destination.Clear();
                 return;
             }
 
-            into = into[read..];
-            at += read;
+            destination = destination[read..];
+            offset += read;
         }
     }
 
     /// <inheritdoc/>
-    public void Write(long at, ReadOnlySpan<byte> bytes) => RandomAccess.Write(_handle, bytes, at);
+    public void Write(long offset, ReadOnlySpan<byte> bytes) => RandomAccess.Write(_handle, bytes, offset);
 
     /// <inheritdoc/>
     public void Flush() => SystemFiles.Calls.Flush(_handle, path);

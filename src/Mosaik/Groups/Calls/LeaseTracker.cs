@@ -70,7 +70,7 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
             _lastRenewal = renewal;
 
         // Track the local session's expiration too, because the state machine may still contain requests that this process has abandoned.
-        if (!_leases.TryGetValue(holder, out var known) || known.Renewal != renewal)
+        if (!_leases.TryGetValue(holder, out var trackedLease) || trackedLease.Renewal != renewal)
             _leases[holder] = (renewal, now + (length < MaxDuration ? length : MaxDuration));
     }
 

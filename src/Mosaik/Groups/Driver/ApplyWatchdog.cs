@@ -9,54 +9,54 @@ namespace Mosaik.Groups.Driver;
 /// </summary>
 /// <remarks>
 /// The group's event loop calls <see cref="Begin"/> and <see cref="End"/> around each batch. A timer logs the batch if it is still running
-/// after <see cref="Limit"/>.
+/// after <see cref="WarningThreshold"/>.
 /// </remarks>
 internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId group) : IDisposable
 {
-    public static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan WarningThreshold = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
     private ITimer? _timer;
-    private Type? _command;
-    private int _count;
+    private Type? _commandType;
+    private int _commandCount;
     private long _startedAt;
     private bool _isArmed;
 
     /// <summary>The type of the state machine. It is set when the group is joined.</summary>
-    public Type? Machine { get; set; }
+    public Type? StateMachineType { get; set; }
 
-    /// <summary>The type of the first command of a batch that has been running for longer than <see cref="Limit"/>, or null.</summary>
-    public Type? BlockedCommand
+    /// <summary>The type of the first command of a batch that has been running for longer than <see cref="WarningThreshold"/>, or null.</summary>
+    public Type? BlockedCommandType
     {
         get
         {
             lock (_lock)
-                return time.GetElapsedTime(_startedAt) >= Limit ? _command : null;
+                return time.GetElapsedTime(_startedAt) >= WarningThreshold ? _commandType : null;
         }
     }
 
     /// <summary>Starts timing a batch of commands.</summary>
-    /// <param name="command">The type of the first command.</param>
+    /// <param name="commandType">The type of the first command.</param>
     /// <param name="count">The number of commands.</param>
-    public void Begin(Type command, int count)
+    public void Begin(Type commandType, int count)
     {
         lock (_lock)
         {
-            (_command, _count, _startedAt) = (command, count, time.GetTimestamp());
+            (_commandType, _commandCount, _startedAt) = (commandType, count, time.GetTimestamp());
             if (_isArmed)
                 return;
             _isArmed = true;
 
             // The timer is created on the loop, so that it does not capture the execution context of the caller that joined the group.
-            _timer ??= time.CreateTimer(static self => ((ApplyWatchdog)self!).Check(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-            _timer.Change(Limit, Timeout.InfiniteTimeSpan);
+            _timer ??= time.CreateTimer(static self => ((ApplyWatchdog)self!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            _timer.Change(WarningThreshold, Timeout.InfiniteTimeSpan);
         }
     }
 
     public void End()
     {
         lock (_lock)
-            _command = null;
+            _commandType = null;
     }
 
     /// <inheritdoc/>
@@ -66,16 +66,16 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
             _timer?.Dispose();
     }
 
-    private void Check()
+    private void OnTimer()
     {
-        string command;
+        string commandType;
         int count;
         lock (_lock)
         {
             _isArmed = false;
-            if (_command is null)
+            if (_commandType is null)
                 return;
-            var remaining = Limit - time.GetElapsedTime(_startedAt);
+            var remaining = WarningThreshold - time.GetElapsedTime(_startedAt);
             if (remaining > TimeSpan.Zero)
             {
                 _isArmed = true;
@@ -83,9 +83,9 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
                 return;
             }
 
-            (command, count) = (_command.Name, _count);
+            (commandType, count) = (_commandType.Name, _commandCount);
         }
 
-        GroupsLog.ApplyBlocks(logger, group, command, count, Limit);
+        GroupsLog.ApplyIsBlocked(logger, group, commandType, count, WarningThreshold);
     }
 }

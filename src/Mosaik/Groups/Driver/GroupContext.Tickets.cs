@@ -12,22 +12,22 @@ internal sealed partial class GroupContext
     /// Returns whether all ticket validators accept a peer entry. Validators are user code, so they never run on the group's loop, and an
     /// exception counts as a rejection.
     /// </summary>
-    public bool HasValidTickets(PeerEntry entry, out Expiration expires)
+    public bool HasValidTickets(PeerEntry entry, out Expiration expiration)
     {
         Invariant.Holds(!Loop.IsCurrent);
-        expires = Expiration.Never;
+        expiration = Expiration.Never;
         if (Options.Tickets.Count == 0)
             return true;
         try
         {
             var now = TimeProvider.GetUtcNow();
-            if (entry.ValidateTickets(Options.Tickets.LogWarnings(Logger), now, out expires))
+            if (entry.ValidateTickets(Options.Tickets.LogWarnings(Logger), now, out expiration))
                 return true;
-            var isOwn = entry.Id == LocalId;
-            if (Logger.IsEnabled(LogLevel.Information) && LogLimiter.TryPass(isOwn ? "own tickets" : "tickets of a peer", out _)
+            var isLocal = entry.Id == LocalId;
+            if (Logger.IsEnabled(LogLevel.Information) && LogLimiter.ShouldLog(isLocal ? "own tickets" : "tickets of a peer", out _)
                 && entry.ExplainTickets(Options.Tickets, now) is { } reason)
             {
-                var subject = isOwn ? "this node" : entry.Id.ToString("S", null);
+                var subject = isLocal ? "this node" : entry.Id.ToString("S", null);
                 GroupsLog.TicketRefused(Logger, GroupId, subject, reason);
             }
 
@@ -35,7 +35,7 @@ internal sealed partial class GroupContext
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            if (LogLimiter.TryPass(nameof(GroupsLog.ValidatorFailed), out _))
+            if (LogLimiter.ShouldLog(nameof(GroupsLog.ValidatorFailed), out _))
                 GroupsLog.ValidatorFailed(Logger, error, GroupId, entry.Id);
             return false;
         }

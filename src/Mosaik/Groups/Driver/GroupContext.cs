@@ -15,7 +15,7 @@ namespace Mosaik.Groups.Driver;
 /// <summary>The state and services that all components of one group on this node share.</summary>
 internal sealed partial class GroupContext(GroupsContext node, GroupKey key, GroupDefinition definition, GroupOptions options, GroupMetrics metrics)
 {
-    private Resolution _joined = new(definition.Id, definition.Safety);
+    private ResolvedGroup _joinedGroup = new(definition.Id, definition.Safety);
     private (Incarnation? StartId, Incarnation Incarnation) _member = (null, Incarnation.Random(node.Random));
 
     public GroupsContext Node { get; } = node;
@@ -28,13 +28,13 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// The id of the group that the node has joined. It differs from the configured id in <see cref="Definition"/> if the group was
     /// bootstrapped with a different voter count.
     /// </summary>
-    public GroupId GroupId => Volatile.Read(ref _joined).Id;
+    public GroupId GroupId => Volatile.Read(ref _joinedGroup).Id;
 
     /// <summary>The safety mode that the group was bootstrapped with. It may differ from the configured mode in <see cref="Options"/>.</summary>
-    public Safety Safety => Volatile.Read(ref _joined).Safety;
+    public Safety Safety => Volatile.Read(ref _joinedGroup).Safety;
 
     /// <summary>Whether the group's quorum is derived from the <c>Replicas</c> setting. All such groups run on the same nodes.</summary>
-    public bool FollowsReplicas => RequiresQuorum && Options.Safety == Node.DefaultSafety;
+    public bool UsesReplicasSetting => RequiresQuorum && Options.Safety == Node.DefaultSafety;
 
     /// <summary>
     /// Whether the group is suspended on this node and therefore creates no bonds (connections to other members). Used only on the group's
@@ -48,7 +48,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public UniqueId? Identity { get; init; }
 
     /// <summary>The contents of the metadata file (named <c>group</c>) in the group's directory.</summary>
-    public GroupFile Metadata => new(Label, Safety.Text, $"{Key.Secret.Hashed().Derive("folder")}")
+    public GroupFile Metadata => new(Label, Safety.SettingValue, $"{Key.Secret.Hashed().Derive("folder")}")
     {
         Name = Options.Collection is { } collection ? collection.Name : Options.Name,
         Definition = $"{Definition.Family}",
@@ -87,7 +87,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public GroupStatistics Statistics { get; } = new(node, definition.Id, options.Collection is { IsReported: false } ? null : definition.Id.Name);
 
     /// <summary>A callback that runs on the loop before the state machine is first used.</summary>
-    public Action? Prepare { get; set; }
+    public Action? PrepareStateMachine { get; set; }
 
     /// <summary>
     /// The replies to recently applied commands. Null until this node's first conditional write to a quorum-based collection. Used only on
@@ -97,7 +97,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public ApplyWatchdog ApplyWatchdog { get; } = new(node.TimeProvider, node.Logger, definition.Id);
 
-    public bool RequiresExtendedPeers { get; init; }
+    public bool RequiresPeerExtensions { get; init; }
 
     public bool RetainsSyncMessages { get; set; } = true;
 
@@ -123,13 +123,13 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public TimeSpan Now => Node.Now;
 
     /// <summary>Switches to another group id. The node must have no bonds in the group.</summary>
-    public void MoveTo(GroupId id, Safety safety)
+    public void ChangeGroupId(GroupId id, Safety safety)
     {
         if (Definition.Id.Name is { } name)
             RecentNames.Add(id, name);
-        Volatile.Write(ref _joined, new Resolution(id, safety));
+        Volatile.Write(ref _joinedGroup, new ResolvedGroup(id, safety));
         Statistics.Group = id;
-        Metrics.MoveTo(id);
+        Metrics.ChangeGroupId(id);
     }
 
     /// <summary>Creates a new incarnation, because the next Raft core does not inherit the previous core's votes and log.</summary>

@@ -34,11 +34,11 @@ internal sealed partial class GroupDriver
 
     public void Submit(CommandCall call) => _calls.Submit(call, _batches.Current);
 
-    /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestLevel"/>
-    public LevelObstacle? RequestLevel(int level) => IsStalled || _context.IsSuspended ? null : _core.RequestLevel(level, _context.Now, _batches.Current);
+    /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestFeatureLevel"/>
+    public FeatureLevelBlocker? RequestFeatureLevel(int level) => IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestFeatureLevel(level, _context.Now, _batches.Current);
 
     /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestSeal"/>
-    public LevelObstacle? RequestSeal(bool isSealed) => IsStalled || _context.IsSuspended ? null : _core.RequestSeal(isSealed, _context.Now, _batches.Current);
+    public FeatureLevelBlocker? RequestSeal(bool isSealed) => IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestSeal(isSealed, _context.Now, _batches.Current);
 
     /// <summary>Starts a strong query (leader read).</summary>
     public void SubmitQuery(StrongQueryCall call)
@@ -61,13 +61,13 @@ internal sealed partial class GroupDriver
     public GroupContext Context => _context;
 
     /// <summary>Whether the local state machine is currently caught up with the leader.</summary>
-    public bool IsOnline => _core.Online;
+    public bool IsOnline => _core.IsOnline;
 
     /// <summary>
     /// Returns whether the log contains the original entry of a re-executed command. <paramref name="id"/> is the deduplication id that was
     /// derived from that entry's log position.
     /// </summary>
-    public bool HasOriginalOf(UniqueId id)
+    public bool ContainsOriginalEntry(UniqueId id)
     {
         Invariant.Holds(_loop.IsCurrent);
         return ReexecutionId.IsInLog(id, GroupId, ((ISyncHost)_core).Log, _core.BootstrapLineage);

@@ -19,11 +19,11 @@ internal sealed partial class GroupDriver
     /// <inheritdoc cref="HistoryGate.Recover"/>
     public Task<string?> RecoverAsync() => RunOperatorCommandAsync(gate =>
     {
-        var last = _core.LogPosition;
-        var refusal = gate.Recover(_context.Random, WallTime, _context.Now, _batches.Current);
-        if (refusal is null)
-            HistoriesLog.Recovered(_context.Logger, GroupId, last);
-        return refusal;
+        var lastEntry = _core.LogPosition;
+        var refusalReason = gate.Recover(_context.Random, WallTime, _context.Now, _batches.Current);
+        if (refusalReason is null)
+            HistoriesLog.Recovered(_context.Logger, GroupId, lastEntry);
+        return refusalReason;
     });
 
     /// <inheritdoc cref="HistoryGate.KeepLocalHistory"/>
@@ -34,7 +34,7 @@ internal sealed partial class GroupDriver
     public async Task<string?> RollBackAsync(GroupRollback rollback, RestorePoint point, UniqueId expectedHistory, CancellationToken cancellationToken)
     {
         Completion<string?>? result = null;
-        var refusal = await RunOperatorCommandAsync(gate =>
+        var refusalReason = await RunOperatorCommandAsync(gate =>
         {
             if (gate.Claim.Id != expectedHistory || _core.Role != RaftRole.Leader)
                 return "its leader or its history has changed in the meantime; try again";
@@ -47,20 +47,20 @@ internal sealed partial class GroupDriver
             result = rollback.Start(point, gate, _core, _batches.Current);
             return null;
         }).ConfigureAwait(false);
-        return result is null ? refusal : await result.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return result is null ? refusalReason : await result.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<string?> RunOperatorCommandAsync(Func<HistoryGate, string?> command)
     {
-        var refusal = "it has no quorum setting, or is stopping or suspended on this node";
+        var refusalReason = "it has no quorum setting, or is stopping or suspended on this node";
         await _loop.InvokeAsync(() =>
         {
             // A suspended member is not connected to the other members, so it cannot determine whether a quorum exists.
             if (Gate is { } gate && !_context.IsSuspended && !_shutdown.IsLeaving && _core.Status.IsAuthorized)
-                refusal = command(gate);
+                refusalReason = command(gate);
             return true;
         }).ConfigureAwait(false);
-        return refusal;
+        return refusalReason;
     }
 
     /// <summary>
@@ -85,11 +85,11 @@ internal sealed partial class GroupDriver
     /// restarts, because closing the previous journal may require a snapshot of the old state.
     /// </summary>
     /// <exception cref="GroupDivergedException">The state machine cannot be reset, so the process has to restart.</exception>
-    private void DiscardState(HistoryYield yield)
+    private void DiscardState(HistoryDiscard discard)
     {
-        if (!_parts.Machine.TryReset())
+        if (!_components.Machine.TryReset())
             throw new GroupDivergedException(GroupId, LogCursor.Zero);
-        if (yield.HasWrites)
-            _batches.Current.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, yield.Peer, [], IsRebuilt: true));
+        if (discard.HasWrites)
+            _batches.Current.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, discard.Peer, [], IsRebuilt: true));
     }
 }

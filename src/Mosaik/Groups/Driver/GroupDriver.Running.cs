@@ -16,11 +16,11 @@ namespace Mosaik.Groups.Driver;
 internal sealed partial class GroupDriver
 {
     /// <summary>The member's disk statistics, or null if it has no directory.</summary>
-    public DiskTotals? Disk => Journal?.Totals;
+    public DiskTotals? DiskStatistics => Journal?.Totals;
 
     public GroupQuota Quota => _membership.Quota;
 
-    public SealHolders Seal => _membership.Seal;
+    public SealHolders SealHolders => _membership.SealHolders;
 
     /// <inheritdoc cref="GroupMembership.Backup"/>
     public GroupBackup? Backup => _membership.Backup;
@@ -28,7 +28,7 @@ internal sealed partial class GroupDriver
     private JournalDriver? Journal => _membership.Journal;
 
     /// <summary>Whether input processing is paused until pending disk writes complete.</summary>
-    private bool IsStalled => Journal is { Outage: null } journal && (_awaitsSync || journal.IsBacklogged);
+    private bool IsWaitingForDisk => Journal is { Outage: null } journal && (_isAwaitingFsync || journal.IsBacklogged);
 
     /// <summary>
     /// Compacts the journal to free the disk space of removed data. Does nothing for an application-defined state machine, because its
@@ -36,7 +36,7 @@ internal sealed partial class GroupDriver
     /// </summary>
     public void ReclaimDisk()
     {
-        if (_parts.Machine.LargeState is not null)
+        if (_components.Machine.LargeState is not null)
             _ = _loop.PostAsync(() => Journal?.Reclaim()).AsTask(); // a stopped loop returns false
     }
 
@@ -48,11 +48,11 @@ internal sealed partial class GroupDriver
             do
             {
                 await _membership.CloseAsync(null).ConfigureAwait(false);
-                var (settings, opened) = await _membership.StartAsync(_parts).ConfigureAwait(false);
-                StartMember(settings, opened);
+                var (settings, openedJournal) = await _membership.StartAsync(_components).ConfigureAwait(false);
+                StartMember(settings, openedJournal);
                 await RunStepsAsync().ConfigureAwait(false);
                 while (Journal is { } journal && !TryDrain(journal))
-                    await _membership.WaitForDiskAsync(TimeUntil(journal.NextDeadline)).ConfigureAwait(false);
+                    await _membership.WaitForDiskAsync(GetTimeUntil(journal.NextDeadline)).ConfigureAwait(false);
             }
             while (!_shutdown.ShouldStopLoop);
         }
@@ -67,7 +67,7 @@ internal sealed partial class GroupDriver
             GroupsLog.GroupFailed(_context.Logger, error, GroupId);
         }
 
-        _tail.Release();
+        _logTailBudget.Release();
         Terminate(cause);
         await _membership.CloseAsync(cause).ConfigureAwait(false);
         if (Backup is { } backup)
@@ -78,37 +78,37 @@ internal sealed partial class GroupDriver
     {
         while (!_shutdown.ShouldStopLoop)
         {
-            ContinuationChain.QueueNext(); // a caller that the previous step has completed must not wait for the state machine
-            var batch = Step();
-            var hasWork = batch is null ? _loop.HasItems : Finish(batch);
-            if (batch is not null && _membership.MustRestart)
+            ContinuationChain.QueueSuccessor(); // a caller that the previous step has completed must not wait for the state machine
+            var effects = Step();
+            var hasWork = effects is null ? _loop.HasItems : FinishStep(effects);
+            if (effects is not null && _membership.MustRestart)
                 return;
             if (!hasWork)
-                await _loop.WaitAsync(TimeToNextDeadline()).ConfigureAwait(false);
+                await _loop.WaitAsync(GetTimeToNextDeadline()).ConfigureAwait(false);
         }
     }
 
-    private void StartMember(RaftSettings settings, OpenedJournal? opened)
+    private void StartMember(RaftSettings settings, OpenedJournal? openedJournal)
     {
         _loop.Enter();
         try
         {
-            _context.Prepare?.Invoke();
-            _context.Prepare = null;
-            if (Gate?.Yield is { } yield)
-                DiscardState(yield);
-            _core = new RaftCore(settings, _parts.Log, _parts.Machine, _context.Random, _parts.Sync);
+            _context.PrepareStateMachine?.Invoke();
+            _context.PrepareStateMachine = null;
+            if (Gate?.PendingDiscard is { } discard)
+                DiscardState(discard);
+            _core = new RaftCore(settings, _components.Log, _components.Machine, _context.Random, _components.Sync);
             _calls.Attach(_core, _batches.Current);
             Backup?.Attach(_core);
-            _tail.Apply(_core);
-            opened?.Load(_parts.Sync?.State);
-            if (opened is null)
+            _logTailBudget.Enforce(_core);
+            openedJournal?.Load(_components.Sync?.SnapshotStore);
+            if (openedJournal is null)
                 _core.Start(_context.Now, _batches.Current);
             else
-                _core.Start(opened.HardState, opened.Log, opened.VoterSet, _context.Now, _batches.Current);
-            _membership.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _parts.Log, _parts.Machine, opened?.History) : null;
+                _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _batches.Current);
+            _membership.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History) : null;
             Gate?.SkipDiscardedNumbers(_context.Now, _batches.Current);
-            Gate?.Refresh(_context.Now, _batches.Current);
+            Gate?.RefreshClaim(_context.Now, _batches.Current);
 
             // A node does not participate until its own tickets (credentials) have been validated.
             if (_context.Options.Tickets.Count > 0)
@@ -125,7 +125,7 @@ internal sealed partial class GroupDriver
         }
         finally
         {
-            _loop.Leave();
+            _loop.Exit();
         }
     }
 
@@ -135,14 +135,14 @@ internal sealed partial class GroupDriver
     /// </summary>
     private void EndMemberStep()
     {
-        _membership.ApplyHistory();
+        _membership.HandleHistoryChanges();
         _membership.UpdateSuspension(_bonds);
         if (_membership.MustRestart)
             _core.Retire(_context.Now, _batches.Current);
     }
 
     private void UpdateQuota() =>
-        Quota.Update(_core, LogBytes, _parts.Sync is { KeepsHistory: false }, Journal?.Bytes ?? 0, Journal?.IsSavingSnapshot == true);
+        Quota.Update(_core, LogBytes, _components.Sync is { RetainsFullLog: false }, Journal?.Bytes ?? 0, Journal?.IsSavingSnapshot == true);
 
     private bool TryDrain(JournalDriver journal)
     {
@@ -153,12 +153,12 @@ internal sealed partial class GroupDriver
         }
         finally
         {
-            _loop.Leave();
+            _loop.Exit();
         }
     }
 
     public GroupStatistics Statistics => _context.Statistics;
 
     /// <summary>The size of the log in bytes, or 0 if the log is not in memory.</summary>
-    public long LogBytes => (_parts.Log as InMemoryLogStore)?.Size ?? 0;
+    public long LogBytes => (_components.Log as InMemoryLogStore)?.Size ?? 0;
 }

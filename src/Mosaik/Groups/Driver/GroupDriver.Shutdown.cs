@@ -26,9 +26,9 @@ internal sealed partial class GroupDriver
     /// <param name="isGraceful">Whether to hand over the vote and leadership, and to send a leave notification.</param>
     public Task StopAsync(bool isGraceful)
     {
-        var leaving = _shutdown.BeginLeaving(() => LeaveAsync(isGraceful));
+        var leaveTask = _shutdown.BeginLeaving(() => LeaveAsync(isGraceful));
         _loop.Wake(); // the loop may be waiting for a hung disk
-        return leaving;
+        return leaveTask;
     }
 
     /// <summary>
@@ -39,7 +39,7 @@ internal sealed partial class GroupDriver
     public Task HandOverVoteAsync(TimeSpan timeout)
     {
         Backup?.IsStopping = true;
-        return _shutdown.BeginVoteHandover(() => DrainAndWaitAsync(timeout));
+        return _shutdown.BeginVoteHandover(() => DrainAndHandOverVoteAsync(timeout));
     }
 
     /// <summary>Transfers leadership and stays in the group. Returns whether this node is not the leader afterwards.</summary>
@@ -56,15 +56,15 @@ internal sealed partial class GroupDriver
     private async Task LeaveAsync(bool isGraceful)
     {
         if (isGraceful)
-            await HandOverVoteAsync(_context.Node.VoteHandoverTime).ConfigureAwait(false);
-        Calls.Close(outcome => Terminated(null, outcome));
+            await HandOverVoteAsync(_context.Node.VoteHandoverTimeout).ConfigureAwait(false);
+        Calls.Close(outcome => CreateTerminatedException(null, outcome));
         if (isGraceful)
         {
             await TransferLeadershipAsync().ConfigureAwait(false);
             using var deadline = new Deadline(_context.TimeProvider, DepartureTimeout, "Leaving a group");
-            Task? departed = null;
-            if (await _loop.InvokeAsync(() => (departed = _bonds.DepartAsync(deadline.Token)) is not null).ConfigureAwait(false))
-                await departed!.ConfigureAwait(false); // assigned by the callback above
+            Task? departureTask = null;
+            if (await _loop.InvokeAsync(() => (departureTask = _bonds.DepartAsync(deadline.Token)) is not null).ConfigureAwait(false))
+                await departureTask!.ConfigureAwait(false); // assigned by the callback above
         }
 
         // The loop keeps running until every bond (connection to another member) has reported that it is closed.
@@ -74,25 +74,25 @@ internal sealed partial class GroupDriver
             await backup.FlushAsync().ConfigureAwait(false);
         _shutdown.StopLoop();
         _loop.Wake();
-        await _running.ConfigureAwait(false);
+        await _runTask.ConfigureAwait(false);
         await _bonds.WhenStoppedAsync().ConfigureAwait(false);
         await _publisher.WhenStoppedAsync().ConfigureAwait(false);
     }
 
-    private async Task DrainAndWaitAsync(TimeSpan timeout)
+    private async Task DrainAndHandOverVoteAsync(TimeSpan timeout)
     {
         if (_context.Options.QuorumHoldTime < timeout)
             timeout = _context.Options.QuorumHoldTime.Value;
         using var deadline = new Deadline(_context.TimeProvider, timeout, "Replacing a voter", null, null, _context.Node.Termination);
         using var standbyDeadline = new Deadline(
             _context.TimeProvider, timeout - TimeMath.Min(timeout / 4, UrgentPeriod), "Waiting for a standby", null, null, deadline.Token);
-        Calls.Seal(outcome => Terminated(null, outcome));
+        Calls.RejectNewCalls(outcome => CreateTerminatedException(null, outcome));
         if (!await TryDrainAsync(deadline.Token).ConfigureAwait(false))
             return;
         try
         {
             await _loop.PostAsync(() => _core.BeginLeaving(_context.Now, _batches.Current)).ConfigureAwait(false);
-            await WaitForReleaseAsync(standbyDeadline.Token, deadline.Token).ConfigureAwait(false);
+            await WaitForVoteHandoverAsync(standbyDeadline.Token, deadline.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
@@ -102,16 +102,16 @@ internal sealed partial class GroupDriver
         }
     }
 
-    private async Task WaitForReleaseAsync(CancellationToken urgent, CancellationToken expired)
+    private async Task WaitForVoteHandoverAsync(CancellationToken standbyTimeoutToken, CancellationToken handoverTimeoutToken)
     {
         try
         {
-            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, urgent).ConfigureAwait(false);
+            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, standbyTimeoutToken).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (!expired.IsCancellationRequested)
+        catch (OperationCanceledException) when (!handoverTimeoutToken.IsCancellationRequested)
         {
             await _loop.PostAsync(() => _core.MarkLeavingUrgent(_context.Now, _batches.Current)).ConfigureAwait(false);
-            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, expired).ConfigureAwait(false);
+            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, handoverTimeoutToken).ConfigureAwait(false);
         }
     }
 
@@ -120,21 +120,21 @@ internal sealed partial class GroupDriver
     /// </summary>
     private async Task<bool> TryDrainAsync(CancellationToken cancellationToken)
     {
-        Completion? drained = null;
+        Completion? drainCompletion = null;
         try
         {
-            using (var loopDeadline = new Deadline(_context.TimeProvider, _context.Node.VoteHandoverTime, "Reaching a group", null, null, cancellationToken))
-                await _loop.InvokeAsync(() => (drained = _calls.Drain()) is not null).AsTask().WaitAsync(loopDeadline.Token).ConfigureAwait(false);
+            using (var loopDeadline = new Deadline(_context.TimeProvider, _context.Node.VoteHandoverTimeout, "Reaching a group", null, null, cancellationToken))
+                await _loop.InvokeAsync(() => (drainCompletion = _calls.Drain()) is not null).AsTask().WaitAsync(loopDeadline.Token).ConfigureAwait(false);
             using var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining calls", null, null, cancellationToken);
-            if (drained is not null)
-                await drained.WaitAsync(deadline.Token).ConfigureAwait(false);
+            if (drainCompletion is not null)
+                await drainCompletion.WaitAsync(deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
             // The remaining calls can still complete before the group stops. Any call that is pending when the group stops will fail.
         }
 
-        return drained is not null;
+        return drainCompletion is not null;
     }
 
     /// <summary>
@@ -166,7 +166,7 @@ internal sealed partial class GroupDriver
         _loop.Enter();
         try
         {
-            Calls.Close(outcome => Terminated(cause, outcome));
+            Calls.Close(outcome => CreateTerminatedException(cause, outcome));
             _loop.Close();
             _bonds.Close();
 
@@ -181,22 +181,22 @@ internal sealed partial class GroupDriver
 
     private void CompleteWaiters(Exception? cause)
     {
-        var error = Terminated(cause);
+        var error = CreateTerminatedException(cause);
         _batches.Current.Clear();
-        _calls.Fail(outcome => Terminated(cause, outcome));
+        _calls.FailAll(outcome => CreateTerminatedException(cause, outcome));
         _context.ApplyWatchdog.Dispose();
         Quota.Close();
         Traces.Flush();
         _publisher.Terminate(error);
         _bonds.Terminate(error);
-        _context.Metrics.Left();
+        _context.Metrics.RecordLeft();
         GroupsLog.GroupLeft(_context.Logger, GroupId);
         _shutdown.Complete(cause is null ? null : error);
-        _loop.Leave();
+        _loop.Exit();
         if (cause is not null)
             _onFailed(this);
     }
 
-    private GroupTerminatedException Terminated(Exception? cause, OfflineOutcome? outcome = null) =>
+    private GroupTerminatedException CreateTerminatedException(Exception? cause, OfflineOutcome? outcome = null) =>
         new(GroupId, cause is null ? "the node left the group or is shutting down." : cause.Message, cause, outcome);
 }

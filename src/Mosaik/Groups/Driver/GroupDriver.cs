@@ -36,51 +36,51 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private readonly GroupContext _context;
     private readonly GroupLoop _loop;
-    private readonly CoreParts _parts;
+    private readonly RaftCoreComponents _components;
     private readonly GroupMembership _membership;
-    private readonly RaftBatches _batches = new();
+    private readonly RaftEffectsPool _batches = new();
     private readonly BondManager _bonds;
-    private readonly CatalogChanges _catalog = new();
+    private readonly CatalogChanges _catalogChanges = new();
     private readonly GroupCalls _calls;
     private readonly VoterPromotion _promotion = new();
     private readonly StatusPublisher _publisher;
-    private readonly RaftEventLog _log;
+    private readonly RaftEventLog _eventLog;
     private readonly GroupShutdown _shutdown;
     private readonly Action<GroupDriver> _onFailed;
-    private readonly GroupMemory.TailShare _tail;
+    private readonly GroupMemory.TailShare _logTailBudget;
     private RaftCore _core;
-    private Task _running = Task.CompletedTask;
+    private Task _runTask = Task.CompletedTask;
     private long _lastLeaderReadAt;
 
     // Whether the effects of the last step are held back until the term and the vote are durable.
-    private bool _awaitsSync;
+    private bool _isAwaitingFsync;
 
     /// <param name="context">The group's context.</param>
-    /// <param name="parts">The settings, log, state machine and catch-up scheme for the Raft core.</param>
-    /// <param name="listing">The group's registration on this node.</param>
-    /// <param name="data">The node's data directory, or null if the group is in memory.</param>
+    /// <param name="components">The settings, log, state machine and catch-up scheme for the Raft core.</param>
+    /// <param name="registration">The group's registration on this node.</param>
+    /// <param name="dataDirectory">The node's data directory, or null if the group is in memory.</param>
     /// <param name="onFailed">Called when the group has stopped because of a failure.</param>
-    public GroupDriver(GroupContext context, CoreParts parts, GroupListing listing, DataFolder? data, Action<GroupDriver> onFailed)
+    public GroupDriver(GroupContext context, RaftCoreComponents components, OpenGroupRegistration registration, DataFolder? dataDirectory, Action<GroupDriver> onFailed)
     {
-        var (settings, log, machine, sync) = _parts = parts;
+        var (settings, log, machine, sync) = _components = components;
         _context = context;
         _shutdown = new GroupShutdown(context.Scheduler);
-        _membership = new GroupMembership(context, listing, data, () => _shutdown.IsLeaving)
+        _membership = new GroupMembership(context, registration, dataDirectory, () => _shutdown.IsLeaving)
         {
             Quota = new(context, machine.LargeState),
-            Backup = context.Node.Backup is { } backup && GroupBackup.FindExclusion(context) is null ? new GroupBackup(backup, context, parts) : null,
+            Backup = context.Node.Backup is { } backup && GroupBackup.GetExclusionReason(context) is null ? new GroupBackup(backup, context, components) : null,
         };
         _loop = context.Loop;
-        _tail = new(context.Node.Memory, _loop);
+        _logTailBudget = new(context.Node.Memory, _loop);
         _onFailed = onFailed;
         _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until StartMember creates the real core
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
-        _publisher = new StatusPublisher(context, log is InMemoryLogStore memory
-            ? new LogGauge(memory, sync is { KeepsHistory: false }, context.Metrics, context.Logger, context.GroupId)
+        _publisher = new StatusPublisher(context, log is InMemoryLogStore memoryLog
+            ? new LogGauge(memoryLog, sync is { RetainsFullLog: false }, context.Metrics, context.Logger, context.GroupId)
             : null);
-        _log = new RaftEventLog(context);
-        Traces = new GroupTraces(context, _bonds.Published, () => _core.Role == RaftRole.Leader);
+        _eventLog = new RaftEventLog(context);
+        Traces = new GroupTraces(context, _bonds.PublicView, () => _core.Role == RaftRole.Leader);
     }
 
     public GroupId GroupId => _context.GroupId;
@@ -98,7 +98,7 @@ internal sealed partial class GroupDriver : IBondObserver
     public DivergenceHub<RaftDivergence> Divergences => _publisher.Divergences;
 
     /// <summary>The bonds as the application sees them.</summary>
-    public GroupBonds Bonds => _bonds.Published;
+    public GroupBonds Bonds => _bonds.PublicView;
 
     /// <summary>Canceled when this node loses leadership. It is already canceled if the node is not the leader.</summary>
     public CancellationToken LeadershipToken => _publisher.LeadershipToken;
@@ -109,7 +109,7 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <inheritdoc cref="GroupShutdown.Failure"/>
     public Exception? Failure => _shutdown.Failure;
 
-    public Type? MachineType => _context.ApplyWatchdog.Machine;
+    public Type? MachineType => _context.ApplyWatchdog.StateMachineType;
 
     /// <summary>The tracing spans of applied commands. Only the loop uses them.</summary>
     public GroupTraces Traces { get; }
@@ -127,47 +127,47 @@ internal sealed partial class GroupDriver : IBondObserver
     HistoryClaim? IBondObserver.History => Gate?.Claim;
 
     /// <inheritdoc/>
-    LocalProgress IBondObserver.Progress => DefinitionDriver.ProgressOf(_core, _context);
+    LocalProgress IBondObserver.Progress => DefinitionDriver.GetProgress(_core, _context);
 
     /// <inheritdoc/>
     bool IBondObserver.IsResized => _core.IsResized;
 
     public void Start()
     {
-        _context.Metrics.Joined();
+        _context.Metrics.RecordJoined();
         GroupsLog.GroupJoined(_context.Logger, GroupId, GroupId);
-        _running = _context.Scheduler.Start(RunAsync);
+        _runTask = _context.Scheduler.Start(RunAsync);
     }
 
     /// <summary>Reports a change of the catalog or of this node's own peer entry. Any thread may call it, and updates are coalesced.</summary>
     public void OnCatalogUpdate(CatalogUpdate update)
     {
-        _catalog.Add(update);
+        _catalogChanges.Add(update);
         _loop.Wake();
     }
 
     /// <summary>Promotes this node to a voter if it is not a voter already. Thread-safe.</summary>
     public void BecomeVoter()
     {
-        if (_context.Options.Safety.Admits(_context.LocalId))
+        if (_context.Options.Safety.AllowsVoter(_context.LocalId))
             _promotion.Request();
         _loop.Wake();
     }
 
     /// <summary>Accepts or rejects an incoming handshake. It is called from outside the loop.</summary>
-    public ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Start start, SignedPeerEntry caller) =>
-        _bonds.AdmitAsync(link, start, caller);
+    public ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Request request, SignedPeerEntry initiator) =>
+        _bonds.AdmitAsync(link, request, initiator);
 
     /// <inheritdoc/>
     void IBondObserver.OnBondUp(BondConnection bond)
     {
         Invariant.Holds(_loop.IsCurrent);
         _context.Clocks?.OnBondUp(bond);
-        var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.Admits(bond.PeerId);
+        var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.AllowsVoter(bond.PeerId);
         if (Gate?.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _batches.Current) == false)
             return;
-        var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.Pulse is null ? BondTraits.None : BondTraits.Pulsed);
-        _core.BondUp(bond.Number, bond.Member, bond.IsExtended, isVoter, _context.Now, _batches.Current, traits, bond.Extension?.Profile ?? default);
+        var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.SharedHeartbeat is null ? BondTraits.None : BondTraits.SharedHeartbeat);
+        _core.OnBondUp(bond.Number, bond.Member, bond.SupportsExtensions, isVoter, _context.Now, _batches.Current, traits, bond.Extension?.Profile ?? default);
     }
 
     /// <inheritdoc/>
@@ -176,21 +176,21 @@ internal sealed partial class GroupDriver : IBondObserver
         Invariant.Holds(_loop.IsCurrent);
 
         // Messages that arrived before the bond closed are still processed.
-        while (bond.TryTake(out var message))
+        while (bond.TryDequeue(out var message))
             Receive(bond, message);
-        _core.BondDown(bond.PeerId, bond.HasDeparted, _context.Now, _batches.Current, bond.LastHeardAt);
-        Gate?.BondDown(bond.PeerId, _context.Now, _batches.Current);
+        _core.OnBondDown(bond.PeerId, bond.HasDeparted, _context.Now, _batches.Current, bond.LastReceivedAt);
+        Gate?.OnBondDown(bond.PeerId, _context.Now, _batches.Current);
     }
 
     /// <inheritdoc/>
-    void IBondObserver.OnAuthorized(bool isAuthorized)
+    void IBondObserver.OnAuthorizationChanged(bool isAuthorized)
     {
         Invariant.Holds(_loop.IsCurrent);
         _core.SetAuthorized(isAuthorized, _context.Now, _batches.Current);
     }
 
     /// <inheritdoc/>
-    void IBondObserver.OnExcluded(bool isExcluded) => _core.SetExcluded(isExcluded, _context.Now, _batches.Current);
+    void IBondObserver.OnExclusionChanged(bool isExcluded) => _core.SetExcluded(isExcluded, _context.Now, _batches.Current);
 
     /// <summary>
     /// Runs one step and returns its effects. Returns null if the effects must wait until the term and the vote have been persisted.
@@ -200,34 +200,34 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop.Enter();
         try
         {
-            PollPulses();
-            if (Journal?.Advance() is { } durable)
-                _core.OnDurable(durable, _context.Now, _batches.Current);
+            PollSharedHeartbeats();
+            if (Journal?.Advance() is { } durableState)
+                _core.OnDurable(durableState, _context.Now, _batches.Current);
             _membership.UpdateSuspension(_bonds);
             _loop.RunItems();
             ProcessCatalogChanges();
-            if (IsStalled)
+            if (IsWaitingForDisk)
                 _bonds.Advance();
             else
                 ProcessInputs();
-            var before = _core.LogPosition.Index;
-            _core.Flush(_context.Now, _batches.Current, moreFollows: Calls.HasPendingCommand);
-            if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > before)
-                _calls.OnBatch(_core.LogPosition.Index);
+            var previousLastIndex = _core.LogPosition.Index;
+            _core.Flush(_context.Now, _batches.Current, hasMoreCommands: Calls.HasPendingCommand);
+            if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)
+                _calls.OnBatchAppended(_core.LogPosition.Index);
             UpdateHistory();
-            _tail.Apply(_core);
+            _logTailBudget.Enforce(_core);
             Journal?.Record(_core.VoterRecords);
 
             // This is the only disk write that can delay the effects.
             Journal?.Persist(_batches.Current.Write);
             UpdateQuota();
             EndMemberStep();
-            _awaitsSync = Journal?.MustSync == true;
-            return _awaitsSync ? null : _batches.Complete(_bonds.WithLevelRefusal(_membership.Publish(_core)));
+            _isAwaitingFsync = Journal?.MustSync == true;
+            return _isAwaitingFsync ? null : _batches.Complete(_bonds.WithFeatureLevelSuspension(_membership.AnnounceAndGetStatus(_core)));
         }
         finally
         {
-            _loop.Leave();
+            _loop.Exit();
         }
     }
 
@@ -242,34 +242,34 @@ internal sealed partial class GroupDriver : IBondObserver
         }
 
         Calls.SetPeerCount(_bonds.All.Length);
-        _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Current);
-        if (Seal.Release.TakeRequest(_core.IsSealed, Seal.IsHeld, _context.Now))
+        _calls.StartCalls(this, _calls.MustPauseCommands(_core, _promotion), _batches.Current);
+        if (SealHolders.UnsealScheduler.TryStartRequest(_core.IsSealed, SealHolders.HasHolders, _context.Now))
             RequestSeal(isSealed: false);
         PollLeaderActivity();
         _bonds.Advance();
         if (Gate is { } gate)
-            Backup?.Restore.Advance(gate, _batches.Current);
+            Backup?.Restore.CompleteIfLoaded(gate, _batches.Current);
         _membership.Advance(_core, _bonds);
         _core.SetAllMembersBonded(_core.MayStartEarly && _membership.MayBootstrap && _bonds.AreAllMembersBonded(), _context.Now, _batches.Current);
         _core.Advance(_context.Now, _batches.Current);
     }
 
     /// <summary>Applies the effects of a step. Returns whether more work is ready.</summary>
-    private bool Finish(RaftEffects batch)
+    private bool FinishStep(RaftEffects effects)
     {
         _loop.Enter();
         try
         {
-            ApplyEffects(batch);
-            _batches.Return(batch);
+            ApplyEffects(effects);
+            _batches.Return(effects);
             Traces.Advance();
-            if (IsStalled)
+            if (IsWaitingForDisk)
                 return _loop.HasItems;
-            return _calls.HasWork(_calls.MustHold(_core, _promotion)) || _loop.HasItems || _bonds.HasMessages;
+            return _calls.HasWork(_calls.MustPauseCommands(_core, _promotion)) || _loop.HasItems || _bonds.HasMessages;
         }
         finally
         {
-            _loop.Leave();
+            _loop.Exit();
         }
     }
 
@@ -277,71 +277,71 @@ internal sealed partial class GroupDriver : IBondObserver
     /// Applies the effects of a step and publishes the resulting status. All output of the group passes through this method, and the order
     /// of the operations matters.
     /// </summary>
-    private void ApplyEffects(RaftEffects batch)
+    private void ApplyEffects(RaftEffects effects)
     {
         // 1. Send the messages first, because peers are waiting for them. If this step completes calls, defer the flush: the callers are
         // likely to write again, and their next entries can then share a packet with the new commit index.
-        if (Gate?.TakeClaims() is { } claims)
+        if (Gate?.TakeClaimFrames() is { } claims)
             _bonds.Enqueue(claims, gate: null);
-        _bonds.Enqueue(batch.Frames, Gate);
-        var expectsMore = batch.Commands.Count > 0;
+        _bonds.Enqueue(effects.Frames, Gate);
+        var expectsMore = effects.CommandCompletions.Count > 0;
         if (!expectsMore)
             _bonds.Flush(expectsMore);
-        foreach (var (bond, code) in batch.Closes)
+        foreach (var (bond, code) in effects.BondsToClose)
             _bonds.Close(bond, code);
 
         // 2. Publish rollbacks before the commits that followed them. Publish the status before the closed bonds, so that an application
         // that sees a bond disappear also sees a status that reflects the loss of that bond.
-        _publisher.Publish(batch.Divergences);
-        _publisher.Publish(batch.Status, _bonds.All.Length);
+        _publisher.Publish(effects.Divergences);
+        _publisher.Publish(effects.Status, _bonds.All.Length);
         _bonds.PublishClosed();
 
         // 3. Complete the calls, whose callers now see the new status.
-        _calls.Complete(batch, this);
+        _calls.Complete(effects, this);
         if (expectsMore)
             _bonds.Flush(expectsMore);
-        foreach (var item in batch.Events)
-            _log.Write(item, _context.IsSuspended || batch.Status.Suspension is not null);
-        if (batch.Termination is { } reason)
-            throw batch.IsStaleRestore && Journal is not null ? Journal.CreateStaleCopyError(reason) : new InvalidOperationException(reason);
+        foreach (var item in effects.Events)
+            _eventLog.Write(item, _context.IsSuspended || effects.Status.Suspension is not null);
+        if (effects.TerminationReason is { } reason)
+            throw effects.IsStaleRestore && Journal is not null ? Journal.CreateStaleCopyError(reason) : new InvalidOperationException(reason);
     }
 
     /// <summary>
     /// Reports shared heartbeats to the core of an idle group. Shared heartbeats do not wake the loop, so they are polled whenever another
     /// event wakes it.
     /// </summary>
-    private void PollPulses()
+    private void PollSharedHeartbeats()
     {
         if (!_core.IsQuiescent)
             return;
         foreach (var bond in _bonds.All)
         {
-            if (bond.Pulse is { } pulse)
-                _core.OnPulse(bond.PeerId, CoveredBy(pulse.HeardAt), CoveredBy(pulse.AcknowledgedAt), _context.Now, _batches.Current);
+            if (bond.SharedHeartbeat is { } heartbeat)
+                _core.OnSharedHeartbeat(bond.PeerId, ExtendToNextHeartbeat(heartbeat.LastReceivedAt), ExtendToNextHeartbeat(heartbeat.AcknowledgedAt), _context.Now, _batches.Current);
         }
 
         // Measure timeouts from when the next heartbeat is due, rather than from the last one. Otherwise an idle group would time out after
         // a shorter outage than a busy group.
-        TimeSpan CoveredBy(TimeSpan receivedAt) => new(Math.Min((receivedAt + _parts.Settings.HeartbeatInterval).Ticks, _context.Now.Ticks));
+        TimeSpan ExtendToNextHeartbeat(TimeSpan receivedAt) => new(Math.Min((receivedAt + _components.Settings.HeartbeatInterval).Ticks, _context.Now.Ticks));
     }
 
     private void ProcessCatalogChanges()
     {
-        if (!_catalog.TryTake(out var peers))
+        if (!_catalogChanges.TryTake(out var peers))
             return;
         _bonds.OnCatalogChanged(peers);
-        _bonds.OnOwnEntryPublished();
+        _bonds.OnLocalEntryPublished();
     }
 
     private void ProcessMessages()
     {
         foreach (var bond in _bonds.All)
         {
-            for (var i = 0; i < MaxMessagesPerStep && bond.TryTake(out var message); i++)
+            for (var i = 0; i < MaxMessagesPerStep && bond.TryDequeue(out var message); i++)
                 Receive(bond, message);
-            if (bond.TakeProgress())
+            if (bond.ReadAndResetProgress())
                 _core.OnTransferProgress(bond.PeerId, _context.Now, _batches.Current);
-            if (bond.Pulse is { Connection.IsPortClosed: true })
+            if (bond.SharedHeartbeat is { Connection.IsPortClosed: true })
                 _core.OnPortClosed(bond.PeerId, _context.Now, _batches.Current);
         }
     }
@@ -364,41 +364,41 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         if (!_core.IsCatchingUp || _core.Leader is not { } leader || !_bonds.TryGet(leader, out var bond))
             return;
-        var at = bond.LastReadAt;
-        if (at == _lastLeaderReadAt)
+        var readAt = bond.LastReadAt;
+        if (readAt == _lastLeaderReadAt)
             return;
-        _lastLeaderReadAt = at;
+        _lastLeaderReadAt = readAt;
         _core.OnBytesReceived(leader, _context.Now, _batches.Current);
     }
 
-    private TimeSpan TimeToNextDeadline()
+    private TimeSpan GetTimeToNextDeadline()
     {
         var next = Journal?.NextDeadline ?? TimeSpan.MaxValue;
-        if (_bonds.NextDeadline is { } other && other < next)
-            next = other;
-        if (IsStalled)
-            return TimeUntil(next);
-        if (_core.NextDeadline is var due && due < next)
-            next = due;
-        if (_membership.NextDeadline is var retry && retry < next)
-            next = retry;
-        if (Traces.NextDeadline is var traces && traces < next)
-            next = traces;
-        if (_context.Clocks?.NextDeadline is { } clocks && clocks < next)
-            next = clocks;
-        if (Seal.Release.NextDeadline is var seal && seal < next)
-            next = seal;
+        if (_bonds.NextDeadline is { } bondDeadline && bondDeadline < next)
+            next = bondDeadline;
+        if (IsWaitingForDisk)
+            return GetTimeUntil(next);
+        if (_core.NextDeadline is var coreDeadline && coreDeadline < next)
+            next = coreDeadline;
+        if (_membership.NextDeadline is var retryDeadline && retryDeadline < next)
+            next = retryDeadline;
+        if (Traces.NextDeadline is var traceDeadline && traceDeadline < next)
+            next = traceDeadline;
+        if (_context.Clocks?.NextDeadline is { } clockDeadline && clockDeadline < next)
+            next = clockDeadline;
+        if (SealHolders.UnsealScheduler.NextDeadline is var unsealDeadline && unsealDeadline < next)
+            next = unsealDeadline;
 
         // A quiescence deadline more than one heartbeat interval away needs no timer. The next heartbeat tick wakes the loop if the
         // deadline still applies.
-        if (_core.QuiescenceDeadline is var quiescence && quiescence < next && quiescence <= _context.Now + _parts.Settings.HeartbeatInterval)
+        if (_core.QuiescenceDeadline is var quiescence && quiescence < next && quiescence <= _context.Now + _components.Settings.HeartbeatInterval)
             next = quiescence;
-        if (_calls.NextDeadline(_promotion) is var waiting && waiting < next)
-            next = waiting;
-        return TimeUntil(next);
+        if (_calls.GetNextDeadline(_promotion) is var callDeadline && callDeadline < next)
+            next = callDeadline;
+        return GetTimeUntil(next);
     }
 
-    private TimeSpan TimeUntil(TimeSpan next)
+    private TimeSpan GetTimeUntil(TimeSpan next)
     {
         if (next == TimeSpan.MaxValue)
             return Timeout.InfiniteTimeSpan;

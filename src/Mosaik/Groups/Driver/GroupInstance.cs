@@ -6,11 +6,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>Holds the driver, options and readiness that all handles of a joined group share on this node, and counts the handles.</summary>
-internal abstract class GroupInstance(GroupDriver driver, GroupListing listing, GroupOptions options)
+internal abstract class GroupInstance(GroupDriver driver, OpenGroupRegistration registration, GroupOptions options)
 {
     public GroupDriver Driver => driver;
 
-    public GroupListing Listing => listing;
+    public OpenGroupRegistration Registration => registration;
 
     public GroupOptions Options => options;
 
@@ -22,7 +22,7 @@ internal abstract class GroupInstance(GroupDriver driver, GroupListing listing, 
     public abstract bool HasReplies { get; }
 
     /// <summary>The number of open handles. Guarded by the lock in <see cref="NetworkGroups"/>.</summary>
-    public int Handles { get; set; }
+    public int HandleCount { get; set; }
 
     /// <summary>The group's readiness check. It is set before the instance is published.</summary>
     public GroupReadiness Readiness { get; set; } = null!; // see the summary
@@ -31,15 +31,15 @@ internal abstract class GroupInstance(GroupDriver driver, GroupListing listing, 
 /// <summary>Adds the typed state machine adapter, and starts the re-execution of rolled-back commands if that is enabled.</summary>
 internal sealed class GroupInstance<TCommand, TQuery, TResult> : GroupInstance
 {
-    public GroupInstance(GroupDriver driver, GroupListing listing, GroupOptions options, GroupMachine<TCommand, TQuery, TResult> machine)
-        : base(driver, listing, options)
+    public GroupInstance(GroupDriver driver, OpenGroupRegistration registration, GroupOptions options, StateMachineAdapter<TCommand, TQuery, TResult> machine)
+        : base(driver, registration, options)
     {
         (Machine, MachineType, machine.NeedsAllLostCommands) = (machine, machine.MachineType, options.ReexecuteLostCommands);
         if (options.ReexecuteLostCommands)
             Reexecutor<TCommand, TQuery, TResult>.Start(driver, machine);
     }
 
-    public GroupMachine<TCommand, TQuery, TResult> Machine { get; }
+    public StateMachineAdapter<TCommand, TQuery, TResult> Machine { get; }
 
     public override Type MachineType { get; }
 

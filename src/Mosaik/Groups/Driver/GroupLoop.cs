@@ -14,13 +14,13 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     private const int NoThread = 0;
 
     private readonly Mailbox<LoopItem> _items = new(Capacity, scheduler);
-    private readonly Signal _wake = new(scheduler, timeProvider);
-    private int _thread = NoThread;
+    private readonly Signal _wakeSignal = new(scheduler, timeProvider);
+    private int _ownerThreadId = NoThread;
     private bool _isStopped;
     private long _timeoutsStartAt;
 
     /// <summary>Whether the current thread is running a step of this loop.</summary>
-    public bool IsCurrent => Volatile.Read(ref _thread) == Environment.CurrentManagedThreadId;
+    public bool IsCurrent => Volatile.Read(ref _ownerThreadId) == Environment.CurrentManagedThreadId;
 
     public bool IsStopped => Volatile.Read(ref _isStopped);
 
@@ -35,41 +35,41 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     /// <summary>
     /// Posts an action to the loop. Waits for space in the mailbox, but not for the action to run. Returns false if the loop has stopped.
     /// </summary>
-    public async ValueTask<bool> PostAsync(Action body)
+    public async ValueTask<bool> PostAsync(Action action)
     {
-        var posting = _items.PostAsync(new LoopItem(body, null));
+        var postTask = _items.PostAsync(new LoopItem(action, null));
         Wake(); // wake before awaiting, because only the loop can drain a full mailbox
-        return await posting.ConfigureAwait(false);
+        return await postTask.ConfigureAwait(false);
     }
 
     /// <summary>Runs a function on the loop and returns its result, or false if the loop has stopped.</summary>
     public async ValueTask<bool> InvokeAsync(Func<bool> function)
     {
         var result = new Completion<bool>(scheduler);
-        var posting = _items.PostAsync(new LoopItem(() => result.TrySetResult(function()), result));
+        var postTask = _items.PostAsync(new LoopItem(() => result.TrySetResult(function()), result));
         Wake();
-        return await posting.ConfigureAwait(false) && await result.WaitAsync().ConfigureAwait(false);
+        return await postTask.ConfigureAwait(false) && await result.WaitAsync().ConfigureAwait(false);
     }
 
-    public void Wake() => _wake.Set();
+    public void Wake() => _wakeSignal.Set();
 
     /// <summary>
     /// Schedules a step to run next on the current thread. Use this method only when the caller is about to await and release the thread.
     /// </summary>
-    public void WakeNext() => _wake.SetNext();
+    public void WakeNext() => _wakeSignal.SetAndRunNext();
 
     /// <summary>Waits until the loop is woken or the timeout elapses. Only the loop may call this method.</summary>
-    public ValueTask<bool> WaitAsync(TimeSpan timeout) => _wake.WaitAsync(timeout);
+    public ValueTask<bool> WaitAsync(TimeSpan timeout) => _wakeSignal.WaitAsync(timeout);
 
     /// <summary>Marks the start of a step. Only the loop may call this method.</summary>
     public void Enter()
     {
-        Invariant.Holds(_thread == NoThread);
-        Volatile.Write(ref _thread, Environment.CurrentManagedThreadId);
+        Invariant.Holds(_ownerThreadId == NoThread);
+        Volatile.Write(ref _ownerThreadId, Environment.CurrentManagedThreadId);
     }
 
     /// <summary>Marks the end of a step. Only the loop may call this method.</summary>
-    public void Leave() => Volatile.Write(ref _thread, NoThread);
+    public void Exit() => Volatile.Write(ref _ownerThreadId, NoThread);
 
     /// <summary>Runs a bounded number of posted actions. Only the loop may call this method.</summary>
     public void RunItems()
@@ -84,7 +84,7 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     {
         Volatile.Write(ref _isStopped, true);
         _items.Complete();
-        while (_items.TryRead(out var pending))
-            pending.Abandon();
+        while (_items.TryRead(out var item))
+            item.Abandon();
     }
 }

@@ -22,18 +22,18 @@ namespace Mosaik.Groups.Driver;
 /// or recovery) is discarded in favor of a different history.</para>
 /// </remarks>
 /// <param name="context">The group's context.</param>
-/// <param name="listing">The group's registration on this node.</param>
+/// <param name="registration">The group's registration on this node.</param>
 /// <param name="data">The node's data directory, or null if the group is in memory.</param>
 /// <param name="isLeaving">Whether the application is leaving the group.</param>
-internal sealed class GroupMembership(GroupContext context, GroupListing listing, DataFolder? data, Func<bool> isLeaving)
+internal sealed class GroupMembership(GroupContext context, OpenGroupRegistration registration, DataFolder? data, Func<bool> isLeaving)
 {
-    private static readonly GroupSuspension Replaced = new(
+    private static readonly GroupSuspension HistoryReplacedSuspension = new(
         SuspensionKind.Rejoining, "its history was replaced by another one, and this node waits for a leader from which it can copy the data")
     {
         LacksState = true,
     };
 
-    private static readonly GroupSuspension Fenced = new(
+    private static readonly GroupSuspension FencedSuspension = new(
         SuspensionKind.HistoryConflict,
         "it has two histories with writes, and the one on this node has stopped serving",
         "export the data that you need, and run 'mosaik cluster resolve' to choose one history")
@@ -41,26 +41,26 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         LacksState = true,
     };
 
-    private readonly DefinitionDriver _definition = new(context, listing);
-    private readonly RejoinTimer _retry = new(context);
-    private DiskJobs? _jobs;
+    private readonly DefinitionDriver _definition = new(context, registration);
+    private readonly RejoinTimer _rejoinTimer = new(context);
+    private DiskJobs? _diskJobs;
 
     // A fault that only a restart can resolve. The member restarts when the retry timer fires.
     private GroupSuspension? _fault;
     private bool _hasStarted;
-    private HistoryConflict? _reported;
+    private HistoryConflict? _reportedConflict;
 
     // _discard is the latest decision to discard the local history, and is kept until the node is online again. _mustArchiveFiles is true
     // until the files of the discarded history have been renamed.
-    private HistoryYield? _yield;
-    private bool _mustSetAside;
+    private HistoryDiscard? _discard;
+    private bool _mustArchiveFiles;
 
     public required GroupQuota Quota { get; init; }
 
     /// <summary>The group's continuous backup and restore, or null if the node has neither or the group is excluded.</summary>
     public GroupBackup? Backup { get; init; }
 
-    public SealHolders Seal { get; } = new();
+    public SealHolders SealHolders { get; } = new();
 
     /// <summary>The journal of the current member, or null if it has no open directory.</summary>
     public JournalDriver? Journal { get; private set; }
@@ -76,50 +76,50 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// <summary>Whether the voter may campaign with an empty log.</summary>
     public bool MayBootstrap => _definition.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
 
-    public TimeSpan NextDeadline => Restoring is not null ? TimeSpan.MaxValue
-        : _fault is not null && !isLeaving() && _retry.Deadline < _definition.NextDeadline ? _retry.Deadline : _definition.NextDeadline;
+    public TimeSpan NextDeadline => RestoreSuspension is not null ? TimeSpan.MaxValue
+        : _fault is not null && !isLeaving() && _rejoinTimer.Deadline < _definition.NextDeadline ? _rejoinTimer.Deadline : _definition.NextDeadline;
 
-    private GroupSuspension? Restoring => Backup?.Restore.Suspension;
+    private GroupSuspension? RestoreSuspension => Backup?.Restore.Suspension;
 
     private GroupSuspension? Conflict => _definition.Conflict ?? context.Layouts?.Conflict;
 
     /// <summary>Resolves the group's id, and opens its directory unless the node is suspended.</summary>
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
-    public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(CoreParts parts)
+    public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(RaftCoreComponents components)
     {
-        var seedOf = _definition.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
+        var convertedGroupId = _definition.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
             context.ResetIncarnation();
-        (_hasStarted, MustRestart, _fault) = (true, false, context.Now < _retry.Deadline ? _fault : null);
-        _jobs = data is null ? null : new DiskJobs(context, data.Workers, isLeaving);
+        (_hasStarted, MustRestart, _fault) = (true, false, context.Now < _rejoinTimer.Deadline ? _fault : null);
+        _diskJobs = data is null ? null : new DiskJobs(context, data.Workers, isLeaving);
         await ScanDirectoryAsync().ConfigureAwait(false);
         _definition.Prepare();
         context.Layouts?.Prepare();
-        var settings = parts.Settings with
+        var settings = components.Settings with
         {
             Incarnation = context.Incarnation,
-            Voters = context.Safety.VoterCount,
-            AllowBootstrap = parts.Settings.AllowBootstrap && _yield is not { AwaitsData: true },
-            Members = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
+            InitialVoterCount = context.Safety.VoterCount,
+            AllowBootstrap = components.Settings.AllowBootstrap && _discard is not { AwaitsData: true },
+            MaxBootstrapMembers = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
         };
-        if (data is null || _jobs is null || _definition.Conflict is not null || (_fault is not null && !_mustSetAside))
+        if (data is null || _diskJobs is null || _definition.Conflict is not null || (_fault is not null && !_mustArchiveFiles))
             return (settings, null);
-        Journal = new JournalDriver(context, data, _jobs, parts.Log) { DiscardedHistory = _mustSetAside ? _yield : null };
-        var seed = _definition.Resolution.Seed is { Seed: not null } found ? found.Id : (GroupId?)null;
+        Journal = new JournalDriver(context, data, _diskJobs, components.Log) { DiscardedHistory = _mustArchiveFiles ? _discard : null };
+        var seed = _definition.Resolution.Seed is { Seed: not null } seedGroup ? seedGroup.Id : (GroupId?)null;
         try
         {
-            var journal = await Journal.OpenAsync(settings, parts.Sync?.State, seed, converts: seedOf == context.GroupId).ConfigureAwait(false);
-            _mustSetAside &= journal is null;
+            var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, seed, converts: convertedGroupId == context.GroupId).ConfigureAwait(false);
+            _mustArchiveFiles &= journal is null;
             if (journal is null)
                 await CloseAsync(null).ConfigureAwait(false);
-            else if (journal.IsNew && seed is null && _definition.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList() is [var other, ..])
-                StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, WireNames.ForDisplay(context.Label), data.PathOf(other));
+            else if (journal.IsNew && seed is null && _definition.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList() is [var relatedGroup, ..])
+                StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, WireNames.FormatForDisplay(context.Label), data.PathOf(relatedGroup));
             return (settings, journal);
         }
         catch (StorageException error) when (error.Problem == StorageProblem.Full)
         {
             await CloseAsync(error).ConfigureAwait(false);
-            Fail(JournalDriver.Full);
+            SuspendAndScheduleRetry(JournalDriver.Full);
             return (settings, null);
         }
     }
@@ -130,48 +130,48 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// </summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
-        if (Backup?.Rollback is { IsActive: true } rollback && Restoring is null && Gate is { Yield: null })
+        if (Backup?.Rollback is { IsActive: true } rollback && RestoreSuspension is null && Gate is { PendingDiscard: null })
         {
-            rollback.BeginDownload((Conflict ?? _fault)?.Reason ?? (core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again"));
+            rollback.StartDownload((Conflict ?? _fault)?.Reason ?? (core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again"));
             UpdateSuspension(bonds);
         }
 
-        if (Restoring is not null)
+        if (RestoreSuspension is not null)
             return;
         context.Layouts?.Advance(core, bonds);
         _definition.Advance(core, bonds, Backup?.Restore);
-        core.Permit(_definition.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
+        core.SetBootstrapPermit(_definition.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
         MustRestart |= !isLeaving() && (_definition.Resolution.Id != context.GroupId || _definition.Bootstrap is { ConvertsSeed: true }
-            || (_fault is null ? data is not null && Journal is null && Conflict is null : context.Now >= _retry.Deadline));
-        if (_definition.Bootstrap is { Restores: true } && !MustRestart && Conflict is null && core is { Leader: null, LogPosition.Index.IsZero: true })
-            Backup?.Restore.Begin();
+            || (_fault is null ? data is not null && Journal is null && Conflict is null : context.Now >= _rejoinTimer.Deadline));
+        if (_definition.Bootstrap is { ShouldRestore: true } && !MustRestart && Conflict is null && core is { Leader: null, LogPosition.Index.IsZero: true })
+            Backup?.Restore.Start();
         UpdateSuspension(bonds);
     }
 
     /// <summary>Suspends or resumes the connections to other members, depending on configuration conflicts and the state of the disk.</summary>
     public void UpdateSuspension(BondManager bonds)
     {
-        var suspension = Conflict ?? Restoring ?? _fault ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
+        var suspension = Conflict ?? RestoreSuspension ?? _fault ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
         if (!ReferenceEquals(suspension, Suspension))
-            Report(suspension);
+            LogSuspension(suspension);
         Suspension = suspension;
         if (context.IsSuspended != (suspension is not null || MustRestart))
             bonds.SetSuspended(!context.IsSuspended);
     }
 
     /// <summary>Updates the local peer entry and returns the status to publish. Runs at the end of each loop iteration.</summary>
-    public RaftStatus Publish(RaftCore core)
+    public RaftStatus AnnounceAndGetStatus(RaftCore core)
     {
         // A restoring member stays listed as a voter, so that the other voters wait for it instead of starting a second restore.
-        if (!MustRestart && Restoring is null)
+        if (!MustRestart && RestoreSuspension is null)
             _definition.Announce(core, isStored: Journal is not null);
         var status = core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict };
         if (core.IsUnloaded)
             status = status with { Suspension = GroupSuspension.Unloaded };
         if (status.IsOnline && !MustRestart)
-            _yield = null;
-        if (_yield is not null || status.Conflict is { IsFenced: true })
-            status = status with { State = RaftState.Running, Suspension = status.Conflict is { IsFenced: true } ? Fenced : Replaced };
+            _discard = null;
+        if (_discard is not null || status.Conflict is { IsFenced: true })
+            status = status with { State = RaftState.Running, Suspension = status.Conflict is { IsFenced: true } ? FencedSuspension : HistoryReplacedSuspension };
         return context.IsSuspended
             ? status with
             {
@@ -181,37 +181,37 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
                 IsVoterSetComplete = false,
                 Suspension = status.Suspension is null ? Suspension : (Suspension ?? status.Suspension) with { LacksState = true },
             }
-            : _definition.Bootstrap is { Reason: { } reason } decision ? status with { BootstrapObstacle = reason, AwaitsBackup = decision.AwaitsBackup } : status;
+            : _definition.Bootstrap is { Reason: { } reason } decision ? status with { BootstrapBlocker = reason, AwaitsBackup = decision.AwaitsBackup } : status;
     }
 
     /// <summary>
     /// Logs conflicts between histories, and requests a restart if the local history must be discarded. Runs at the end of each loop
     /// iteration.
     /// </summary>
-    public void ApplyHistory()
+    public void HandleHistoryChanges()
     {
         if (Gate is not { } gate)
             return;
-        if (gate.Conflict is { IsFenced: true } && _reported is not { IsFenced: true })
-            HistoriesLog.Fenced(context.Logger, context.GroupId, Fenced.Reason);
-        if (gate.Conflict is { Peer: { } peer, OtherHistoryId: var rival } && (_reported?.Peer is null || _reported.OtherHistoryId != rival))
-            HistoriesLog.Conflict(context.Logger, context.GroupId, gate.Claim.Id, rival, peer);
-        _reported = gate.Conflict;
-        if (gate.Yield is not { } yield || ReferenceEquals(yield, _yield))
+        if (gate.Conflict is { IsFenced: true } && _reportedConflict is not { IsFenced: true })
+            HistoriesLog.Fenced(context.Logger, context.GroupId, FencedSuspension.Reason);
+        if (gate.Conflict is { Peer: { } peer, OtherHistoryId: var otherHistoryId } && (_reportedConflict?.Peer is null || _reportedConflict.OtherHistoryId != otherHistoryId))
+            HistoriesLog.Conflict(context.Logger, context.GroupId, gate.Claim.Id, otherHistoryId, peer);
+        _reportedConflict = gate.Conflict;
+        if (gate.PendingDiscard is not { } discard || ReferenceEquals(discard, _discard))
             return;
-        (MustRestart, _yield, _mustSetAside) = (true, yield, true);
-        if (yield.Peer == context.LocalId)
+        (MustRestart, _discard, _mustArchiveFiles) = (true, discard, true);
+        if (discard.Peer == context.LocalId)
             return;
-        if (yield.HasWrites)
-            HistoriesLog.Replaced(context.Logger, context.GroupId, yield.Peer, yield.History);
+        if (discard.HasWrites)
+            HistoriesLog.Replaced(context.Logger, context.GroupId, discard.Peer, discard.History);
         else
-            HistoriesLog.Joins(context.Logger, context.GroupId, yield.Peer);
-        Fail(Replaced); // delay the rejoin, so that the other members discard the old history first
+            HistoriesLog.JoinedOtherHistory(context.Logger, context.GroupId, discard.Peer);
+        SuspendAndScheduleRetry(HistoryReplacedSuspension); // delay the rejoin, so that the other members discard the old history first
     }
 
     /// <summary>Waits until the disk has completed a job, or until the timeout.</summary>
     /// <exception cref="DiskHangsException">The disk does not respond.</exception>
-    public ValueTask WaitForDiskAsync(TimeSpan timeout) => _jobs?.WaitAsync(timeout, isClosing: true) ?? ValueTask.CompletedTask;
+    public ValueTask WaitForDiskAsync(TimeSpan timeout) => _diskJobs?.WaitAsync(timeout, isClosing: true) ?? ValueTask.CompletedTask;
 
     /// <summary>Releases the directory of the current member.</summary>
     /// <param name="cause">Why the member has stopped; null if it has not failed.</param>
@@ -224,11 +224,11 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
 
     private async Task ScanDirectoryAsync()
     {
-        if (data is null || _jobs is null || _definition.Scan is not null)
+        if (data is null || _diskJobs is null || _definition.Scan is not null)
             return;
         try
         {
-            await _jobs.RunAsync(() => _definition.Scan = DirectoryScan.Run(data, context, listing)).ConfigureAwait(false);
+            await _diskJobs.RunAsync(() => _definition.Scan = DirectoryScan.Run(data, context, registration)).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -236,15 +236,15 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         }
     }
 
-    private void Fail(GroupSuspension fault)
+    private void SuspendAndScheduleRetry(GroupSuspension fault)
     {
         _fault = fault;
-        _retry.Schedule();
+        _rejoinTimer.ScheduleRetry();
     }
 
-    private void Report(GroupSuspension? suspension)
+    private void LogSuspension(GroupSuspension? suspension)
     {
-        if (ReferenceEquals(suspension, GroupRestore.Loading))
+        if (ReferenceEquals(suspension, GroupRestore.LoadingSuspension))
             BackupLog.Restoring(context.Logger, context.GroupId);
         else if (suspension is null)
             DefinitionsLog.Resumed(context.Logger, context.GroupId);

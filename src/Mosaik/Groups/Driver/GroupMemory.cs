@@ -24,13 +24,13 @@ internal sealed class GroupMemory
     public long HeapLimit { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     /// <summary>The maximum size of the log entries that a member buffers while it catches up.</summary>
-    public long BufferBytes => HeapLimit / 16;
+    public long MaxCatchUpBufferBytes => HeapLimit / 16;
 
     /// <summary>The maximum size of the log entries that a leader retains for members that are catching up.</summary>
-    public long HoldBytes => HeapLimit / 8;
+    public long MaxRetainedLogBytes => HeapLimit / 8;
 
     /// <summary>The maximum size of the log entries that are appended while a snapshot is being saved.</summary>
-    public long CheckpointBytes => HeapLimit / 12;
+    public long MaxLogBytesDuringSnapshot => HeapLimit / 12;
 
     /// <summary>
     /// The total size of the log tails of all quorum-based groups. This includes memory that both the log and a state machine reference.
@@ -54,15 +54,15 @@ internal sealed class GroupMemory
 
     private void UpdateShares(Action change)
     {
-        GroupLoop[] affected;
+        GroupLoop[] loopsToWake;
         lock (_lock)
         {
             change();
             var share = Math.Max(2 * SmallTailBytes, _tailLimit / Math.Max(1, _loops.Count));
-            affected = share < Math.Min(Interlocked.Exchange(ref _tailShare, share), TailBytes) ? [.. _loops] : [];
+            loopsToWake = share < Math.Min(Interlocked.Exchange(ref _tailShare, share), TailBytes) ? [.. _loops] : [];
         }
 
-        foreach (var loop in affected)
+        foreach (var loop in loopsToWake)
             loop.Wake();
     }
 
@@ -73,9 +73,9 @@ internal sealed class GroupMemory
         private bool _isCounted;
 
         /// <summary>Trims the log tail to the group's share, and records the resulting size.</summary>
-        public void Apply(RaftCore core)
+        public void Enforce(RaftCore core)
         {
-            var bytes = core.LimitTail(Volatile.Read(ref memory._tailShare));
+            var bytes = core.LimitRetainedEntries(Volatile.Read(ref memory._tailShare));
             if (bytes == _bytes || (!_isCounted && bytes < SmallTailBytes))
                 return;
             Interlocked.Add(ref memory._tailBytes, bytes - _bytes);

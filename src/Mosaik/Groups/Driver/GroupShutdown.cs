@@ -6,20 +6,20 @@ namespace Mosaik.Groups.Driver;
 internal sealed class GroupShutdown(TaskScheduler scheduler)
 {
     private readonly Lock _lock = new();
-    private readonly Completion _stopped = new(scheduler);
-    private Task? _leaving;
-    private Task? _voteHandover;
+    private readonly Completion _completion = new(scheduler);
+    private Task? _leaveTask;
+    private Task? _voteHandoverTask;
     private bool _shouldStopLoop;
 
     /// <summary>Completes when the group has stopped on this node, and faults with the cause if it failed.</summary>
-    public Task Completion => _stopped.WaitAsync().AsTask();
+    public Task Completion => _completion.WaitAsync().AsTask();
 
     /// <summary>The cause of the group's failure, or null if it is running or was left normally.</summary>
-    public Exception? Failure => _stopped.Error;
+    public Exception? Failure => _completion.Error;
 
     public bool ShouldStopLoop => Volatile.Read(ref _shouldStopLoop);
 
-    public bool IsLeaving => Volatile.Read(ref _leaving) is not null;
+    public bool IsLeaving => Volatile.Read(ref _leaveTask) is not null;
 
     /// <summary>Starts leaving the group. Later calls wait for the same operation.</summary>
     public Task BeginLeaving(Func<Task> leave)
@@ -27,7 +27,7 @@ internal sealed class GroupShutdown(TaskScheduler scheduler)
         // Give each caller a separate task. If several callers awaited the same task, the runtime would resume all but the first on the
         // thread pool.
         lock (_lock)
-            return Task.WhenAll(_leaving ??= scheduler.Start(leave), Task.CompletedTask);
+            return Task.WhenAll(_leaveTask ??= scheduler.Start(leave), Task.CompletedTask);
     }
 
     /// <summary>
@@ -37,7 +37,7 @@ internal sealed class GroupShutdown(TaskScheduler scheduler)
     public Task BeginVoteHandover(Func<Task> handOver)
     {
         lock (_lock)
-            return _voteHandover ??= scheduler.Start(handOver);
+            return _voteHandoverTask ??= scheduler.Start(handOver);
     }
 
     /// <summary>Tells the event loop to exit before its next iteration. Called after all connections to other members are closed.</summary>
@@ -46,8 +46,8 @@ internal sealed class GroupShutdown(TaskScheduler scheduler)
     public void Complete(Exception? failure)
     {
         if (failure is null)
-            _stopped.TrySetResult();
+            _completion.TrySetResult();
         else
-            _stopped.TrySetException(failure);
+            _completion.TrySetException(failure);
     }
 }

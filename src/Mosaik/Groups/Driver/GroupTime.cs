@@ -7,11 +7,11 @@ namespace Mosaik.Groups.Driver;
 /// Combines a group's replicated clock (<see cref="AgreedClock"/>) with samples of the voters' wall clocks. Only the group's event loop
 /// updates it, but any thread may read it.
 /// </summary>
-internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
+internal sealed class GroupTime(GroupsContext node, bool followsWallClock)
 {
     private readonly Lock _lock = new();
-    private readonly AgreedClock _clock = new() { FollowsCalendar = followsCalendar };
-    private readonly QuorumClock _quorum = new(QuorumClock.OffsetOf(node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), node.Now));
+    private readonly AgreedClock _clock = new() { FollowsWallClock = followsWallClock };
+    private readonly QuorumClock _quorumClock = new(QuorumClock.ToOffset(node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), node.Now));
 
     /// <summary>The timestamp of the last applied command.</summary>
     public DateTimeOffset Current => DateTimeOffset.FromUnixTimeMilliseconds(_clock.Time);
@@ -20,54 +20,54 @@ internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
     public long LocalTime => node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>The Unix time in milliseconds according to a quorum's clocks.</summary>
-    public long WallTime
+    public long QuorumTime
     {
         get
         {
-            if (node.Policy.ApplicationTime is { } application)
-                return application.GetUtcNow().ToUnixTimeMilliseconds();
-            var wall = LocalTime;
-            var own = QuorumClock.OffsetOf(wall, node.Now);
+            if (node.Policy.ApplicationTime is { } applicationClock)
+                return applicationClock.GetUtcNow().ToUnixTimeMilliseconds();
+            var wallTime = LocalTime;
+            var localOffset = QuorumClock.ToOffset(wallTime, node.Now);
             lock (_lock)
-                return wall - own + _quorum.Read(own);
+                return wallTime - localOffset + _quorumClock.GetOffset(localOffset);
         }
     }
 
     /// <summary>The timestamp that this node would assign now as the leader.</summary>
-    public long NextStamp
+    public long NextTimestamp
     {
         get
         {
-            var wall = WallTime;
+            var wallTime = QuorumTime;
             if (node.Policy.ApplicationTime is not null)
-                return Math.Max(wall, _clock.Time); // the replicated clock must not advance while the test's clock is paused
+                return Math.Max(wallTime, _clock.Time); // the replicated clock must not advance while the test's clock is paused
             lock (_lock)
-                return _clock.NextStamp(wall, node.Now);
+                return _clock.GetNextTimestamp(wallTime, node.Now);
         }
     }
 
     /// <inheritdoc cref="AgreedClock.AddTimestamps"/>
-    public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => AgreedClock.AddTimestamps(commands, NextStamp);
+    public ReadOnlyMemory<byte>[] AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => AgreedClock.AddTimestamps(commands, NextTimestamp);
 
     /// <summary>Whether an entry's timestamp changes <see cref="Current"/>.</summary>
-    public bool IsChangedBy(ReadOnlySpan<byte> entry, out long stamp) => AgreedClock.TryRead(ref entry, out stamp) && stamp > _clock.Time;
+    public bool IsChangedBy(ReadOnlySpan<byte> entry, out long timestamp) => AgreedClock.TryRead(ref entry, out timestamp) && timestamp > _clock.Time;
 
-    public (bool HasQuorum, bool NeedsRewind) Update(long own, bool isVoter, ClockSample[] peers, int voters, int level)
+    public (bool HasQuorum, bool NeedsRewind) Update(long localOffset, bool isVoter, ClockSample[] peerSamples, int voterCount, int level)
     {
         lock (_lock)
         {
-            _quorum.Update(own, isVoter, peers, voters);
+            _quorumClock.Update(localOffset, isVoter, peerSamples, voterCount);
             _clock.MayRewind = level >= AgreedClock.RewindLevel;
-            _clock.Compare(_quorum.UpperBound, node.Now);
-            return (_quorum.UpperBound is not null, _clock.NeedsRewind(node.Now));
+            _clock.TrackSkew(_quorumClock.UpperBound, node.Now);
+            return (_quorumClock.UpperBound is not null, _clock.NeedsRewind(node.Now));
         }
     }
 
     /// <inheritdoc cref="AgreedClock.Advance"/>
-    public void Advance(long stamp)
+    public void Advance(long timestamp)
     {
         lock (_lock)
-            _clock.Advance(stamp, node.Now);
+            _clock.Advance(timestamp, node.Now);
     }
 
     public void Reset()
@@ -77,9 +77,9 @@ internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
     }
 
     /// <summary>Wraps a state machine so that its snapshots include the time.</summary>
-    public ISnapshotable With(ISnapshotable machine) => new Store(_clock, _lock, node, machine);
+    public ISnapshotable Wrap(ISnapshotable machine) => new SnapshotAdapter(_clock, _lock, node, machine);
 
-    private sealed class Store(AgreedClock clock, Lock guard, GroupsContext node, ISnapshotable machine) : ISnapshotable
+    private sealed class SnapshotAdapter(AgreedClock clock, Lock clockLock, GroupsContext node, ISnapshotable machine) : ISnapshotable
     {
         // The time is the first chunk of the snapshot.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(clock.Save());
@@ -90,7 +90,7 @@ internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
         {
             if (pieces.Count == 0)
                 throw new MosaikDecodeException("the snapshot lacks the group's time", 0);
-            lock (guard)
+            lock (clockLock)
                 clock.Load(pieces.Dequeue().Span, node.Now);
             machine.Consume(pieces);
         }

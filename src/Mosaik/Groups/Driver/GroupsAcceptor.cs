@@ -13,19 +13,19 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         var peer = inbound.RemoteId;
-        if (CheckCaller(inbound, out var caller) is { } rejection)
+        if (ValidateInitiator(inbound, out var initiator) is { } rejection)
         {
             GroupsLog.HandshakeFailed(context.Logger, peer, $"rejected with {rejection}");
             await inbound.Connection.CloseAsync(rejection, rejection.Name).ConfigureAwait(false);
             return;
         }
 
-        if (await ReadStartAsync(inbound, termination).ConfigureAwait(false) is not var (link, payload))
+        if (await ReadRequestAsync(inbound, termination).ConfigureAwait(false) is not var (link, payload))
             return;
         var keepLink = false;
         try
         {
-            var (code, group) = await DispatchAsync(link, payload, caller!).ConfigureAwait(false); // ValidateInitiator has found the peer entry
+            var (code, group) = await DispatchAsync(link, payload, initiator!).ConfigureAwait(false); // ValidateInitiator has found the peer entry
             keepLink = code is null;
             if (code is { } refusal)
             {
@@ -45,23 +45,23 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
     }
 
     private async ValueTask<(CloseCode? Code, GroupId Group)> DispatchAsync(
-        Link link, ReadOnlyMemory<byte> payload, SignedPeerEntry caller)
+        Link link, ReadOnlyMemory<byte> payload, SignedPeerEntry initiator)
     {
-        if (!BondHandshake.TryReadStart(payload, out var start))
+        if (!BondHandshake.TryReadRequest(payload, out var request))
             return (CloseCode.InvalidHandshake, default);
-        if (start.Network != context.NetworkId)
-            return (CloseCode.DifferentNetwork, start.Group);
-        if (groups.Find(start.Group) is not { } driver)
-            return (CloseCode.GroupNotFound, start.Group);
-        return (await driver.AdmitAsync(link, start, caller).ConfigureAwait(false), start.Group);
+        if (request.Network != context.NetworkId)
+            return (CloseCode.DifferentNetwork, request.Group);
+        if (groups.Find(request.Group) is not { } driver)
+            return (CloseCode.GroupNotFound, request.Group);
+        return (await driver.AdmitAsync(link, request, initiator).ConfigureAwait(false), request.Group);
     }
 
-    private CloseCode? CheckCaller(InboundConnection inbound, out SignedPeerEntry? caller)
+    private CloseCode? ValidateInitiator(InboundConnection inbound, out SignedPeerEntry? initiator)
     {
-        caller = context.Discovery.Catalog.GetSigned(inbound.RemoteId);
+        initiator = context.Discovery.Catalog.GetSigned(inbound.RemoteId);
         if (context.Discovery.Driver.Duplicates.MustYield)
             return CloseCode.GroupNotFound; // another process with the same node identity takes precedence
-        if (caller is null)
+        if (initiator is null)
             return CloseCode.UnknownPeer;
         return context.ExceedsMaxRtt(inbound.RemoteId, inbound.Connection.Rtt) ? CloseCode.GroupNotAllowed : null;
     }
@@ -70,7 +70,7 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
     /// Reads the handshake request (step 3 in docs/protocol/groups.md#handshake). Closes the link and returns null if the peer disconnects,
     /// times out or sends an invalid frame.
     /// </summary>
-    private async ValueTask<(Link Link, ReadOnlyMemory<byte> Payload)?> ReadStartAsync(
+    private async ValueTask<(Link Link, ReadOnlyMemory<byte> Payload)?> ReadRequestAsync(
         InboundConnection inbound, CancellationToken termination)
     {
         Link? link = null;

@@ -52,7 +52,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public ClusterDriver Cluster { get; set; } = null!; // see the summary
 
     /// <summary>How long a leaving voter waits for a standby member to replace it.</summary>
-    public TimeSpan VoteHandoverTime { get; init; }
+    public TimeSpan VoteHandoverTimeout { get; init; }
 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
@@ -61,7 +61,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public SharedConnections Connections { get; set; } = null!; // see the summary
 
     /// <summary>The heartbeats of shared connections. Set before a group can be joined.</summary>
-    public Pulses Pulses { get; set; } = null!; // see the summary
+    public SharedHeartbeatScheduler SharedHeartbeats { get; set; } = null!; // see the summary
 
     /// <summary>The open groups, and the groups that peers announce.</summary>
     public DefinitionRegistry Definitions { get; } = new(discovery, discovery.Driver.TimeProvider);
@@ -70,7 +70,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public SentPeerEntries SentEntries { get; } = new();
 
     /// <summary>Rate-limits clock warnings across groups, because every group detects the same skew.</summary>
-    public LogLimiter ClockWarnings { get; } = new(discovery.Driver.TimeProvider, TimeSpan.FromMinutes(1));
+    public LogLimiter ClockWarningLimiter { get; } = new(discovery.Driver.TimeProvider, TimeSpan.FromMinutes(1));
 
     /// <summary>The log level for messages about a group that is waiting for other replicas to start.</summary>
     public LogLevel WaitingLogLevel => Discovery.Driver.Node.WaitingLogLevel;
@@ -82,5 +82,5 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public TraceRecordSender? Traces { get; set; }
 
     public bool ExceedsMaxRtt(PeerId peer, TimeSpan? rtt) =>
-        (MaxRtt is { } limit && rtt > limit) || !Discovery.Catalog.State.PassesMaxRtt(peer);
+        (MaxRtt is { } limit && rtt > limit) || !Discovery.Catalog.State.IsWithinMaxRtt(peer);
 }

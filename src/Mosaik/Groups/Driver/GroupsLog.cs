@@ -136,8 +136,8 @@ internal static partial class GroupsLog
     public static partial void VoterRemoved(
         ILogger logger, GroupId group, GroupMember member, string reason, LogIndex index, int members);
 
-    [LoggerMessage(4230, LogLevel.Information, "Group {Group:N}: the voter count was changed to {Voters} at {Index}.")]
-    public static partial void Resized(ILogger logger, GroupId group, int voters, LogIndex index);
+    [LoggerMessage(4230, LogLevel.Information, "Group {Group:N}: the voter count was changed to {Voters} at {Index}.", EventName = "Resized")]
+    public static partial void VoterCountChanged(ILogger logger, GroupId group, int voters, LogIndex index);
 
     [LoggerMessage(4231, LogLevel.Warning,
         "Group {Group:N}: refused {Peer:N}, because the voter count of this group was changed and the peer's version of Mosaik cannot read " +
@@ -177,13 +177,13 @@ internal static partial class GroupsLog
     [LoggerMessage(4044, LogLevel.Warning,
         "Group {Group:N}: Apply has been running for {Time} on a {Command} ({Count} commands in this batch), which "
         + "stalls the group on this node. Apply must not block on I/O. It must never wait for a call to its own "
-        + "group, because that deadlocks.")]
-    public static partial void ApplyBlocks(ILogger logger, GroupId group, string command, int count, TimeSpan time);
+        + "group, because that deadlocks.", EventName = "ApplyBlocks")]
+    public static partial void ApplyIsBlocked(ILogger logger, GroupId group, string command, int count, TimeSpan time);
 
     [LoggerMessage(4045, LogLevel.Warning,
         "Group {Group:N}: the state machine failed to save a snapshot for a new or lagging member. That member "
-        + "will request one from another member.")]
-    public static partial void SaveFailed(ILogger logger, Exception error, GroupId group);
+        + "will request one from another member.", EventName = "SaveFailed")]
+    public static partial void SnapshotSaveFailed(ILogger logger, Exception error, GroupId group);
 
     [LoggerMessage(4046, LogLevel.Warning,
         "Group {Group:N}: the log has grown to {Megabytes} MiB ({Entries} commands). It is never compacted, "
@@ -207,6 +207,6 @@ internal static partial class GroupsLog
 
     [LoggerMessage(4460, LogLevel.Information,
         "Group {Group:N}: this node has released its outdated state, because the heap has no room for both that state and the snapshot "
-        + "that replaces it. Local reads fail until the snapshot has arrived.")]
-    public static partial void Unloaded(ILogger logger, GroupId group);
+        + "that replaces it. Local reads fail until the snapshot has arrived.", EventName = "Unloaded")]
+    public static partial void StateUnloaded(ILogger logger, GroupId group);
 }

@@ -17,30 +17,30 @@ internal sealed class GroupsSubsystem : ISubsystem
 {
     // Joining a group changes the local peer entry, and each change wakes all groups. On a node with many groups, the catalog watcher
     // therefore pauses between updates, so that changes are batched.
-    private static readonly TimeSpan PausePerGroup = TimeSpan.FromMicroseconds(250);
-    private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMicroseconds(250);
+    private static readonly TimeSpan MinBatchDelay = TimeSpan.FromMilliseconds(5);
 
-    private readonly LocalNode _local;
+    private readonly LocalNode _node;
     private readonly GroupsContext _context;
     private readonly GroupsAcceptor _acceptor;
-    private readonly CancellationTokenSource _stop = new();
-    private Task _watch = Task.CompletedTask;
-    private Task _closedGroups = Task.CompletedTask;
-    private Task _budget = Task.CompletedTask;
-    private Task _backup = Task.CompletedTask;
+    private readonly CancellationTokenSource _cancellation = new();
+    private Task _catalogWatchTask = Task.CompletedTask;
+    private Task _closedGroupsTask = Task.CompletedTask;
+    private Task _budgetMonitorTask = Task.CompletedTask;
+    private Task _backupMonitorTask = Task.CompletedTask;
 
-    public GroupsSubsystem(LocalNode local, GroupsContext context)
+    public GroupsSubsystem(LocalNode node, GroupsContext context)
     {
-        _local = local;
+        _node = node;
         _context = context;
         Groups = new NetworkGroups(context);
         _acceptor = new GroupsAcceptor(context, Groups);
         context.Connections = new SharedConnections(
-            local, WireProtocol.SharedGroups, WireProtocol.Groups, _acceptor, idleTimeout: context.Options.HandshakeTimeout);
-        context.Pulses = new Pulses(context);
+            node, WireProtocol.SharedGroups, WireProtocol.Groups, _acceptor, idleTimeout: context.Options.HandshakeTimeout);
+        context.SharedHeartbeats = new SharedHeartbeatScheduler(context);
         context.Cluster = new ClusterDriver(context);
         if (context.Options.SharesTraces)
-            context.Traces = new TraceRecordSender(local, context);
+            context.Traces = new TraceRecordSender(node, context);
     }
 
     /// <inheritdoc/>
@@ -51,22 +51,22 @@ internal sealed class GroupsSubsystem : ISubsystem
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
-        _local.Router.Register(WireProtocol.Groups, _acceptor);
+        _node.Router.Register(WireProtocol.Groups, _acceptor);
         if (_context.Options.SharesConnections)
-            _local.Router.Register(WireProtocol.SharedGroups, _context.Connections);
+            _node.Router.Register(WireProtocol.SharedGroups, _context.Connections);
         if (_context.Traces is not null)
-            _local.Router.Register(WireProtocol.Traces, new TraceRecordHandler(_context, Groups));
+            _node.Router.Register(WireProtocol.Traces, new TraceRecordHandler(_context, Groups));
         _context.Discovery.Driver.Duplicates.Changed = Groups.WakeAll;
         _context.Discovery.Driver.InitialSync.Changed = Groups.WakeAll;
-        _context.Discovery.Driver.Clocks.SkewDetected = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
-        _watch = _context.Scheduler.Start(WatchAsync);
-        var stored = _context.Data is { } data && new ClosedGroups(_context, data) is var closed && closed.AnnounceAtStart() ? closed : null;
-        if (stored is not null)
-            _closedGroups = _context.Scheduler.Start(() => stored.ConfirmAsync(_stop.Token));
-        _context.Cluster.Start(hasData: stored is not null);
-        _budget = new BudgetMonitor(_context, Groups).Start(_stop.Token);
+        _context.Discovery.Driver.ClockSkew.SkewDetected = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
+        _catalogWatchTask = _context.Scheduler.Start(WatchCatalogAsync);
+        var activeAnnouncer = _context.Data is { } data && new ClosedGroupAnnouncer(_context, data) is var announcer && announcer.AnnounceAtStart() ? announcer : null;
+        if (activeAnnouncer is not null)
+            _closedGroupsTask = _context.Scheduler.Start(() => activeAnnouncer.AnnounceAfterGracePeriodAsync(_cancellation.Token));
+        _context.Cluster.Start(hasData: activeAnnouncer is not null);
+        _budgetMonitorTask = new BudgetMonitor(_context, Groups).Start(_cancellation.Token);
         if (_context.Backup is { } backup)
-            _backup = _context.Scheduler.Start(() => backup.MonitorAsync(_local.Findings, _stop.Token));
+            _backupMonitorTask = _context.Scheduler.Start(() => backup.MonitorAsync(_node.Findings, _cancellation.Token));
         return ValueTask.CompletedTask;
     }
 
@@ -82,30 +82,30 @@ internal sealed class GroupsSubsystem : ISubsystem
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        var storing = _context.Cluster.File?.StopAsync() ?? Task.CompletedTask;
+        var clusterFileTask = _context.Cluster.File?.StopAsync() ?? Task.CompletedTask;
         await Groups.StopAsync(isGraceful: false).ConfigureAwait(false);
-        _stop.Cancel();
-        await _watch.ConfigureAwait(false);
-        await _closedGroups.ConfigureAwait(false);
-        await _budget.ConfigureAwait(false);
-        await _backup.ConfigureAwait(false);
+        _cancellation.Cancel();
+        await _catalogWatchTask.ConfigureAwait(false);
+        await _closedGroupsTask.ConfigureAwait(false);
+        await _budgetMonitorTask.ConfigureAwait(false);
+        await _backupMonitorTask.ConfigureAwait(false);
         _context.Backup?.Dispose();
-        await storing.ConfigureAwait(false);
+        await clusterFileTask.ConfigureAwait(false);
         if (_context.Traces is { } traces)
             await traces.DisposeAsync().ConfigureAwait(false);
-        _stop.Dispose();
+        _cancellation.Dispose();
     }
 
-    private async Task WatchAsync()
+    private async Task WatchCatalogAsync()
     {
         try
         {
-            await Groups.FirstJoined.WaitAsync(_stop.Token).ConfigureAwait(false); // ignore the catalog until a group is joined
-            await foreach (var update in _context.Discovery.WatchCatalogAsync(_stop.Token).ConfigureAwait(false))
+            await Groups.FirstJoined.WaitAsync(_cancellation.Token).ConfigureAwait(false); // ignore the catalog until a group is joined
+            await foreach (var update in _context.Discovery.WatchCatalogAsync(_cancellation.Token).ConfigureAwait(false))
             {
                 Groups.OnCatalogUpdate(update);
-                if (_context.Discovery.Me.Entry.Groups.Count * PausePerGroup is var pause && pause >= ShortestPause)
-                    await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(pause, _stop.Token).ConfigureAwait(false);
+                if (_context.Discovery.Me.Entry.Groups.Count * BatchDelayPerGroup is var delay && delay >= MinBatchDelay)
+                    await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(delay, _cancellation.Token).ConfigureAwait(false);
             }
         }
         catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)

@@ -22,12 +22,12 @@ internal static partial class HistoriesLog
         + "Writes that only the replaced history has are not merged.")]
     public static partial void Replaced(ILogger logger, GroupId group, PeerId peer, UniqueId history);
 
-    [LoggerMessage(4303, LogLevel.Information, "Group {Group:N}: this node leaves a history without writes, and joins the history on {Peer:N}.")]
-    public static partial void Joins(ILogger logger, GroupId group, PeerId peer);
+    [LoggerMessage(4303, LogLevel.Information, "Group {Group:N}: this node leaves a history without writes, and joins the history on {Peer:N}.", EventName = "Joins")]
+    public static partial void JoinedOtherHistory(ILogger logger, GroupId group, PeerId peer);
 
     [LoggerMessage(4304, LogLevel.Information,
-        "Group {Group:N}: the files of the replaced history are kept in '{Folder}' as '*{Suffix}'. You can delete them when you no longer need them.")]
-    public static partial void SetAside(ILogger logger, GroupId group, string folder, string suffix);
+        "Group {Group:N}: the files of the replaced history are kept in '{Folder}' as '*{Suffix}'. You can delete them when you no longer need them.", EventName = "SetAside")]
+    public static partial void FilesArchived(ILogger logger, GroupId group, string folder, string suffix);
 
     [LoggerMessage(4305, LogLevel.Warning,
         "Group {Group:N}: an operator has made this node the only voter, with its log up to {Last}. Later writes of the lost voters are discarded.")]

@@ -19,18 +19,18 @@ internal sealed class LeaderClockMonitor(GroupsContext context, NetworkGroups gr
     public async Task OnClockSkewAsync(PeerId peer, CancellationToken cancellationToken)
     {
         var ledGroups = Array.FindAll(groups.Drivers, static group => group.Status.Current.IsLeader && group.Bonds.Count > 0);
-        if (ledGroups.Length == 0 || !_rateLimiter.TryPass(nameof(LeaderClockMonitor), out _))
+        if (ledGroups.Length == 0 || !_rateLimiter.ShouldLog(nameof(LeaderClockMonitor), out _))
             return;
-        HashSet<PeerId> differing = [peer];
-        foreach (var member in ledGroups.SelectMany(static group => group.Bonds).Select(static bond => bond.PeerId).Except(differing).ToArray())
+        HashSet<PeerId> skewedPeers = [peer];
+        foreach (var member in ledGroups.SelectMany(static group => group.Bonds).Select(static bond => bond.PeerId).Except(skewedPeers).ToArray())
         {
-            if (await context.Discovery.Driver.Clocks.MeasureAsync(member, cancellationToken).ConfigureAwait(false) is not null)
-                differing.Add(member);
+            if (await context.Discovery.Driver.ClockSkew.MeasureAsync(member, cancellationToken).ConfigureAwait(false) is not null)
+                skewedPeers.Add(member);
         }
 
-        if (differing.Count < 2)
+        if (skewedPeers.Count < 2)
             return;
-        await Task.WhenAll(ledGroups.Where(group => 2 * group.Bonds.Count(bond => differing.Contains(bond.PeerId)) > group.Bonds.Count).Select(group =>
+        await Task.WhenAll(ledGroups.Where(group => 2 * group.Bonds.Count(bond => skewedPeers.Contains(bond.PeerId)) > group.Bonds.Count).Select(group =>
         {
             GroupsLog.LeaderClockIsWrong(context.Logger, group.GroupId);
             return group.StepDownAsync();

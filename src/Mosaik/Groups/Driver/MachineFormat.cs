@@ -10,19 +10,19 @@ internal static class MachineFormat
     /// the configured format is unused. The result is then always Postcard (the default), so that the node's format setting does not affect
     /// the group id.
     /// </summary>
-    public static DatumFormat Of<TCommand, TQuery, TResult>(IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format) =>
+    public static DatumFormat GetEffectiveFormat<TCommand, TQuery, TResult>(IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format) =>
         !format.IsPostcard && (NeedsDefaultCodec(machine.CommandCodec) || NeedsDefaultCodec(machine.QueryCodec) || NeedsDefaultCodec(machine.ResultCodec)) ? format : DatumFormat.Postcard;
 
-    public static IDatumCodec<T> CodecOf<T>(DatumFormat format) =>
-        format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new ReadBackCodec<T>(format.GetCodec<T>());
+    public static IDatumCodec<T> CreateDefaultCodec<T>(DatumFormat format) =>
+        format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new RoundTripVerifyingCodec<T>(format.GetCodec<T>());
 
     /// <summary>
     /// Returns the default codec for commands. The codec rejects a command whose properties can be deserialized only with
     /// <see cref="JsonSetters"/>. Not all versions of this library deserialize such properties, so replicas that run different versions
     /// would diverge.
     /// </summary>
-    public static IDatumCodec<T> CommandCodecOf<T>(DatumFormat format) =>
-        CodecOf<T>(format) is var codec && codec is ReadBackCodec<T> { Inner: JsonDatumCodec<T> json } ? new ReadBackCodec<T>(json.WithoutSetters()) : codec;
+    public static IDatumCodec<T> CreateCommandCodec<T>(DatumFormat format) =>
+        CreateDefaultCodec<T>(format) is var codec && codec is RoundTripVerifyingCodec<T> { Inner: JsonDatumCodec<T> json } ? new RoundTripVerifyingCodec<T>(json.WithoutNonPublicSetters()) : codec;
 
     /// <summary>
     /// Returns a copy of <paramref name="sync"/> that identifies the state machine by <paramref name="machineName"/> instead of its class
@@ -35,5 +35,5 @@ internal static class MachineFormat
         _ => sync,
     };
 
-    private static bool NeedsDefaultCodec<T>(IDatumCodec<T>? custom) => custom is null && typeof(T) != typeof(Unit);
+    private static bool NeedsDefaultCodec<T>(IDatumCodec<T>? customCodec) => customCodec is null && typeof(T) != typeof(Unit);
 }

@@ -7,7 +7,7 @@ internal sealed record NodePolicy
 {
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromMilliseconds(25);
 
-    private readonly long _epoch;
+    private readonly long _startTimestamp;
 
     /// <summary>Whether the node refuses risky configurations that other nodes only warn about. <c>AddMosaikCluster</c> sets this property.</summary>
     public bool IsStrict { get; init; }
@@ -28,9 +28,9 @@ internal sealed record NodePolicy
     /// A test's clock for TTLs, delays and schedules, or null to use the node's clock. Elections, leases and timeouts never use this clock,
     /// because they must progress while the test's clock is paused.
     /// </summary>
-    public TimeProvider? ApplicationTime { get; init => (field, _epoch) = (value, value?.GetTimestamp() ?? 0); }
+    public TimeProvider? ApplicationTime { get; init => (field, _startTimestamp) = (value, value?.GetTimestamp() ?? 0); }
 
-    public TimeSpan? ElapsedApplicationTime => ApplicationTime?.GetElapsedTime(_epoch);
+    public TimeSpan? ElapsedApplicationTime => ApplicationTime?.GetElapsedTime(_startTimestamp);
 
     /// <summary>
     /// Adjusts the options of each group before the node joins, or throws to refuse the group. The second argument is the state
@@ -39,6 +39,6 @@ internal sealed record NodePolicy
     public Func<GroupOptions, IStateSync?, GroupOptions>? PrepareGroup { get; init; }
 
     /// <summary>Shortens a wait for a wall-clock time if <see cref="ApplicationTime"/> is set, because that clock can jump at any moment.</summary>
-    public TimeSpan LimitWait(TimeSpan wait) =>
-        ApplicationTime is null ? wait : wait == Timeout.InfiniteTimeSpan ? ClockPollInterval : TimeMath.Min(wait, ClockPollInterval);
+    public TimeSpan ClampDelay(TimeSpan delay) =>
+        ApplicationTime is null ? delay : delay == Timeout.InfiniteTimeSpan ? ClockPollInterval : TimeMath.Min(delay, ClockPollInterval);
 }

@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Driver;
 /// <summary>Schedules the retries of a suspended member, with exponential backoff from 1 s to 8 s. Only the group's loop uses it.</summary>
 internal sealed class RejoinTimer(GroupContext context)
 {
-    private static readonly TimeSpan HealthyAfter = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan BackoffResetInterval = TimeSpan.FromMinutes(1);
 
     private readonly ExponentialBackoff _backoff = new()
     {
@@ -18,9 +18,9 @@ internal sealed class RejoinTimer(GroupContext context)
 
     public TimeSpan Deadline { get; private set; }
 
-    public void Schedule()
+    public void ScheduleRetry()
     {
-        if (context.Now - Deadline > HealthyAfter)
+        if (context.Now - Deadline > BackoffResetInterval)
             _backoff.Reset();
         Deadline = context.Now + (_backoff.NextDelay(context.Now, context.Random) ?? _backoff.Cap);
     }

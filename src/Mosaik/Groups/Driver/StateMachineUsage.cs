@@ -7,12 +7,12 @@ namespace Mosaik.Groups.Driver;
 /// </summary>
 internal sealed class StateMachineUsage
 {
-    private static readonly ConditionalWeakTable<object, StateMachineUsage> All = [];
+    private static readonly ConditionalWeakTable<object, StateMachineUsage> UsageByInstance = [];
 
     private bool _hasState;
 
     /// <summary>Returns the usage record for a state machine instance. The record lives as long as the instance.</summary>
-    public static StateMachineUsage Of(object machine) => All.GetOrCreateValue(machine);
+    public static StateMachineUsage GetOrCreate(object machine) => UsageByInstance.GetOrCreateValue(machine);
 
     /// <summary>Whether the state machine may have left its initial state.</summary>
     public bool HasState

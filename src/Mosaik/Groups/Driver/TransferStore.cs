@@ -29,13 +29,13 @@ internal sealed partial class TransferStore(
     /// </summary>
     private static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(10);
 
-    private StateFetch? _last;
+    private StateFetch? _lastFetch;
 
     /// <summary>
     /// Creates the snapshot store for a state machine: a <see cref="TransferStore"/> if the state machine implements
     /// <see cref="IStateTransfer"/>, or otherwise the ordinary store for full snapshots.
     /// </summary>
-    public static IStateStore Of<TCommand, TQuery, TResult>(object machine, GroupMachine<TCommand, TQuery, TResult> adapter, GroupsContext context)
+    public static IStateStore Create<TCommand, TQuery, TResult>(object machine, StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupsContext context)
     {
         var fullStore = adapter.CreateStore(context.Logger);
         return machine is not IStateTransfer fetcher ? fullStore : new TransferStore(
@@ -51,7 +51,7 @@ internal sealed partial class TransferStore(
     /// <exception cref="MosaikConfigurationException">
     /// The state machine implements <see cref="IStateTransfer"/>, but does not use snapshots.
     /// </exception>
-    public static UniqueId SignatureOf(object machine, IStateSync sync) =>
+    public static UniqueId GetSignature(object machine, IStateSync sync) =>
         machine is not IStateTransfer ? sync.Signature
         : sync is SnapshotSync ? sync.Signature.Derive("state transfer")
         : throw new MosaikConfigurationException(
@@ -62,22 +62,22 @@ internal sealed partial class TransferStore(
     public ISnapshotReader Save() => fullStore.Save();
 
     /// <inheritdoc/>
-    public ISnapshotReader Offer() => new MachineStore(() => withGroupState(new OfferSnapshot(machine)), logger, group).Save();
+    public ISnapshotReader CreateOffer() => new StateMachineSnapshotStore(() => withGroupState(new OfferSnapshot(machine)), logger, group).Save();
 
     /// <inheritdoc/>
-    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => fullStore.Load(pieces);
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => fullStore.Load(chunks);
 
     /// <inheritdoc/>
-    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => fullStore.Consume(pieces);
+    public void Consume(Queue<ReadOnlyMemory<byte>> chunks) => fullStore.Consume(chunks);
 
     /// <inheritdoc/>
-    public IStateFetch Fetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    public IStateFetch StartFetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> chunks)
     {
-        _last?.Abandon();
+        _lastFetch?.Abandon();
         var fetch = new StateFetch(node);
-        ReadOnlyMemory<byte>[] offer = [.. pieces];
+        ReadOnlyMemory<byte>[] offer = [.. chunks];
         node.Scheduler.Post(() => RunAsync(fetch, source, offer));
-        return _last = fetch;
+        return _lastFetch = fetch;
     }
 
     [LoggerMessage(4090, LogLevel.Warning,
@@ -85,23 +85,23 @@ internal sealed partial class TransferStore(
         + "requested from another member.", EventName = "NotFetched")]
     private static partial void FetchFailed(ILogger logger, Exception error, GroupId group, PeerId peer);
 
-    private async Task RunAsync(StateFetch fetch, PeerId source, ReadOnlyMemory<byte>[] pieces)
+    private async Task RunAsync(StateFetch fetch, PeerId source, ReadOnlyMemory<byte>[] chunks)
     {
         IReadOnlyList<ReadOnlyMemory<byte>>? state = null;
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
-        var watch = fetch.WatchAsync(cancellation);
+        var watchTask = fetch.CancelWhenAbandonedAsync(cancellation);
         try
         {
-            if (pieces.Length == 0)
+            if (chunks.Length == 0)
                 throw new MosaikDecodeException("the state transfer contains no offer", 0);
-            var fetched = await Deadline.RunAsync<IReadOnlyList<ReadOnlyMemory<byte>>>(
+            var fetchedChunks = await Deadline.RunAsync<IReadOnlyList<ReadOnlyMemory<byte>>>(
                 node.TimeProvider,
                 machine.FetchTimeout,
                 "Fetching a snapshot",
                 source,
-                token => new(machine.FetchAsync(source, pieces[^1], token).WaitAsync(token)),
+                token => new(machine.FetchAsync(source, chunks[^1], token).WaitAsync(token)),
                 cancellation.Token).ConfigureAwait(false);
-            state = [.. pieces[..^1], .. fetched];
+            state = [.. chunks[..^1], .. fetchedChunks];
         }
         catch (Exception error)
         {
@@ -112,7 +112,7 @@ internal sealed partial class TransferStore(
         fetch.Complete(state);
         try
         {
-            await watch.ConfigureAwait(false);
+            await watchTask.ConfigureAwait(false);
         }
         catch (AggregateException error)
         {
@@ -129,21 +129,21 @@ internal sealed partial class TransferStore(
 
     private sealed class StateFetch(LinkContext node) : IStateFetch
     {
-        private readonly Signal _polled = new(node.Scheduler, node.TimeProvider);
+        private readonly Signal _pollSignal = new(node.Scheduler, node.TimeProvider);
         private volatile IReadOnlyList<ReadOnlyMemory<byte>>? _state;
         private volatile bool _isCompleted, _isAbandoned;
 
-        public FetchProgress Poll(out IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        public FetchProgress Poll(out IReadOnlyList<ReadOnlyMemory<byte>> chunks)
         {
-            _polled.Set();
-            pieces = [];
+            _pollSignal.Set();
+            chunks = [];
             if (!_isCompleted)
                 return FetchProgress.Running;
             var state = _state;
             Abandon();
             if (state is null)
                 return FetchProgress.Failed;
-            pieces = state;
+            chunks = state;
             return FetchProgress.Done;
         }
 
@@ -156,13 +156,13 @@ internal sealed partial class TransferStore(
         public void Abandon()
         {
             _isAbandoned = true;
-            _polled.Set();
+            _pollSignal.Set();
         }
 
         /// <summary>Cancels the fetch when it is abandoned or no longer polled, and releases the fetched state.</summary>
-        public async Task WatchAsync(CancellationTokenSource cancellation)
+        public async Task CancelWhenAbandonedAsync(CancellationTokenSource cancellation)
         {
-            while (!_isAbandoned && await _polled.WaitAsync(PollTimeout).ConfigureAwait(false))
+            while (!_isAbandoned && await _pollSignal.WaitAsync(PollTimeout).ConfigureAwait(false))
                 continue;
             _state = null;
             cancellation.Cancel();

@@ -20,24 +20,24 @@ internal sealed class VoterPromotion
     public void Request() => Volatile.Write(ref _isRequested, true);
 
     /// <summary>Returns whether new calls must wait. Otherwise they would fail while the node is briefly offline during the promotion.</summary>
-    public bool HoldsCalls(TimeSpan now) => ReconnectDeadline > now;
+    public bool ShouldPauseCalls(TimeSpan now) => ReconnectDeadline > now;
 
     /// <summary>Returns whether the node should be promoted now.</summary>
     public bool IsDue(RaftCore core, TimeSpan now)
     {
         if (core.IsVoter)
         {
-            if (core.Online)
+            if (core.IsOnline)
                 ReconnectDeadline = null;
             return false;
         }
 
         if (!Volatile.Read(ref _isRequested))
             return false;
-        if (core.Online)
+        if (core.IsOnline)
             ReconnectDeadline ??= now + ReconnectTimeout;
 
         // Wait for the leader's responses to pending calls first, because reconnecting would lose those responses.
-        return core.PendingCount == 0 || !HoldsCalls(now);
+        return core.PendingCount == 0 || !ShouldPauseCalls(now);
     }
 }

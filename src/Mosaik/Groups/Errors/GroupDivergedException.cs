@@ -8,13 +8,13 @@ namespace Mosaik.Groups;
 /// </summary>
 public sealed class GroupDivergedException : MosaikException
 {
-    internal GroupDivergedException(GroupId group, LogCursor verified)
-        : base($"Group {group:N} has diverged on this node: its state is valid only up to log position {verified}, and "
+    internal GroupDivergedException(GroupId group, LogCursor verifiedPosition)
+        : base($"Group {group:N} has diverged on this node: its state is valid only up to log position {verifiedPosition}, and "
             + "the state machine cannot be rebuilt. Leave the group and rejoin with a factory or an IResettable "
             + "state machine.")
     {
         GroupId = group;
-        Verified = verified;
+        Verified = verifiedPosition;
     }
 
     /// <summary>Gets the id of the group.</summary>

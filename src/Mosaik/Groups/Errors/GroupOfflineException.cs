@@ -15,7 +15,7 @@ public abstract class GroupOfflineException : MosaikException
             ? $"The group {group:N} has executed the command ({reason}), but the state machine's reply is not "
                 + "available on this node."
             : $"The group {group:N} could not complete the command ({reason}): "
-                + $"{OfflineText.Of(reason, missingVoters)}. {OfflineText.Of(outcome, reason)}")
+                + $"{OfflineMessages.Describe(reason, missingVoters)}. {OfflineMessages.Describe(outcome, reason)}")
     {
         Outcome = outcome;
         Reason = reason;

@@ -10,7 +10,7 @@ namespace Mosaik.Groups;
 public sealed class GroupQueryOfflineException<TQuery> : MosaikException
 {
     internal GroupQueryOfflineException(GroupId group, TQuery query, OfflineReason reason, string? missingVoters)
-        : base($"The group {group:N} did not answer the query ({reason}): {OfflineText.Of(reason, missingVoters)}.")
+        : base($"The group {group:N} did not answer the query ({reason}): {OfflineMessages.Describe(reason, missingVoters)}.")
     {
         Query = query;
         Reason = reason;

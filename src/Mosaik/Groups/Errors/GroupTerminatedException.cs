@@ -9,7 +9,7 @@ namespace Mosaik.Groups;
 public sealed class GroupTerminatedException : MosaikException
 {
     internal GroupTerminatedException(GroupId group, string reason, Exception? cause = null, OfflineOutcome? outcome = null)
-        : base($"Group {group:N} has stopped on this node: {reason}{TextOf(outcome)}", cause) => (GroupId, Outcome) = (group, outcome);
+        : base($"Group {group:N} has stopped on this node: {reason}{DescribeOutcome(outcome)}", cause) => (GroupId, Outcome) = (group, outcome);
 
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome is OfflineOutcome.NotSubmitted or OfflineOutcome.Lost;
@@ -20,7 +20,7 @@ public sealed class GroupTerminatedException : MosaikException
     /// <summary>Gets whether the call's commands may have been executed, or null if the call had no commands.</summary>
     public OfflineOutcome? Outcome { get; }
 
-    private static string TextOf(OfflineOutcome? outcome) => outcome switch
+    private static string DescribeOutcome(OfflineOutcome? outcome) => outcome switch
     {
         OfflineOutcome.NotSubmitted => " Nothing was submitted.",
         OfflineOutcome.Unknown => " The call was in flight: it may have been executed, or may still be.",

@@ -9,7 +9,7 @@ namespace Mosaik.Groups;
 public sealed class StorageException : MosaikException
 {
     internal StorageException(string path, StorageProblem problem, Exception cause)
-        : base(TextOf(path, problem, cause.Message.TrimEnd('.')), cause) => (Path, Problem) = (path, problem);
+        : base(FormatMessage(path, problem, cause.Message.TrimEnd('.')), cause) => (Path, Problem) = (path, problem);
 
     /// <summary>Gets the path of the affected directory.</summary>
     public string Path { get; }
@@ -17,7 +17,7 @@ public sealed class StorageException : MosaikException
     /// <summary>Gets the kind of problem.</summary>
     public StorageProblem Problem { get; }
 
-    private static string TextOf(string path, StorageProblem problem, string detail) => problem switch
+    private static string FormatMessage(string path, StorageProblem problem, string detail) => problem switch
     {
         StorageProblem.Full => $"The disk of '{path}' is full ({detail}). No acknowledged write is lost. Free up space "
             + "and restart.",

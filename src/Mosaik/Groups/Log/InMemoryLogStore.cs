@@ -11,52 +11,52 @@ namespace Mosaik.Groups;
 [SuppressMessage("Naming", "CA1710:Identifiers should have correct suffix", Justification = "the domain term needs no suffix")]
 public sealed class InMemoryLogStore : ILogStore
 {
-    private const int SegmentLength = LogSegment.Length;
+    private const int SegmentLength = LogSegment.Capacity;
 
     private readonly List<LogSegment> _segments = [];
-    private readonly List<int> _gaps = [];
+    private readonly List<int> _gapBuffer = [];
 
     // The log index that precedes the first slot of the first segment.
-    private ulong _origin;
+    private ulong _baseIndex;
     private LogCursor _boundary;
-    private ulong _last;
+    private ulong _lastIndex;
 
     /// <summary>The total size of the stored entries in bytes.</summary>
     internal long Size { get; private set; }
 
     /// <inheritdoc/>
-    public LogRange Available => new(_boundary.Index, new LogIndex(_last));
+    public LogRange Available => new(_boundary.Index, new LogIndex(_lastIndex));
 
     /// <inheritdoc/>
-    public LogCursor Last => _last == _boundary.Index.Value
+    public LogCursor Last => _lastIndex == _boundary.Index.Value
         ? _boundary
-        : new LogCursor(new Term(TermOf(_last)), new LogIndex(_last));
+        : new LogCursor(new Term(GetTerm(_lastIndex)), new LogIndex(_lastIndex));
 
     /// <inheritdoc/>
     public LogIndex Append(Term term, ReadOnlyMemory<byte> entry)
     {
-        var slot = _last - _origin;
+        var slot = _lastIndex - _baseIndex;
         var segment = (int)(slot / SegmentLength);
         if (segment == _segments.Count)
             _segments.Add(new LogSegment(segment == 0 ? null : _segments[segment - 1]));
         _segments[segment].Append(term.Value, entry);
         Size += entry.Length;
-        return new LogIndex(++_last);
+        return new LogIndex(++_lastIndex);
     }
 
     /// <inheritdoc/>
     public bool TryGet(LogIndex index, out LogEntry entry)
     {
-        if (index <= _boundary.Index || index.Value > _last)
+        if (index <= _boundary.Index || index.Value > _lastIndex)
         {
             entry = default;
             return false;
         }
 
-        var slot = index.Value - 1 - _origin;
+        var slot = index.Value - 1 - _baseIndex;
         var segment = _segments[(int)(slot / SegmentLength)];
-        var at = (int)(slot % SegmentLength);
-        entry = new LogEntry(new Term(segment.TermAt(at)), segment.BytesAt(at));
+        var slotInSegment = (int)(slot % SegmentLength);
+        entry = new LogEntry(new Term(segment.GetTerm(slotInSegment)), segment.GetBytes(slotInSegment));
         return true;
     }
 
@@ -64,7 +64,7 @@ public sealed class InMemoryLogStore : ILogStore
     public IReadOnlyList<LogEntry> GetRange(LogRange range)
     {
         var start = Math.Max(range.Start.Value, _boundary.Index.Value + 1);
-        var end = Math.Min(range.End.Value, _last);
+        var end = Math.Min(range.End.Value, _lastIndex);
         if (end < start)
             return [];
         var entries = new LogEntry[end - start + 1];
@@ -80,42 +80,42 @@ public sealed class InMemoryLogStore : ILogStore
             return _boundary.Term;
         if (index.IsZero)
             return Term.Zero;
-        return index < _boundary.Index || index.Value > _last ? null : new Term(TermOf(index.Value));
+        return index < _boundary.Index || index.Value > _lastIndex ? null : new Term(GetTerm(index.Value));
     }
 
     /// <inheritdoc/>
     public void Truncate(LogIndex at)
     {
-        var keep = Math.Max(at.Previous.Value, _boundary.Index.Value);
-        if (keep >= _last)
+        var lastKeptIndex = Math.Max(at.Previous.Value, _boundary.Index.Value);
+        if (lastKeptIndex >= _lastIndex)
             return;
-        Size -= SizeOf(keep + 1, _last);
-        var first = keep - _origin;
-        var segments = (int)((first + SegmentLength - 1) / SegmentLength);
-        if (segments < _segments.Count)
-            _segments.RemoveRange(segments, _segments.Count - segments);
+        Size -= GetSize(lastKeptIndex + 1, _lastIndex);
+        var first = lastKeptIndex - _baseIndex;
+        var segmentCount = (int)((first + SegmentLength - 1) / SegmentLength);
+        if (segmentCount < _segments.Count)
+            _segments.RemoveRange(segmentCount, _segments.Count - segmentCount);
         if (first % SegmentLength != 0)
-            _segments[segments - 1].Truncate((int)(first % SegmentLength));
-        _last = keep;
+            _segments[segmentCount - 1].Truncate((int)(first % SegmentLength));
+        _lastIndex = lastKeptIndex;
     }
 
     /// <inheritdoc/>
     public void PrunePrefix(LogIndex upTo)
     {
-        var boundary = Math.Min(upTo.Value, _last);
+        var boundary = Math.Min(upTo.Value, _lastIndex);
         if (boundary <= _boundary.Index.Value)
             return;
-        Size -= SizeOf(_boundary.Index.Value + 1, boundary);
-        _boundary = new LogCursor(new Term(TermOf(boundary)), new LogIndex(boundary));
-        var whole = (int)((boundary - _origin) / SegmentLength);
-        if (whole > 0)
+        Size -= GetSize(_boundary.Index.Value + 1, boundary);
+        _boundary = new LogCursor(new Term(GetTerm(boundary)), new LogIndex(boundary));
+        var prunedSegmentCount = (int)((boundary - _baseIndex) / SegmentLength);
+        if (prunedSegmentCount > 0)
         {
-            _segments.RemoveRange(0, whole);
-            _origin += (ulong)whole * SegmentLength;
+            _segments.RemoveRange(0, prunedSegmentCount);
+            _baseIndex += (ulong)prunedSegmentCount * SegmentLength;
         }
 
-        if (boundary > _origin)
-            _segments[0].ReleasePrefix((int)(boundary - _origin));
+        if (boundary > _baseIndex)
+            _segments[0].ReleasePrefix((int)(boundary - _baseIndex));
     }
 
     /// <inheritdoc/>
@@ -124,39 +124,39 @@ public sealed class InMemoryLogStore : ILogStore
         _segments.Clear();
         Size = 0;
         _boundary = cursor;
-        _last = _origin = cursor.Index.Value;
+        _lastIndex = _baseIndex = cursor.Index.Value;
     }
 
     /// <summary>
     /// Saves memory by rewriting applied entries to reference <paramref name="values"/>, which the state machine already stores, instead of
     /// keeping a second copy of those bytes in the log.
     /// </summary>
-    internal void Share(LogRange entries, ReadOnlySpan<ReadOnlyMemory<byte>> values)
+    internal void ShareValues(LogRange entries, ReadOnlySpan<ReadOnlyMemory<byte>> values)
     {
-        for (var slot = entries.Start.Value - 1 - _origin; slot < entries.End.Value - _origin && !values.IsEmpty; slot++)
+        for (var slot = entries.Start.Value - 1 - _baseIndex; slot < entries.End.Value - _baseIndex && !values.IsEmpty; slot++)
         {
-            var (segment, at) = (_segments[(int)(slot / SegmentLength)], (int)(slot % SegmentLength));
-            segment.Replace(at, SharedEntry.Of(segment.BytesAt(at), ref values, _gaps));
+            var (segment, slotInSegment) = (_segments[(int)(slot / SegmentLength)], (int)(slot % SegmentLength));
+            segment.Replace(slotInSegment, SharedEntry.Create(segment.GetBytes(slotInSegment), ref values, _gapBuffer));
         }
     }
 
-    private long SizeOf(ulong first, ulong last)
+    private long GetSize(ulong first, ulong last)
     {
         long size = 0;
-        for (ulong slot = first - 1 - _origin, end = last - _origin; slot < end;)
+        for (ulong slot = first - 1 - _baseIndex, end = last - _baseIndex; slot < end;)
         {
             var from = (int)(slot % SegmentLength);
             var to = (int)Math.Min(SegmentLength, (ulong)from + end - slot);
-            size += _segments[(int)(slot / SegmentLength)].SizeOf(from, to);
+            size += _segments[(int)(slot / SegmentLength)].GetSize(from, to);
             slot += (ulong)(to - from);
         }
 
         return size;
     }
 
-    private ulong TermOf(ulong index)
+    private ulong GetTerm(ulong index)
     {
-        var slot = index - 1 - _origin;
-        return _segments[(int)(slot / SegmentLength)].TermAt((int)(slot % SegmentLength));
+        var slot = index - 1 - _baseIndex;
+        return _segments[(int)(slot / SegmentLength)].GetTerm((int)(slot % SegmentLength));
     }
 }

@@ -50,8 +50,8 @@ public readonly partial record struct LogCursor(Term Term, LogIndex Index)
     internal static bool TryRead(scoped ref PostcardReader reader, out LogCursor cursor)
     {
         LogIndex index = default;
-        var read = Term.TryRead(ref reader, out var term) && LogIndex.TryRead(ref reader, out index);
+        var isValid = Term.TryRead(ref reader, out var term) && LogIndex.TryRead(ref reader, out index);
         cursor = new LogCursor(term, index);
-        return read;
+        return isValid;
     }
 }

@@ -27,7 +27,7 @@ public readonly record struct LogRange(LogIndex Start, LogIndex End)
     /// <returns>The string representation.</returns>
     public override string ToString() => $"{Start}..={End}";
 
-    internal static LogRange Of(ulong start, ulong end) => new(new LogIndex(start), new LogIndex(end));
+    internal static LogRange FromBounds(ulong start, ulong end) => new(new LogIndex(start), new LogIndex(end));
 
     internal void Write(ref PostcardWriter writer)
     {
@@ -38,8 +38,8 @@ public readonly record struct LogRange(LogIndex Start, LogIndex End)
     internal static bool TryRead(scoped ref PostcardReader reader, out LogRange range)
     {
         LogIndex end = default;
-        var read = LogIndex.TryRead(ref reader, out var start) && LogIndex.TryRead(ref reader, out end);
+        var isValid = LogIndex.TryRead(ref reader, out var start) && LogIndex.TryRead(ref reader, out end);
         range = new LogRange(start, end);
-        return read;
+        return isValid;
     }
 }

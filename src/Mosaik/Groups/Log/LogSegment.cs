@@ -8,10 +8,10 @@ namespace Mosaik.Groups;
 /// Callers may keep the memory of an entry, so bytes in a block are never overwritten. Growing or truncating the segment allocates a new
 /// block.
 /// </remarks>
-/// <param name="before">The previous segment, from which the block size is estimated.</param>
-internal sealed class LogSegment(LogSegment? before)
+/// <param name="previous">The previous segment, from which the block size is estimated.</param>
+internal sealed class LogSegment(LogSegment? previous)
 {
-    public const int Length = 256;
+    public const int Capacity = 256;
 
     // Larger entries are not copied. This keeps blocks out of the large object heap, which only a full garbage collection frees.
     public const int MaxCopiedBytes = 256;
@@ -19,16 +19,16 @@ internal sealed class LogSegment(LogSegment? before)
     private const int MinBlockBytes = 512;
 
     // The end offset of each entry in the block. A large entry is not copied, so its range is empty.
-    private readonly int[] _ends = new int[Length];
-    private byte[] _block = NewBlock(before is null ? 0 : before.BlockLength + (before.BlockLength / 8));
-    private ReadOnlyMemory<byte>[]? _large;
+    private readonly int[] _endOffsets = new int[Capacity];
+    private byte[] _block = AllocateBlock(previous is null ? 0 : previous.BlockLength + (previous.BlockLength / 8));
+    private ReadOnlyMemory<byte>[]? _largeEntries;
 
     // In nearly all segments, every entry has the same term. The per-entry array is allocated only when a second term appears.
     private ulong _term;
     private ulong[]? _terms;
     private int _count;
 
-    private int BlockLength => _count == 0 ? 0 : _ends[_count - 1];
+    private int BlockLength => _count == 0 ? 0 : _endOffsets[_count - 1];
 
     public void Append(ulong term, ReadOnlyMemory<byte> entry)
     {
@@ -36,8 +36,8 @@ internal sealed class LogSegment(LogSegment? before)
         var end = start;
         if (entry.Length > MaxCopiedBytes)
         {
-            _large ??= new ReadOnlyMemory<byte>[Length];
-            _large[_count] = entry;
+            _largeEntries ??= new ReadOnlyMemory<byte>[Capacity];
+            _largeEntries[_count] = entry;
         }
         else
         {
@@ -48,52 +48,52 @@ internal sealed class LogSegment(LogSegment? before)
         }
 
         SetTerm(term);
-        _ends[_count++] = end;
+        _endOffsets[_count++] = end;
     }
 
     /// <summary>Replaces the memory of a large entry with other memory that has identical contents. Does nothing for a small entry.</summary>
     public void Replace(int slot, ReadOnlyMemory<byte> entry)
     {
         if (entry.Length > MaxCopiedBytes)
-            _large![slot] = entry; // Append has created the array for this entry
+            _largeEntries![slot] = entry; // Append has created the array for this entry
     }
 
-    public ulong TermAt(int slot) => _terms is null ? _term : _terms[slot];
+    public ulong GetTerm(int slot) => _terms is null ? _term : _terms[slot];
 
-    public ReadOnlyMemory<byte> BytesAt(int slot)
+    public ReadOnlyMemory<byte> GetBytes(int slot)
     {
-        var start = slot == 0 ? 0 : _ends[slot - 1];
-        var end = _ends[slot];
-        return start == end && _large is not null ? _large[slot] : _block.AsMemory(start, end - start);
+        var start = slot == 0 ? 0 : _endOffsets[slot - 1];
+        var end = _endOffsets[slot];
+        return start == end && _largeEntries is not null ? _largeEntries[slot] : _block.AsMemory(start, end - start);
     }
 
     /// <summary>The total size of the entries from slot <paramref name="from"/> up to, but excluding, slot <paramref name="to"/>.</summary>
-    public long SizeOf(int from, int to)
+    public long GetSize(int from, int to)
     {
-        long size = to == 0 ? 0 : _ends[to - 1] - (from == 0 ? 0 : _ends[from - 1]);
-        for (var slot = from; _large is not null && slot < to; slot++)
-            size += _large[slot].Length;
+        long size = to == 0 ? 0 : _endOffsets[to - 1] - (from == 0 ? 0 : _endOffsets[from - 1]);
+        for (var slot = from; _largeEntries is not null && slot < to; slot++)
+            size += _largeEntries[slot].Length;
         return size;
     }
 
     /// <summary>Removes the entry in a slot and all later entries.</summary>
     public void Truncate(int from)
     {
-        _large?.AsSpan(from).Clear();
+        _largeEntries?.AsSpan(from).Clear();
         _count = from;
         Reallocate(BlockLength, BlockLength);
     }
 
     /// <summary>Releases the memory of the pruned large entries in all slots below <paramref name="endSlot"/>.</summary>
-    public void ReleasePrefix(int endSlot) => _large?.AsSpan(0, endSlot).Clear();
+    public void ReleasePrefix(int endSlot) => _largeEntries?.AsSpan(0, endSlot).Clear();
 
-    private static byte[] NewBlock(int length) =>
-        GC.AllocateUninitializedArray<byte>(Math.Clamp(length, MinBlockBytes, Length * MaxCopiedBytes));
+    private static byte[] AllocateBlock(int length) =>
+        GC.AllocateUninitializedArray<byte>(Math.Clamp(length, MinBlockBytes, Capacity * MaxCopiedBytes));
 
-    private void Reallocate(int used, int length)
+    private void Reallocate(int usedBytes, int length)
     {
-        var block = NewBlock(length);
-        _block.AsSpan(0, used).CopyTo(block);
+        var block = AllocateBlock(length);
+        _block.AsSpan(0, usedBytes).CopyTo(block);
         _block = block;
     }
 
@@ -107,7 +107,7 @@ internal sealed class LogSegment(LogSegment? before)
 
         if (_terms is null && term != _term)
         {
-            _terms = new ulong[Length];
+            _terms = new ulong[Capacity];
             _terms.AsSpan(0, _count).Fill(_term);
         }
 

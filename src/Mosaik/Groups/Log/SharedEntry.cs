@@ -14,20 +14,20 @@ internal sealed class SharedEntry : MemoryManager<byte>
 
     private readonly ReadOnlyMemory<byte>[] _values;
     private readonly int[] _gaps;
-    private readonly byte[] _rest;
+    private readonly byte[] _unsharedBytes;
     private readonly int _length;
 
-    private SharedEntry(ReadOnlySpan<byte> entry, ReadOnlyMemory<byte>[] values, int[] gaps, int restBytes)
+    private SharedEntry(ReadOnlySpan<byte> entry, ReadOnlyMemory<byte>[] values, int[] gaps, int unsharedLength)
     {
-        (_values, _gaps, _rest, _length) = (values, gaps, new byte[restBytes], entry.Length);
-        var rest = _rest.AsSpan();
+        (_values, _gaps, _unsharedBytes, _length) = (values, gaps, new byte[unsharedLength], entry.Length);
+        var unshared = _unsharedBytes.AsSpan();
         for (var i = 0; i < values.Length; i++)
         {
-            Write(ref rest, entry[..gaps[i]]);
+            Write(ref unshared, entry[..gaps[i]]);
             entry = entry[(gaps[i] + values[i].Length)..];
         }
 
-        entry.CopyTo(rest);
+        entry.CopyTo(unshared);
     }
 
     public override Memory<byte> Memory => CreateMemory(_length);
@@ -43,22 +43,22 @@ internal sealed class SharedEntry : MemoryManager<byte>
     /// entry.
     /// </param>
     /// <param name="gaps">A reusable buffer for the number of unshared bytes that precede each value.</param>
-    public static ReadOnlyMemory<byte> Of(ReadOnlyMemory<byte> entry, ref ReadOnlySpan<ReadOnlyMemory<byte>> values, List<int> gaps)
+    public static ReadOnlyMemory<byte> Create(ReadOnlyMemory<byte> entry, ref ReadOnlySpan<ReadOnlyMemory<byte>> values, List<int> gaps)
     {
         gaps.Clear();
-        var shared = 0;
+        var sharedBytes = 0;
         for (var unread = entry.Span; gaps.Count < values.Length && values[gaps.Count] is var value && unread.IndexOf(value.Span) is >= 0 and var gap;)
         {
             gaps.Add(gap);
-            shared += value.Length;
+            sharedBytes += value.Length;
             unread = unread[(gap + value.Length)..];
         }
 
-        var found = values[..gaps.Count];
+        var matchedValues = values[..gaps.Count];
         values = values[gaps.Count..];
-        return shared <= Math.Max(LogSegment.MaxCopiedBytes, (long)found.Length * MinValueBytes)
+        return sharedBytes <= Math.Max(LogSegment.MaxCopiedBytes, (long)matchedValues.Length * MinValueBytes)
             ? entry
-            : new SharedEntry(entry.Span, found.ToArray(), [.. gaps], entry.Length - shared).Memory;
+            : new SharedEntry(entry.Span, matchedValues.ToArray(), [.. gaps], entry.Length - sharedBytes).Memory;
     }
 
     public override Span<byte> GetSpan() => Assemble();
@@ -84,15 +84,15 @@ internal sealed class SharedEntry : MemoryManager<byte>
     private byte[] Assemble()
     {
         var entry = GC.AllocateUninitializedArray<byte>(_length);
-        Span<byte> target = entry, rest = _rest;
+        Span<byte> target = entry, unshared = _unsharedBytes;
         for (var i = 0; i < _values.Length; i++)
         {
-            Write(ref target, rest[.._gaps[i]]);
+            Write(ref target, unshared[.._gaps[i]]);
             Write(ref target, _values[i].Span);
-            rest = rest[_gaps[i]..];
+            unshared = unshared[_gaps[i]..];
         }
 
-        rest.CopyTo(target);
+        unshared.CopyTo(target);
         return entry;
     }
 }

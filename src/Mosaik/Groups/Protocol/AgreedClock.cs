@@ -14,7 +14,7 @@ namespace Mosaik.Groups.Protocol;
 internal sealed class AgreedClock
 {
     /// <summary>The size of the timestamp that precedes each command.</summary>
-    public const int Length = sizeof(long);
+    public const int TimestampLength = sizeof(long);
 
     /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const long MaxTimestamp = 253_402_300_799_999;
@@ -31,7 +31,7 @@ internal sealed class AgreedClock
     private const long RewindFlag = 1L << 62;
 
     // How long this clock must be ahead before it pauses or rewinds. The delays filter out brief backward jumps of the voters' wall clocks.
-    private static readonly TimeSpan PauseAfter = TimeSpan.FromSeconds(5), RewindAfter = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan PauseDelay = TimeSpan.FromSeconds(5), RewindDelay = TimeSpan.FromSeconds(30);
 
     // A lower bound for the agreed time, and the local monotonic time at which it was observed.
     private long _lowerBound;
@@ -47,67 +47,67 @@ internal sealed class AgreedClock
     /// Whether this clock pauses or rewinds when it is ahead of the voters' wall clocks. State machines that store absolute times need
     /// this.
     /// </summary>
-    public bool FollowsCalendar { get; init; }
+    public bool FollowsWallClock { get; init; }
 
     /// <summary>Whether <see cref="RewindLevel"/> is active.</summary>
     public bool MayRewind { get; set; }
 
-    public static long TimeOf(long timestamp) => timestamp & ~RewindFlag;
+    public static long ClearRewindFlag(long timestamp) => timestamp & ~RewindFlag;
 
     /// <summary>Reads the timestamp at the start of an entry, and advances past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> entry, out long timestamp)
     {
-        if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out timestamp) || TimeOf(timestamp) is < 0 or > MaxTimestamp)
+        if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out timestamp) || ClearRewindFlag(timestamp) is < 0 or > MaxTimestamp)
             return false;
-        entry = entry[Length..];
+        entry = entry[TimestampLength..];
         return true;
     }
 
     /// <summary>Copies commands and fills in their timestamp placeholders. Only the leader calls it.</summary>
     public static ReadOnlyMemory<byte>[] AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long timestamp)
     {
-        var stamped = new ReadOnlyMemory<byte>[commands.Length];
-        for (var i = 0; i < stamped.Length; i++)
+        var stampedCommands = new ReadOnlyMemory<byte>[commands.Length];
+        for (var i = 0; i < stampedCommands.Length; i++)
         {
             // With the kind byte in front, the copy becomes a log entry without being copied again.
             byte[] entry = [(byte)EntryKind.Command, .. commands[i].Span];
             var copy = entry.AsMemory(1);
             BinaryPrimitives.WriteInt64LittleEndian(copy.Span, timestamp);
-            stamped[i] = copy;
+            stampedCommands[i] = copy;
         }
 
-        return stamped;
+        return stampedCommands;
     }
 
-    /// <summary>The timestamp that a leader assigns when the quorum's clocks show <paramref name="wall"/>.</summary>
-    public long NextStamp(long wall, TimeSpan now)
+    /// <summary>The timestamp that a leader assigns when the quorum's clocks show <paramref name="wallTime"/>.</summary>
+    public long GetNextTimestamp(long wallTime, TimeSpan now)
     {
-        wall = Math.Clamp(wall, 0, MaxTimestamp);
+        wallTime = Math.Clamp(wallTime, 0, MaxTimestamp);
 
         // Flag every command until the first flagged command is applied. A command without the flag would move the clock forward to the
         // wrong time again.
         if (MayRewind && NeedsRewind(now))
-            return wall | RewindFlag;
-        var pauses = now - _aheadSince >= PauseAfter && Time - wall <= MaxPauseMs;
-        return Math.Min(Math.Max(wall, pauses ? Time : MinTimestamp(now)), MaxTimestamp);
+            return wallTime | RewindFlag;
+        var isPaused = now - _aheadSince >= PauseDelay && Time - wallTime <= MaxPauseMs;
+        return Math.Min(Math.Max(wallTime, isPaused ? Time : GetMinTimestamp(now)), MaxTimestamp);
     }
 
     /// <summary>
     /// Tracks how long this clock has been ahead of the voters' wall clocks. <paramref name="upperBound"/> is an upper bound on a quorum's
     /// clock offsets (Unix time minus local monotonic time), or null if there are too few samples.
     /// </summary>
-    public void Compare(long? upperBound, TimeSpan now)
+    public void TrackSkew(long? upperBound, TimeSpan now)
     {
-        if (!FollowsCalendar)
+        if (!FollowsWallClock)
             return;
 
         // A paused clock stays paused while there are too few samples. Otherwise it would jump ahead by the length of the pause.
         if (upperBound is not null)
-            _aheadSince = QuorumClock.OffsetOf(MinTimestamp(now), now) - upperBound > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
-        _farAheadSince = QuorumClock.OffsetOf(Time, now) - upperBound > MaxPauseMs ? _farAheadSince ?? now : null;
+            _aheadSince = QuorumClock.ToOffset(GetMinTimestamp(now), now) - upperBound > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
+        _farAheadSince = QuorumClock.ToOffset(Time, now) - upperBound > MaxPauseMs ? _farAheadSince ?? now : null;
     }
 
-    public bool NeedsRewind(TimeSpan now) => now - _farAheadSince >= RewindAfter;
+    public bool NeedsRewind(TimeSpan now) => now - _farAheadSince >= RewindDelay;
 
     /// <summary>Sets the clock to the timestamp of the command that is about to be applied.</summary>
     public void Advance(long timestamp, TimeSpan now)
@@ -116,8 +116,8 @@ internal sealed class AgreedClock
             return;
         if (timestamp >= RewindFlag)
             Reset();
-        Time = TimeOf(timestamp);
-        if (Time > MinTimestamp(now) || (_farAheadSince is null && now - _aheadSince >= PauseAfter))
+        Time = ClearRewindFlag(timestamp);
+        if (Time > GetMinTimestamp(now) || (_farAheadSince is null && now - _aheadSince >= PauseDelay))
             (_lowerBound, _lowerBoundAt) = (Time, now);
     }
 
@@ -125,16 +125,16 @@ internal sealed class AgreedClock
 
     public ReadOnlyMemory<byte> Save()
     {
-        var saved = new byte[Length];
-        BinaryPrimitives.WriteInt64LittleEndian(saved, Time);
-        return saved;
+        var bytes = new byte[TimestampLength];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, Time);
+        return bytes;
     }
 
     /// <summary>Restores the time from a snapshot.</summary>
     /// <exception cref="MosaikDecodeException">The bytes are not a valid timestamp.</exception>
-    public void Load(ReadOnlySpan<byte> saved, TimeSpan now)
+    public void Load(ReadOnlySpan<byte> bytes, TimeSpan now)
     {
-        if (!TryRead(ref saved, out var time) || !saved.IsEmpty || time > MaxTimestamp)
+        if (!TryRead(ref bytes, out var time) || !bytes.IsEmpty || time > MaxTimestamp)
             throw new MosaikDecodeException("the snapshot lacks the group's time", 0);
         Reset();
         Advance(time, now);
@@ -144,5 +144,5 @@ internal sealed class AgreedClock
     /// The lowest timestamp that a leader may assign. It advances at 90% of real time, so that entries still expire while the voters' wall
     /// clocks are behind this clock.
     /// </summary>
-    private long MinTimestamp(TimeSpan now) => _lowerBoundAt is { } at ? _lowerBound + ((now - at).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
+    private long GetMinTimestamp(TimeSpan now) => _lowerBoundAt is { } observedAt ? _lowerBound + ((now - observedAt).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
 }

@@ -13,7 +13,7 @@ internal sealed class BatchPacer
 {
     public static readonly TimeSpan MaxDelay = TimeSpan.FromMilliseconds(1);
 
-    private LogIndex _last;
+    private LogIndex _lastBatchEnd;
     private TimeSpan _sentAt;
 
     /// <summary>When the next batch may start even if the previous one is still in flight.</summary>
@@ -22,10 +22,10 @@ internal sealed class BatchPacer
     /// <summary>Records that the leader has appended a batch.</summary>
     /// <param name="end">The last index of the batch.</param>
     /// <param name="now">The current time.</param>
-    public void OnBatch(LogIndex end, TimeSpan now) => (_last, _sentAt) = (end, now);
+    public void OnBatchAppended(LogIndex end, TimeSpan now) => (_lastBatchEnd, _sentAt) = (end, now);
 
     /// <summary>Whether the next batch may start.</summary>
-    /// <param name="committed">The commit index.</param>
+    /// <param name="commitIndex">The commit index.</param>
     /// <param name="now">The current time.</param>
-    public bool CanStartBatch(LogIndex committed, TimeSpan now) => committed >= _last || now >= NextBatchAt;
+    public bool CanStartBatch(LogIndex commitIndex, TimeSpan now) => commitIndex >= _lastBatchEnd || now >= NextBatchAt;
 }

@@ -14,14 +14,14 @@ internal static class CallEnvelope
 
     public static void Write(UniqueId? id, IBufferWriter<byte> writer)
     {
-        if (id is not { } call)
+        if (id is not { } callId)
         {
             writer.Write<byte>([0]);
             return;
         }
 
         writer.Write<byte>([1]);
-        writer.Write(call.AsSpan());
+        writer.Write(callId.AsSpan());
     }
 
     /// <summary>Reads the prefix at the start of an entry, and advances past it.</summary>

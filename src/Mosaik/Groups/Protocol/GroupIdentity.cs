@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol;
 /// </summary>
 internal static class GroupIdentity
 {
-    public static GroupId IdOf(
+    public static GroupId ComputeId(
         GroupKey key,
         ConsensusOptions consensus,
         UniqueId machineSignature,
@@ -19,7 +19,7 @@ internal static class GroupIdentity
         Safety safety)
     {
         var id = key.Secret.Hashed()
-            .Derive(ConsensusDigest(consensus))
+            .Derive(HashConsensusOptions(consensus))
             .Derive(machineSignature)
             .Derive(syncSignature);
         foreach (var validator in validators)
@@ -28,18 +28,18 @@ internal static class GroupIdentity
     }
 
     /// <summary>Derives the id for a safety mode from the id that the same group has with <see cref="Safety.Available"/>.</summary>
-    public static GroupId WithSafety(GroupId available, Safety safety) => safety.Digest is { } digest ? (GroupId)available.Derive(digest) : available;
+    public static GroupId WithSafety(GroupId baseId, Safety safety) => safety.Digest is { } digest ? (GroupId)baseId.Derive(digest) : baseId;
 
     /// <summary>Hashes the three heartbeat options as 128-bit little-endian integers, with times in milliseconds.</summary>
-    public static UniqueId ConsensusDigest(ConsensusOptions consensus)
+    public static UniqueId HashConsensusOptions(ConsensusOptions consensus)
     {
         const int Width = 16;
         Span<byte> bytes = stackalloc byte[3 * Width];
-        BinaryPrimitives.WriteUInt128LittleEndian(bytes, Milliseconds(consensus.HeartbeatInterval));
-        BinaryPrimitives.WriteUInt128LittleEndian(bytes[Width..], Milliseconds(consensus.HeartbeatJitter));
+        BinaryPrimitives.WriteUInt128LittleEndian(bytes, ToMilliseconds(consensus.HeartbeatInterval));
+        BinaryPrimitives.WriteUInt128LittleEndian(bytes[Width..], ToMilliseconds(consensus.HeartbeatJitter));
         BinaryPrimitives.WriteUInt128LittleEndian(bytes[(2 * Width)..], consensus.MaxMissedHeartbeats);
         return UniqueId.Hash(bytes);
     }
 
-    private static ulong Milliseconds(TimeSpan value) => (ulong)(value.Ticks / TimeSpan.TicksPerMillisecond);
+    private static ulong ToMilliseconds(TimeSpan value) => (ulong)(value.Ticks / TimeSpan.TicksPerMillisecond);
 }

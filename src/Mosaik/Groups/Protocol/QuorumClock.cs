@@ -7,61 +7,61 @@ namespace Mosaik.Groups.Protocol;
 /// and jumps only as far as the clocks of a quorum have jumped.
 /// </summary>
 /// <remarks>A clock is represented by its offset: its Unix time minus this node's monotonic time, in milliseconds.</remarks>
-/// <param name="initial">The offset of this node's clock, which applies until a quorum has been sampled.</param>
-internal sealed class QuorumClock(long initial)
+/// <param name="initialOffset">The offset of this node's clock, which applies until a quorum has been sampled.</param>
+internal sealed class QuorumClock(long initialOffset)
 {
     /// <summary>Clocks that differ by at most this many milliseconds agree.</summary>
     public const long ToleranceMs = 1000;
 
-    private ClockSample[] _peers = [];
-    private long _offset = initial;
-    private int _quorum = int.MaxValue;
-    private bool _isVoter, _hasMetQuorum;
+    private ClockSample[] _peerSamples = [];
+    private long _offset = initialOffset;
+    private int _quorumSize = int.MaxValue;
+    private bool _isVoter, _hasSampledQuorum;
 
     /// <summary>An offset that the clocks of a quorum do not exceed; null if too few have been sampled.</summary>
     public long? UpperBound { get; private set; }
 
-    public static long OffsetOf(long wall, TimeSpan now) => wall - (now.Ticks / TimeSpan.TicksPerMillisecond);
+    public static long ToOffset(long wallTime, TimeSpan now) => wallTime - (now.Ticks / TimeSpan.TicksPerMillisecond);
 
     /// <summary>Replaces the samples.</summary>
-    /// <param name="own">The offset of this node's clock.</param>
+    /// <param name="localOffset">The offset of this node's clock.</param>
     /// <param name="isVoter">Whether this node's clock counts toward the quorum.</param>
-    /// <param name="peers">The samples of the other voters.</param>
-    /// <param name="voters">The number of voters from which the quorum size is computed, including voters that have not been sampled.</param>
-    public void Update(long own, bool isVoter, ClockSample[] peers, int voters)
+    /// <param name="peerSamples">The samples of the other voters.</param>
+    /// <param name="voterCount">The number of voters from which the quorum size is computed, including voters that have not been sampled.</param>
+    public void Update(long localOffset, bool isVoter, ClockSample[] peerSamples, int voterCount)
     {
-        (_isVoter, _peers, _quorum) = (isVoter, peers, (voters / 2) + 1);
-        Adjust(own);
+        (_isVoter, _peerSamples, _quorumSize) = (isVoter, peerSamples, (voterCount / 2) + 1);
+        Adjust(localOffset);
     }
 
     /// <summary>
-    /// Returns the quorum's offset. If the local offset <paramref name="own"/> is within the tolerance, returns the local offset instead,
+    /// Returns the quorum's offset. If the local offset <paramref name="localOffset"/> is within the tolerance, returns the local offset instead,
     /// because it is more precise than the samples.
     /// </summary>
-    public long Read(long own)
+    public long GetOffset(long localOffset)
     {
-        if (Math.Abs(own - _offset) > ToleranceMs)
-            Adjust(own);
-        return Math.Abs(own - _offset) <= ToleranceMs ? own : _offset;
+        if (Math.Abs(localOffset - _offset) > ToleranceMs)
+            Adjust(localOffset);
+        return Math.Abs(localOffset - _offset) <= ToleranceMs ? localOffset : _offset;
     }
 
-    private void Adjust(long own)
+    private void Adjust(long localOffset)
     {
-        var clocks = _isVoter ? [.. _peers, new(own, own)] : _peers;
+        var clocks = _isVoter ? [.. _peerSamples, new(localOffset, localOffset)] : _peerSamples;
         UpperBound = null;
-        if (clocks.Length < _quorum)
+        if (clocks.Length < _quorumSize)
             return;
-        var lower = clocks.Select(static clock => clock.Earliest).OrderDescending().ElementAt(_quorum - 1);
-        var upper = clocks.Select(static clock => clock.Latest).Order().ElementAt(_quorum - 1);
+        var lower = clocks.Select(static clock => clock.Earliest).OrderDescending().ElementAt(_quorumSize - 1);
+        var upper = clocks.Select(static clock => clock.Latest).Order().ElementAt(_quorumSize - 1);
 
         // The initial offset came from the local clock alone, so the first quorum of samples replaces it. If there are just enough samples
         // for a quorum and they disagree, choose the earliest time, so that no data expires prematurely.
-        _offset = _hasMetQuorum ? Math.Clamp(_offset, lower, upper) : Math.Clamp(own, lower, LowestOfQuorum(clocks));
-        _hasMetQuorum |= _peers.Length > 0;
+        _offset = _hasSampledQuorum ? Math.Clamp(_offset, lower, upper) : Math.Clamp(localOffset, lower, GetLowestQuorumOffset(clocks));
+        _hasSampledQuorum |= _peerSamples.Length > 0;
         UpperBound = upper;
     }
 
-    private long LowestOfQuorum(ClockSample[] clocks) => clocks.Select(static clock => clock.Latest).OrderDescending().ElementAt(_quorum - 1);
+    private long GetLowestQuorumOffset(ClockSample[] clocks) => clocks.Select(static clock => clock.Latest).OrderDescending().ElementAt(_quorumSize - 1);
 }
 
 /// <summary>
@@ -71,5 +71,5 @@ internal sealed class QuorumClock(long initial)
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ClockSample(long Earliest, long Latest)
 {
-    public bool Confirms(long offset) => offset - Earliest <= QuorumClock.ToleranceMs && Latest - offset <= QuorumClock.ToleranceMs;
+    public bool AgreesWith(long offset) => offset - Earliest <= QuorumClock.ToleranceMs && Latest - offset <= QuorumClock.ToleranceMs;
 }

@@ -32,23 +32,23 @@ internal sealed class RaftWarmup
             foreach (var other in _nodes)
             {
                 if (other != node)
-                    node.Core.BondUp(other.Number, other.Settings.Member, isExtended: true, isVoter: true, _now, node.Effects);
+                    node.Core.OnBondUp(other.Number, other.Settings.Member, supportsExtensions: true, isVoter: true, _now, node.Effects);
             }
         }
 
         _now = leader.Core.ElectionDeadline;
         leader.Core.Advance(_now, leader.Effects);
         Deliver();
-        Call(caller);
+        SubmitWrite(caller);
         leader.Core.TransferLeadership(_now, leader.Effects);
         Deliver();
-        Call(caller);
-        return leader.Core.Role == RaftRole.Follower && Array.TrueForAll(_nodes, static a => a.Applied == 2);
+        SubmitWrite(caller);
+        return leader.Core.Role == RaftRole.Follower && Array.TrueForAll(_nodes, static a => a.AppliedCount == 2);
     }
 
-    private void Call(WarmupNode caller)
+    private void SubmitWrite(WarmupNode caller)
     {
-        caller.Core.Submit(caller, [new byte[1]], SubmitMode.Execute, _now, caller.Effects);
+        caller.Core.Submit(caller, [new byte[1]], SubmitMode.AppendedCall, _now, caller.Effects);
         Deliver();
     }
 
@@ -73,13 +73,13 @@ internal sealed class RaftWarmup
         while (!isQuiet);
     }
 
-    private void Deliver(WarmupNode from, in OutgoingFrame outgoing)
+    private void Deliver(WarmupNode sender, in OutgoingFrame outgoing)
     {
-        foreach (var to in _nodes)
+        foreach (var receiver in _nodes)
         {
             // Copy the payload without its leading tag byte. A copy is needed because the receiver keeps slices of the buffer.
-            if (to != from && outgoing.IsFor(to.Number))
-                to.Core.Receive(from.Settings.Self, outgoing.Frame.Payload[1..].ToArray(), _now, to.Effects);
+            if (receiver != sender && outgoing.IsAddressedTo(receiver.Number))
+                receiver.Core.Receive(sender.Settings.LocalId, outgoing.Frame.Payload[1..].ToArray(), _now, receiver.Effects);
         }
     }
 
@@ -92,9 +92,9 @@ internal sealed class RaftWarmup
             id.Fill(number);
             Settings = new RaftSettings
             {
-                Self = PeerId.FromRawUnchecked(id),
+                LocalId = PeerId.FromRawUnchecked(id),
                 Incarnation = Incarnation.Random(random),
-                Voters = isMajority ? 3 : 0,
+                InitialVoterCount = isMajority ? 3 : 0,
             };
             Core = new RaftCore(Settings, new InMemoryLogStore(), this, random);
         }
@@ -108,11 +108,11 @@ internal sealed class RaftWarmup
 
         public RaftEffects Effects { get; } = new();
 
-        public int Applied { get; private set; }
+        public int AppliedCount { get; private set; }
 
         public LeadershipPreference Preference => LeadershipPreference.Normal;
 
-        public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context) => Applied += commands.Length;
+        public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context) => AppliedCount += commands.Length;
 
         public bool TryReset() => false;
 

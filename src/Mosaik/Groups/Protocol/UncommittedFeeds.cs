@@ -13,24 +13,24 @@ namespace Mosaik.Groups.Protocol;
 /// </remarks>
 internal sealed class UncommittedFeeds
 {
-    private readonly Queue<(LogIndex End, int Commands, long Bytes)> _appended = new();
+    private readonly Queue<(LogIndex End, int Commands, long Bytes)> _calls = new();
     private (PeerId? Leader, Term Term) _leaderTerm;
 
-    public void Appended(LogIndex end, int commands, long bytes) => _appended.Enqueue((end, commands, bytes));
+    public void OnAppended(LogIndex end, int commands, long bytes) => _calls.Enqueue((end, commands, bytes));
 
     /// <summary>Removes the commands that are no longer in flight.</summary>
-    /// <param name="committed">The local commit index.</param>
+    /// <param name="commitIndex">The local commit index.</param>
     /// <param name="leader">The current leader.</param>
     /// <param name="term">The current term.</param>
     /// <returns>The number and total size of the removed commands.</returns>
-    public (long Commands, long Bytes) RemoveCompleted(LogIndex committed, PeerId? leader, Term term)
+    public (long Commands, long Bytes) RemoveCompleted(LogIndex commitIndex, PeerId? leader, Term term)
     {
         var hasLeaderChanged = _leaderTerm != (leader, term);
         _leaderTerm = (leader, term);
         var (commands, bytes) = (0L, 0L);
-        while (_appended.TryPeek(out var next) && (hasLeaderChanged || next.End <= committed))
+        while (_calls.TryPeek(out var next) && (hasLeaderChanged || next.End <= commitIndex))
         {
-            _appended.Dequeue();
+            _calls.Dequeue();
             commands += next.Commands;
             bytes += next.Bytes;
         }

@@ -9,7 +9,7 @@ namespace Mosaik.Jobs.Driver;
 /// </summary>
 internal static class JobBaggage
 {
-    private const string Member = "mosaik-baggage=";
+    private const string MemberPrefix = "mosaik-baggage=";
 
     /// <summary>
     /// The maximum length of the encoded baggage, chosen so that the baggage and a trace state of maximum length fit into one job header.
@@ -20,31 +20,31 @@ internal static class JobBaggage
     /// Builds the header from an activity's trace state and baggage. A trace state or baggage item that exceeds its length limit is
     /// omitted.
     /// </summary>
-    public static string HeaderOf(Activity span)
+    public static string CreateHeader(Activity span)
     {
-        var state = StateOf(span.TraceStateString) is { } text && JobText.Fits(text, JobLimits.TextLength) && System.Text.Ascii.IsValid(text) ? text : "";
+        var state = GetTraceState(span.TraceStateString) is { } text && JobText.IsValid(text, JobLimits.MaxTextLength) && System.Text.Ascii.IsValid(text) ? text : "";
         var items = "";
         foreach (var (key, value) in span.Baggage.DistinctBy(static item => item.Key, StringComparer.Ordinal))
         {
-            if (key?.Length + value?.Length < MaxLength && $"{items}{Uri.EscapeDataString(key!)}:{Uri.EscapeDataString(value!)};" is { Length: <= MaxLength } longer) // a null key or value makes the first comparison false
-                items = longer;
+            if (key?.Length + value?.Length < MaxLength && $"{items}{Uri.EscapeDataString(key!)}:{Uri.EscapeDataString(value!)};" is { Length: <= MaxLength } extendedItems) // a null key or value makes the first comparison false
+                items = extendedItems;
         }
 
-        return items.Length == 0 ? state : $"{state},{Member}{items}".TrimStart(',');
+        return items.Length == 0 ? state : $"{state},{MemberPrefix}{items}".TrimStart(',');
     }
 
     /// <summary>Returns the header with the baggage removed, or null if the header contains nothing else.</summary>
-    public static string? StateOf(string? header) => string.Join(',', MembersOf(header, isBaggage: false)) is { Length: > 0 } state ? state : null;
+    public static string? GetTraceState(string? header) => string.Join(',', GetListMembers(header, isBaggage: false)) is { Length: > 0 } state ? state : null;
 
     public static void Restore(string? header, Activity? span)
     {
-        foreach (var item in MembersOf(header, isBaggage: true).SelectMany(static member => member[Member.Length..].Split(';')).Reverse())
+        foreach (var item in GetListMembers(header, isBaggage: true).SelectMany(static member => member[MemberPrefix.Length..].Split(';')).Reverse())
         {
             if (item.Split(':') is [var key, var value])
                 span?.AddBaggage(Uri.UnescapeDataString(key), Uri.UnescapeDataString(value));
         }
     }
 
-    private static IEnumerable<string> MembersOf(string? header, bool isBaggage) =>
-        header?.Split(',').Where(member => member.StartsWith(Member, StringComparison.Ordinal) == isBaggage) ?? [];
+    private static IEnumerable<string> GetListMembers(string? header, bool isBaggage) =>
+        header?.Split(',').Where(member => member.StartsWith(MemberPrefix, StringComparison.Ordinal) == isBaggage) ?? [];
 }

@@ -11,32 +11,32 @@ internal sealed partial class JobDriver
     private Completion? _lastCall;
 
     /// <summary>The queue whose handler is running in the current async flow. Jobs that a handler enqueues may use reserved capacity.</summary>
-    public static AsyncLocal<JobDriver?> HandlerQueue { get; } = new();
+    public static AsyncLocal<JobDriver?> CurrentHandlerQueue { get; } = new();
 
     public ValueTask<int> EnqueueAsync(NewJob job, JobDetails details, CancellationToken cancellationToken)
     {
-        var origin = HandlerQueue.Value is not { } queue ? JobOrigin.Publisher : queue == this ? JobOrigin.OwnHandler : JobOrigin.HandlerOfOtherQueue;
-        return CallAsync(new Call(Context.Scheduler, cancellationToken) { Job = job, Details = details, Origin = origin }, cancellationToken);
+        var origin = CurrentHandlerQueue.Value is not { } queue ? JobOrigin.Publisher : queue == this ? JobOrigin.OwnHandler : JobOrigin.HandlerOfOtherQueue;
+        return SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Job = job, Details = details, Origin = origin }, cancellationToken);
     }
 
     public ValueTask<int> EnqueueAsync(NewJob job, CancellationToken cancellationToken) =>
-        CallAsync(new Call(Context.Scheduler, cancellationToken) { Job = job }, cancellationToken);
+        SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Job = job }, cancellationToken);
 
-    public ValueTask<int> OperateAsync(Operation operation, CancellationToken cancellationToken) =>
-        CallAsync(new Call(Context.Scheduler, cancellationToken) { Operation = operation }, cancellationToken);
+    public ValueTask<int> ExecuteOperationAsync(QueueOperation operation, CancellationToken cancellationToken) =>
+        SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Operation = operation }, cancellationToken);
 
-    private Task WhenIdleAsync() => Group.IsOnline && _lastCall is { } last ? last.WaitAsync().AsTask() : Task.CompletedTask;
+    private Task WhenIdleAsync() => Group.IsOnline && _lastCall is { } lastCall ? lastCall.WaitAsync().AsTask() : Task.CompletedTask;
 
-    private async ValueTask<int> CallAsync(Call call, CancellationToken cancellationToken)
+    private async ValueTask<int> SubmitAsync(Call call, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         var failsFast = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
         bool shouldWake;
-        lock (Gate)
+        lock (SyncRoot)
         {
             ThrowIfClosed();
             if (failsFast)
-                throw Offline(OfflineOutcome.NotSubmitted);
+                throw CreateOfflineException(OfflineOutcome.NotSubmitted);
             if (!TryDefer(call))
                 _session.Submit(call, Context.Now);
             _lastCall = call.Done;
@@ -54,26 +54,26 @@ internal sealed partial class JobDriver
         cancellationToken.ThrowIfCancellationRequested();
         throw call.Result switch
         {
-            JobReply.Unknown => Offline(OfflineOutcome.Unknown),
+            JobReply.Unknown => CreateOfflineException(OfflineOutcome.Unknown),
             JobReply.Full => new WorkQueueFullException(Name, GetStatistics()),
-            JobReply.GroupFull => Read(table => new WorkQueueFullException(Name, table.FindFullestGroup(call.Details.Type, Options.MaxBytes))),
-            JobReply.TooManyGroups => TooManyGroups(),
+            JobReply.GroupFull => Read(replica => new WorkQueueFullException(Name, replica.FindFullestGroup(call.Details.Type, Options.MaxBytes))),
+            JobReply.TooManyGroups => CreateTooManyGroupsException(),
             JobReply.GroupInUse => new InvalidOperationException(
                 $"The consumer group \"{call.Operation?.Name}\" of the work queue \"{Name}\" still has workers. Stop them before you remove it."),
-            _ => IsClosed ? ClosedError() : Offline(OfflineOutcome.NotSubmitted),
+            _ => IsClosed ? CreateClosedException() : CreateOfflineException(OfflineOutcome.NotSubmitted),
         };
     }
 
     private void ThrowIfClosed()
     {
         if (_isDisposing || IsClosed)
-            throw ClosedError();
+            throw CreateClosedException();
     }
 
-    private Exception ClosedError() => Failure ?? new ObjectDisposedException($"Work queue \"{Name}\"", "The work queue was disposed, or its node has stopped.");
+    private Exception CreateClosedException() => Failure ?? new ObjectDisposedException($"Work queue \"{Name}\"", "The work queue was disposed, or its node has stopped.");
 
-    private InvalidOperationException TooManyGroups() => new(
-        $"The work queue \"{Name}\" has reached the limit of {JobLimits.Groups} consumer groups. Remove unused ones with 'mosaik jobs remove-group'.");
+    private InvalidOperationException CreateTooManyGroupsException() => new(
+        $"The work queue \"{Name}\" has reached the limit of {JobLimits.MaxGroups} consumer groups. Remove unused ones with 'mosaik jobs remove-group'.");
 
     private sealed class Call(TaskScheduler scheduler, CancellationToken cancellationToken) : JobRequest
     {

@@ -12,15 +12,15 @@ internal sealed partial class JobDriver
     private readonly SortedDictionary<string, Completion<JobStatus?>> _waiters = new(StringComparer.Ordinal);
 
     /// <summary>Executes an administrative request, after activating feature level 2 if necessary.</summary>
-    public ValueTask<int> ControlAsync(JobControl control, CancellationToken cancellationToken) => control.IsValid()
-        ? CallAsync(new Call(Context.Scheduler, cancellationToken) { Control = control }, cancellationToken)
+    public ValueTask<int> ExecuteControlAsync(JobControl control, CancellationToken cancellationToken) => control.IsValid()
+        ? SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Control = control }, cancellationToken)
         : throw new InvalidDataException($"The request {control.Verb} for the work queue \"{Name}\" is malformed or exceeds a limit, and was not sent.");
 
-    public JobPage GetJobs(JobState state, string? group, int limit, string? token)
+    public JobPage GetJobs(JobState state, string? group, int limit, string? continuationToken)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)state, (uint)JobState.Unknown, nameof(state));
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
-        var page = Read(table => JobQueries.GetPage(table, state, group, limit, token));
+        var page = Read(replica => JobQueries.GetPage(replica, state, group, limit, continuationToken));
         foreach (var job in page.Jobs)
             job.QueueName = Name;
         return page;
@@ -28,13 +28,13 @@ internal sealed partial class JobDriver
 
     public async ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken)
     {
-        CheckId(id);
+        ValidateId(id);
         while (true)
         {
-            await ActivateAsync(cancellationToken).ConfigureAwait(false);
-            lock (Gate)
+            await ActivateAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
+            lock (SyncRoot)
             {
-                if (!_session.Table.IsUnloaded)
+                if (!_session.Replica.IsUnloaded)
                     return FindStatus(id);
             }
         }
@@ -42,77 +42,77 @@ internal sealed partial class JobDriver
 
     public async ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken)
     {
-        CheckId(id);
-        await ActivateAsync(cancellationToken).ConfigureAwait(false);
-        Completion<JobStatus?>? ended;
-        lock (Gate)
+        ValidateId(id);
+        await ActivateAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
+        Completion<JobStatus?>? waiter;
+        lock (SyncRoot)
         {
             ThrowIfClosed();
-            if (!_waiters.TryGetValue(id, out ended))
-                _waiters.Add(id, ended = new(Context.Scheduler));
+            if (!_waiters.TryGetValue(id, out waiter))
+                _waiters.Add(id, waiter = new(Context.Scheduler));
             NotifyWaiters([id]);
         }
 
-        return await ended.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return await waiter.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    public ValueTask<int> CancelAsync(string id, CancellationToken cancellationToken) => ControlAsync(new(ControlVerb.Cancel) { Id = CheckId(id) }, cancellationToken);
+    public ValueTask<int> CancelAsync(string id, CancellationToken cancellationToken) => ExecuteControlAsync(new(ControlVerb.Cancel) { Id = ValidateId(id) }, cancellationToken);
 
-    public ValueTask<int> RequeueAsync(JobState state, string? group, long number, CancellationToken cancellationToken) => state switch
+    public ValueTask<int> RequeueAsync(JobState state, string? group, long jobNumber, CancellationToken cancellationToken) => state switch
     {
-        JobState.DeadLetter => OperateOnDeadLettersAsync(Verb.Requeue, group, number, cancellationToken),
-        JobState.Delayed => ControlAsync(new(ControlVerb.RunNow) { Group = CheckGroup(group), Number = number }, cancellationToken),
+        JobState.DeadLetter => OperateOnDeadLettersAsync(Verb.Requeue, group, jobNumber, cancellationToken),
+        JobState.Delayed => ExecuteControlAsync(new(ControlVerb.RunNow) { Group = ValidateGroup(group), Number = jobNumber }, cancellationToken),
         _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Only dead letters and delayed jobs can be requeued."),
     };
 
-    public ValueTask<int> RemoveAsync(JobState state, string? group, long number, CancellationToken cancellationToken) => state switch
+    public ValueTask<int> RemoveAsync(JobState state, string? group, long jobNumber, CancellationToken cancellationToken) => state switch
     {
-        JobState.DeadLetter => OperateOnDeadLettersAsync(Verb.Remove, group, number, cancellationToken),
+        JobState.DeadLetter => OperateOnDeadLettersAsync(Verb.Remove, group, jobNumber, cancellationToken),
         JobState.Delayed or JobState.Waiting or JobState.Running =>
-            ControlAsync(new(ControlVerb.Remove) { State = state, Group = CheckGroup(group), Number = number }, cancellationToken),
+            ExecuteControlAsync(new(ControlVerb.Remove) { State = state, Group = ValidateGroup(group), Number = jobNumber }, cancellationToken),
         _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Jobs in this state have already left the queue. Their ids expire after DeduplicationWindow."),
     };
 
     public async ValueTask SetPausedAsync(bool isPaused, string? group, CancellationToken cancellationToken)
     {
-        var control = new JobControl(isPaused ? ControlVerb.Pause : ControlVerb.Resume) { Group = CheckGroup(group) };
-        if (await ControlAsync(control, cancellationToken).ConfigureAwait(false) == JobReply.Ignored)
+        var control = new JobControl(isPaused ? ControlVerb.Pause : ControlVerb.Resume) { Group = ValidateGroup(group) };
+        if (await ExecuteControlAsync(control, cancellationToken).ConfigureAwait(false) == JobReply.Ignored)
             throw new InvalidOperationException($"The work queue \"{Name}\" has no consumer group \"{group}\".");
     }
 
     public async ValueTask SetConcurrencyLimitAsync(int? limit, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit ?? 1, nameof(limit));
-        await ControlAsync(new(ControlVerb.LimitConcurrency) { Number = limit ?? 0 }, cancellationToken).ConfigureAwait(false);
+        await ExecuteControlAsync(new(ControlVerb.LimitConcurrency) { Number = limit ?? 0 }, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Submits a batch from an outbox, and returns the queue's latest receipt for that outbox.</summary>
     public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool sharesQuota, CancellationToken cancellationToken)
     {
         // An outbox that has filled the node's quota can free space only by forwarding, so skip the quota check while no job is waiting.
-        var bytes = Read(table => sharesQuota && table.Groups.All(static group => group.Waiting == 0) ? 0 : Math.Max(1L, table.Groups.Count))
-            * batch.Jobs.Sum(static job => JobLimits.Overhead + job.Job.Length);
-        await Group.Quota.AdmitAsync(bytes, new JobControl(ControlVerb.Forward) { Batch = batch }, control => ControlAsync(control, cancellationToken)).ConfigureAwait(false);
-        return Read(table => table.Receipts.Find(batch.Source));
+        var bytes = Read(replica => sharesQuota && replica.Groups.All(static group => group.WaitingCount == 0) ? 0 : Math.Max(1L, replica.Groups.Count))
+            * batch.Jobs.Sum(static job => JobLimits.OverheadBytes + job.Job.Length);
+        await Group.Quota.AdmitAsync(bytes, new JobControl(ControlVerb.Forward) { Batch = batch }, control => ExecuteControlAsync(control, cancellationToken)).ConfigureAwait(false);
+        return Read(replica => replica.Receipts.Find(batch.OutboxId));
     }
 
-    private static string CheckId(string id) => JobOptions.CheckText(id, nameof(id)) ?? throw new ArgumentNullException(nameof(id));
+    private static string ValidateId(string id) => JobOptions.ValidateText(id, nameof(id)) ?? throw new ArgumentNullException(nameof(id));
 
     // The empty name selects the placeholder group, which has the jobs that were enqueued before any consumer group existed.
-    private static string? CheckGroup(string? consumerGroup)
+    private static string? ValidateGroup(string? consumerGroup)
     {
         if (!string.IsNullOrEmpty(consumerGroup))
-            OptionCheck.Name(consumerGroup, nameof(consumerGroup));
+            OptionCheck.RequireValidName(consumerGroup, nameof(consumerGroup));
         return consumerGroup;
     }
 
     // A level 1 operation would read the empty name as "all groups". The placeholder group has no dead letters, so return 0 instead.
-    private ValueTask<int> OperateOnDeadLettersAsync(Verb verb, string? group, long number, CancellationToken cancellationToken) =>
-        group is "" ? new(0) : OperateAsync(new Operation(verb, CheckGroup(group) ?? "", number, ""), cancellationToken);
+    private ValueTask<int> OperateOnDeadLettersAsync(Verb verb, string? group, long jobNumber, CancellationToken cancellationToken) =>
+        group is "" ? new(0) : ExecuteOperationAsync(new QueueOperation(verb, ValidateGroup(group) ?? "", jobNumber, ""), cancellationToken);
 
     private JobStatus? FindStatus(string id)
     {
-        var status = JobQueries.FindStatus(_session.Table, id);
+        var status = JobQueries.FindStatus(_session.Replica, id);
         status?.QueueName = Name;
         return status;
     }
@@ -120,12 +120,12 @@ internal sealed partial class JobDriver
     /// <summary>Completes the waiters of each id whose job has finished. Runs under the lock.</summary>
     private void NotifyWaiters(List<string> ids)
     {
-        if (_waiters.Count == 0 || _session.Table.IsUnloaded)
+        if (_waiters.Count == 0 || _session.Replica.IsUnloaded)
             return;
         foreach (var id in ids)
         {
-            if (_waiters.ContainsKey(id) && FindStatus(id) is var status and (null or { State: >= JobState.DeadLetter }) && _waiters.Remove(id, out var ended))
-                ended.TrySetResult(status);
+            if (_waiters.ContainsKey(id) && FindStatus(id) is var status and (null or { State: >= JobState.DeadLetter }) && _waiters.Remove(id, out var waiter))
+                waiter.TrySetResult(status);
         }
     }
 }

@@ -9,7 +9,7 @@ internal sealed partial class JobDriver
 {
     private const int MaxApplicationLength = 24;
 
-    private readonly IDisposable _findings;
+    private readonly IDisposable _findingsRegistration;
 
     /// <summary>
     /// Appends the application's name to this process's name, so that two services notice when they share the default consumer group. The
@@ -18,30 +18,30 @@ internal sealed partial class JobDriver
     public void AnnounceApplication(string application)
     {
         // The names of related services usually differ at their end.
-        var suffix = $" ({Context.LocalId:S}) [{JobText.Shorten(application[Math.Max(0, application.Length - MaxApplicationLength)..], MaxApplicationLength)}]";
-        lock (Gate)
-            _session.NodeName = JobText.Shorten(Context.LocalName, JobLimits.NameLength - suffix.Length) + suffix;
+        var suffix = $" ({Context.LocalId:S}) [{JobText.Truncate(application[Math.Max(0, application.Length - MaxApplicationLength)..], MaxApplicationLength)}]";
+        lock (SyncRoot)
+            _session.NodeName = JobText.Truncate(Context.LocalName, JobLimits.MaxNameLength - suffix.Length) + suffix;
     }
 
     /// <summary>Whether this node has a worker in a consumer group whose handlers may run indefinitely.</summary>
     public bool HasWorkerWithoutTimeout(string group) =>
         Read(_ => _session.Workers.Cast<JobWorker>().Any(worker => worker.Offer.Group == group && worker.Options.Timeout is null));
 
-    private static string[] GetDefaultGroupApplications(JobTableCore table) =>
+    private static string[] GetDefaultGroupApplications(QueueReplicaCore replica) =>
     [
-        .. table.Holders.Where(static holder => holder.OfferFor(WorkerOptions.DefaultGroup) is not null)
-            .Select(static holder => holder.Presence.Node.Split(") [") is [_, .., [.. var application, ']']] ? SettingText.Visible(application) : null)
+        .. replica.Processes.Where(static process => process.FindOffer(WorkerOptions.DefaultGroup) is not null)
+            .Select(static process => process.Heartbeat.Node.Split(") [") is [_, .., [.. var application, ']']] ? SettingText.Visible(application) : null)
             .OfType<string>().Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal),
     ];
 
     private IEnumerable<Finding> GetFindings()
     {
         var queue = $"the work queue {(Options.Secret is null ? Name : $"{Group.Id:S}")}";
-        var (overdue, overridden) = Schedules.Problems;
-        if (Read(_ => _session.Workers.Cast<JobWorker>().Sum(static worker => worker.Abandoned.Count)) is > 0 and var hung)
+        var (overdueCount, overriddenCount) = Schedules.ProblemCounts;
+        if (Read(_ => _session.Workers.Cast<JobWorker>().Sum(static worker => worker.AbandonedAttempts.Count)) is > 0 and var hungCount)
         {
             yield return new(
-                "handler-hung", FindingLevel.Degraded, $"A handler of {queue} ignores its timeout.", $"Handlers that are still running after their cancellation: {hung}.",
+                "handler-hung", FindingLevel.Degraded, $"A handler of {queue} ignores its timeout.", $"Handlers that are still running after their cancellation: {hungCount}.",
                 "Each such handler occupies a slot, and may overlap with the job's next attempt.", "Pass the cancellation token to every call, and restart the node.");
         }
 
@@ -53,18 +53,18 @@ internal sealed partial class JobDriver
                 "Give each service its own consumerGroup. If the applications should compete, set WorkerOptions.IsSharedByApplications.");
         }
 
-        if (overdue > 0)
+        if (overdueCount > 0)
         {
             yield return new(
                 "schedule-overdue", FindingLevel.Degraded, $"A schedule of {queue} is more than five minutes late.",
-                $"Late schedules: {overdue}. The queue is full, the payload factory throws, or no running node has the declaration and its time zone.",
+                $"Late schedules: {overdueCount}. The queue is full, the payload factory throws, or no running node has the declaration and its time zone.",
                 "The scheduled jobs are not enqueued.", "See 'mosaik jobs schedules list' and log event 5505. Remove the schedules of retired services.");
         }
 
-        if (overridden > 0)
+        if (overriddenCount > 0)
         {
             yield return new(
-                "schedule-conflict", FindingLevel.Notice, $"Replicas define a schedule of {queue} differently.", $"Schedules that this node omits or declares differently: {overridden}.",
+                "schedule-conflict", FindingLevel.Notice, $"Replicas define a schedule of {queue} differently.", $"Schedules that this node omits or declares differently: {overriddenCount}.",
                 "Only the stored definition runs.", "Finish the rollout, or give all replicas the same schedules, expressions, time zones and policies.");
         }
     }

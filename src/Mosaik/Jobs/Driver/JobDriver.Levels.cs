@@ -9,30 +9,30 @@ namespace Mosaik.Jobs.Driver;
 // that a failed activation does not fail other calls.
 internal sealed partial class JobDriver
 {
-    private static readonly TimeSpan SubscribeInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5);
 
     private Activation? _activation;
-    private TimeSpan _subscribeAt;
+    private TimeSpan _nextLevelRequestAt;
 
     /// <summary>Activates feature level 2, and waits until the local replica has every change that completed before this call.</summary>
-    public async ValueTask ActivateAsync(CancellationToken cancellationToken) => await ControlAsync(JobControl.Barrier, cancellationToken).ConfigureAwait(false);
+    public async ValueTask ActivateAndCatchUpAsync(CancellationToken cancellationToken) => await ExecuteControlAsync(JobControl.Barrier, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Defers a call that must wait for the activation of level 2, and returns whether it did. Runs under the lock.</summary>
     private bool TryDefer(Call call)
     {
         if (_activation is null)
         {
-            if (!call.NeedsExtension || Group.When.Status.Current.Core.ActiveLevel >= JobLimits.MaxLevel)
+            if (!call.RequiresLevelTwo || Group.When.Status.Current.Core.ActiveLevel >= JobLimits.MaxLevel)
                 return false;
-            var started = _activation = new Activation([], new(StringComparer.Ordinal));
-            _ = Context.Scheduler.Start(() => SubmitDeferredAsync(started)); // the task reports its errors through the calls
+            var activation = _activation = new Activation([], new(StringComparer.Ordinal));
+            _ = Context.Scheduler.Start(() => SubmitDeferredAsync(activation)); // the task reports its errors through the calls
         }
 
         // A job that does not need the level must still not overtake a deferred job with the same id or ordering key.
-        string?[] names = call.IsJob ? [JobBody.TextOf(new JobBody(call.Job.Body).Id), JobBody.TextOf(new JobBody(call.Job.Body).Key)] : [];
-        if (!call.NeedsExtension && !_activation.IdsAndKeys.Overlaps(names.OfType<string>()))
+        string?[] idAndKey = call.IsJob ? [JobBody.DecodeHeader(new JobBody(call.Job.Body).Id), JobBody.DecodeHeader(new JobBody(call.Job.Body).Key)] : [];
+        if (!call.RequiresLevelTwo && !_activation.IdsAndKeys.Overlaps(idAndKey.OfType<string>()))
             return false;
-        _activation.IdsAndKeys.UnionWith(names.OfType<string>());
+        _activation.IdsAndKeys.UnionWith(idAndKey.OfType<string>());
         _activation.Calls.Add(call);
         return true;
     }
@@ -40,22 +40,22 @@ internal sealed partial class JobDriver
     [SuppressMessage("Design", "CA1031", Justification = "the deferred calls rethrow the exception")]
     private async Task SubmitDeferredAsync(Activation activation)
     {
-        Exception? refusal = null;
+        Exception? activationError = null;
         try
         {
             await Group.ActivateFeatureLevelAsync(JobLimits.MaxLevel).ConfigureAwait(false);
         }
         catch (Exception error)
         {
-            refusal = error;
+            activationError = error;
         }
 
-        lock (Gate)
+        lock (SyncRoot)
         {
             _activation = null;
             foreach (var call in activation.Calls)
             {
-                if ((IsClosed ? ClosedError() : call.NeedsExtension ? refusal : null) is { } failure)
+                if ((IsClosed ? CreateClosedException() : call.RequiresLevelTwo ? activationError : null) is { } failure)
                     call.Done.TrySetException(failure);
                 else
                     _session.Submit(call, Context.Now);
@@ -68,15 +68,15 @@ internal sealed partial class JobDriver
     /// <summary>Requests the level for the subscriptions of local workers, which keep running in the meantime. Runs under the lock.</summary>
     private void RequestLevelForWorkers()
     {
-        if (!_session.AwaitsLevel || Context.Now < _subscribeAt || !Group.IsOnline)
+        if (!_session.IsAwaitingLevelTwo || Context.Now < _nextLevelRequestAt || !Group.IsOnline)
             return;
-        var isFirstAttempt = _subscribeAt == default;
-        _subscribeAt = Context.Now + SubscribeInterval;
+        var isFirstAttempt = _nextLevelRequestAt == default;
+        _nextLevelRequestAt = Context.Now + LevelRequestInterval;
         Context.Scheduler.Post(async () =>
         {
             try
             {
-                await ActivateAsync(CancellationToken.None).ConfigureAwait(false);
+                await ActivateAndCatchUpAsync(CancellationToken.None).ConfigureAwait(false);
             }
             catch (Exception error) when (error is MosaikException || _isDisposing || IsClosed || Group.Completion.IsCompleted)
             {

@@ -16,20 +16,20 @@ internal sealed partial class JobDriver
     /// Describes a collection or group of this node that is not ready, or returns null. The queue itself is excluded, because its lease
     /// already decides whether a job may start.
     /// </summary>
-    public string? FindUnusableComponent() => Context.Discovery.Driver.Readiness.FindUnusable(Context.Now, except: Group.Readiness);
+    public string? FindUnusableComponent() => Context.Discovery.Driver.Readiness.DescribeUnusableComponent(Context.Now, excludedComponent: Group.Readiness);
 
     /// <summary>Runs a worker until the token is canceled or the queue is closed, and then waits for the running handlers to return.</summary>
     public async Task ProcessAsync(JobWorker worker, CancellationToken cancellationToken)
     {
-        lock (Gate)
+        lock (SyncRoot)
         {
             ThrowIfClosed();
             if (_session.Workers.Any(other => other.Offer.Group == worker.Offer.Group))
                 throw new InvalidOperationException(
                     $"This node already has a worker in the consumer group \"{worker.Offer.Group}\" of the work queue \"{Name}\". "
                     + "Raise its Concurrency, or use another ConsumerGroup.");
-            if (_session.Workers.Count == JobLimits.Groups)
-                throw TooManyGroups();
+            if (_session.Workers.Count == JobLimits.MaxGroups)
+                throw CreateTooManyGroupsException();
             _session.AddWorker(worker);
         }
 
@@ -37,7 +37,7 @@ internal sealed partial class JobDriver
         using (cancellationToken.Register(() => Stop(worker, TimeSpan.MaxValue)))
             await worker.Stopped.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         if (worker.IsRejected)
-            throw TooManyGroups();
+            throw CreateTooManyGroupsException();
         if (Failure is { } failure)
             throw failure;
     }
@@ -48,31 +48,31 @@ internal sealed partial class JobDriver
     /// </summary>
     public ValueTask<bool> SettleAsync(JobExecution execution, Outcome outcome, TimeSpan delay, string error)
     {
-        var settled = new Completion<bool>(Context.Scheduler);
-        lock (Gate)
+        var completion = new Completion<bool>(Context.Scheduler);
+        lock (SyncRoot)
         {
-            if (execution.Attempt.Worker is JobWorker worker && worker.Abandoned.Contains(execution.Attempt))
+            if (execution.Attempt.Worker is JobWorker worker && worker.AbandonedAttempts.Contains(execution.Attempt))
                 return new(false);
             if (!_session.Settle(execution.Attempt, outcome, delay, error))
                 throw new InvalidOperationException("The job already has a result. Call only one of CompleteAsync, PostponeAsync and FailAsync, before the handler returns.");
-            execution.Settled = settled;
-            if (execution.Attempt.IsLost)
-                settled.TrySetResult(false);
+            execution.SettlementCompletion = completion;
+            if (execution.Attempt.IsLeaseLost)
+                completion.TrySetResult(false);
         }
 
         Wake();
-        return settled.WaitAsync();
+        return completion.WaitAsync();
     }
 
     /// <summary>
     /// Called when a handler has returned. Reports the given result, unless the handler has already reported a result explicitly.
     /// </summary>
-    public void Finish(LocalAttempt attempt, Outcome outcome, TimeSpan delay, string error)
+    public void OnHandlerReturned(LocalAttempt attempt, Outcome outcome, TimeSpan delay, string error)
     {
-        lock (Gate)
+        lock (SyncRoot)
         {
             _session.Settle(attempt, outcome, delay, error);
-            (attempt.Worker as JobWorker)?.Abandoned.Remove(attempt);
+            (attempt.Worker as JobWorker)?.AbandonedAttempts.Remove(attempt);
             _session.OnHandlerReturned(attempt);
             if (IsClosed)
                 OnClosed(); // the driver's loop has exited, so do the cleanup here
@@ -84,7 +84,7 @@ internal sealed partial class JobDriver
     /// <summary>Waits until the workers started by the given queue handle have stopped, for at most <see cref="StopTimeout"/>.</summary>
     public async Task WaitForWorkersAsync(object owner)
     {
-        var workers = LimitDraining(owner, DefaultDrainTimeout);
+        var workers = LimitDrainTime(owner, DefaultDrainTimeout);
         await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()))
             .WaitAsync(StopTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
@@ -103,33 +103,33 @@ internal sealed partial class JobDriver
     }
 
     /// <summary>Limits the drain timeout of a handle's stopping workers, and returns those workers.</summary>
-    public JobWorker[] LimitDraining(object owner, TimeSpan limit)
+    public JobWorker[] LimitDrainTime(object owner, TimeSpan maxDrainTime)
     {
         var workers = Read(_ => _session.Workers.Cast<JobWorker>().Where(worker => worker.Owner == owner && worker.IsStopping).ToArray());
         foreach (var worker in workers)
-            Stop(worker, limit);
+            Stop(worker, maxDrainTime);
         return workers;
     }
 
     /// <summary>Reports the failure of an attempt whose handler has ignored its timeout. The handler keeps its slot until it returns.</summary>
     public void Abandon(LocalAttempt attempt, Outcome outcome, TimeSpan delay, string error)
     {
-        lock (Gate)
+        lock (SyncRoot)
         {
             if (_session.Settle(attempt, outcome, delay, error))
-                (attempt.Worker as JobWorker)?.Abandoned.Add(attempt);
+                (attempt.Worker as JobWorker)?.AbandonedAttempts.Add(attempt);
         }
 
         Wake();
     }
 
-    private void Stop(JobWorker worker, TimeSpan limit)
+    private void Stop(JobWorker worker, TimeSpan maxDrainTime)
     {
-        var until = Context.Now + TimeMath.Min(limit, worker.Options.DrainTimeout ?? DefaultDrainTimeout);
-        lock (Gate)
+        var deadline = Context.Now + TimeMath.Min(maxDrainTime, worker.Options.DrainTimeout ?? DefaultDrainTimeout);
+        lock (SyncRoot)
         {
-            if (!worker.IsStopping || until < worker.DrainsUntil)
-                (worker.IsStopping, worker.DrainsUntil) = (true, until);
+            if (!worker.IsStopping || deadline < worker.DrainDeadline)
+                (worker.IsStopping, worker.DrainDeadline) = (true, deadline);
         }
 
         Wake();
@@ -138,7 +138,7 @@ internal sealed partial class JobDriver
     /// <summary>Returns whether the workers may take jobs, or null if there is no worker. Other components are checked outside the lock.</summary>
     private bool? CheckWorkerReadiness()
     {
-        lock (Gate)
+        lock (SyncRoot)
         {
             if (_session.Workers.Count == 0)
                 return null;

@@ -21,20 +21,20 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     private readonly JobSessionCore _session;
     private bool _isDisposing;
-    private TimeSpan _checkAt;
+    private TimeSpan _nextCheckAt;
 
     public JobDriver(NetworkGroups groups, QueueIdentity identity, WorkQueueOptions options, GroupOptions group, ILogger logger)
         : base(groups.Context)
     {
         (Identity, Options, Logger) = (identity, options, logger);
         Telemetry = new JobTelemetry(Context, Name);
-        var admission = new Admission(options.MaxBytes, (long)options.DeduplicationWindow.TotalMilliseconds, [.. options.ConsumerGroups]);
+        var admission = new AdmissionSettings(options.MaxBytes, (long)options.DeduplicationWindow.TotalMilliseconds, [.. options.ConsumerGroups]);
         var id = $" ({Context.LocalId:S})"; // distinguishes replicas with the same host name
-        var node = JobText.Shorten(Context.LocalName, JobLimits.NameLength - id.Length) + id;
+        var node = JobText.Truncate(Context.LocalName, JobLimits.MaxNameLength - id.Length) + id;
         _session = new JobSessionCore(Context.Random.NextUInt64(), new SessionSettings(node, options.Lease, options.WriteTimeout, admission));
         Schedules = new JobScheduler(this);
         Start(groups.Join(identity.Key, new WorkQueue(this), group));
-        _findings = Context.Discovery.Driver.Node.Findings.Register(GetFindings);
+        _findingsRegistration = Context.Discovery.Driver.Node.Findings.Register(GetFindings);
     }
 
     public QueueIdentity Identity { get; }
@@ -44,7 +44,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     public WorkQueueOptions Options { get; }
 
     /// <summary>Converts payloads to JSON for display to operators.</summary>
-    public required JsonForm PayloadForm { get; init; }
+    public required JsonTranscoder PayloadFormatter { get; init; }
 
     public ILogger Logger { get; }
 
@@ -52,32 +52,32 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     public JobScheduler Schedules { get; }
 
-    public long WallTime => Group.Time.WallTime;
+    public long WallTime => Group.Time.QuorumTime;
 
     protected override TimeSpan NextBatchAt => _session.NextCommandAt;
 
     /// <summary>Reads the local replica under the lock. The result must not reference mutable parts of the replica.</summary>
-    public T Read<T>(Func<JobTableCore, T> read)
+    public T Read<T>(Func<QueueReplicaCore, T> read)
     {
-        lock (Gate)
-            return read(_session.Table);
+        lock (SyncRoot)
+            return read(_session.Replica);
     }
 
-    public WorkQueueStatistics GetStatistics() => Read(table => new WorkQueueStatistics
+    public WorkQueueStatistics GetStatistics() => Read(replica => new WorkQueueStatistics
     {
-        Bytes = table.Bytes,
+        Bytes = replica.Bytes,
         MaxBytes = Options.MaxBytes,
-        IsPaused = table.IsPaused && table.Groups.All(static group => group.Policy.IsPaused),
-        ConcurrencyLimit = table.ConcurrencyLimit > 0 ? table.ConcurrencyLimit : null,
-        ConsumerGroups = JobReports.Statistics(table, WallTime, Options.MaxBytes),
+        IsPaused = replica.IsPaused && replica.Groups.All(static group => group.Policy.IsPaused),
+        ConcurrencyLimit = replica.ConcurrencyLimit > 0 ? replica.ConcurrencyLimit : null,
+        ConsumerGroups = JobReports.GetStatistics(replica, WallTime, Options.MaxBytes),
     });
 
     /// <summary>Stops the workers, which return their unfinished jobs to the queue, and leaves the Raft group.</summary>
     public async ValueTask DisposeAsync()
     {
-        _findings.Dispose();
+        _findingsRegistration.Dispose();
         JobWorker[] workers;
-        lock (Gate)
+        lock (SyncRoot)
             (_isDisposing, workers) = (true, [.. _session.Workers.Cast<JobWorker>()]);
         foreach (var worker in workers)
             Stop(worker, DefaultDrainTimeout);
@@ -91,47 +91,47 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     protected override TimeSpan Advance()
     {
-        if (Context.Now >= _checkAt)
+        if (Context.Now >= _nextCheckAt)
         {
-            _checkAt = Context.Now + CheckInterval;
+            _nextCheckAt = Context.Now + CheckInterval;
             if (Telemetry.HasGaugeListener)
                 Telemetry.Record(GetStatistics());
         }
 
-        var (wakeAt, isReady) = (TimeMath.Min(_checkAt, Schedules.Advance()), CheckWorkerReadiness());
-        lock (Gate)
+        var (wakeAt, isReady) = (TimeMath.Min(_nextCheckAt, Schedules.Advance()), CheckWorkerReadiness());
+        lock (SyncRoot)
         {
             _session.SetSoleMember(IsSoleMember);
             if (Context.Policy.ApplicationTime is not null)
                 _session.ObserveTime(WallTime);
             _session.IsSuspended = isReady != true;
-            var next = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
+            var nextDeadline = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
             RunEffects();
             RequestLevelForWorkers();
-            return TimeMath.Min(next, isReady == false ? TimeMath.Min(wakeAt, Context.Now + ReadinessInterval) : wakeAt);
+            return TimeMath.Min(nextDeadline, isReady == false ? TimeMath.Min(wakeAt, Context.Now + ReadinessInterval) : wakeAt);
         }
     }
 
     protected override async ValueTask SendAsync()
     {
         JobCommand command;
-        lock (Gate)
+        lock (SyncRoot)
             command = _session.TakeCommand(Context.Now);
         foreach (var expiration in command.Expirations)
             LogExpiration(expiration.Session);
-        await Group.ExecuteAsync(command, UntilApplied).ConfigureAwait(false);
-        lock (Gate)
+        await Group.ExecuteAsync(command, RetryUntilAppliedOptions).ConfigureAwait(false);
+        lock (SyncRoot)
             _session.OnExecuted(Context.Now);
     }
 
-    protected override JobCommand[] Rebuild() => [Read(_ => _session.RebuildCommand())];
+    protected override JobCommand[] RebuildBatch() => [Read(_ => _session.RebuildCommand())];
 
     protected override void OnClosed()
     {
         _session.Close();
         RunEffects();
-        foreach (var ended in _waiters.Values)
-            ended.TrySetException(ClosedError());
+        foreach (var waiter in _waiters.Values)
+            waiter.TrySetException(CreateClosedException());
         Telemetry.Record(new WorkQueueStatistics());
     }
 
@@ -142,34 +142,34 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     private void RunEffects()
     {
         var effects = _session.Effects;
-        foreach (var attempt in effects.Settled)
-            (attempt.Execution as JobExecution)?.Settled?.TrySetResult(attempt.IsAccepted == true);
-        foreach (var attempt in effects.Started)
+        foreach (var attempt in effects.SettledAttempts)
+            (attempt.Execution as JobExecution)?.SettlementCompletion?.TrySetResult(attempt.IsAccepted == true);
+        foreach (var attempt in effects.AttemptsToStart)
             attempt.Execution = JobExecution.Start(this, attempt);
-        foreach (var attempt in effects.Canceled)
+        foreach (var attempt in effects.AttemptsToCancel)
             (attempt.Execution as JobExecution)?.Cancel();
-        foreach (var call in effects.Answered.Cast<Call>())
+        foreach (var call in effects.CompletedRequests.Cast<Call>())
             call.Done.TrySetResult();
-        foreach (var worker in effects.Stopped.Cast<JobWorker>())
+        foreach (var worker in effects.StoppedWorkers.Cast<JobWorker>())
             worker.Stopped.TrySetResult();
         effects.Clear();
     }
 
     private void LogExpiration(ulong session)
     {
-        var (node, jobs) = Read(table => (table.FindHolder(session)?.Presence.Node, table.FindHolder(session)?.Running.Values.ToArray() ?? []));
+        var (node, jobs) = Read(replica => (replica.FindProcess(session)?.Heartbeat.Node, replica.FindProcess(session)?.RunningJobs.Values.ToArray() ?? []));
         if (node is not null && jobs.Length > 0 && !IsSoleMember) // a single development node is routinely killed by the debugger
-            JobsLog.LeaseExpired(Logger, Name, SettingText.Visible(node), jobs.Length, jobs.Count(static held => held.Job.History?.Crashes + 1 >= held.MaxCrashes));
+            JobsLog.LeaseExpired(Logger, Name, SettingText.Visible(node), jobs.Length, jobs.Count(static assignment => assignment.Job.History?.CrashCount + 1 >= assignment.MaxCrashes));
     }
 
-    private void Install(JobTableCore table)
+    private void InstallReplica(QueueReplicaCore replica)
     {
-        lock (Gate)
+        lock (SyncRoot)
         {
-            _session.Install(table, Context.Now);
+            _session.InstallReplica(replica, Context.Now);
 
             // A replica that was reset (to level 1) is empty, which must not be mistaken for its jobs having finished.
-            if (table.Level > 1)
+            if (replica.Level > 1)
                 NotifyWaiters([.. _waiters.Keys]);
         }
 
@@ -179,13 +179,13 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     /// <summary>The queue's state machine. Its class name appears in status reports.</summary>
     [WireName(QueueType.MachineName)]
     private sealed class WorkQueue(JobDriver driver)
-        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IKeepAlives<JobCommand>, ILargeState, IRenumberable, IFeatureLevels<JobCommand>
+        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IKeepAliveClassifier<JobCommand>, ILargeState, IRenumberable, IFeatureLevels<JobCommand>
     {
         public UniqueId Signature => driver.Identity.Signature;
 
         public int MaxFeatureLevel => JobLimits.MaxLevel;
 
-        public long StateBytes => driver.Read(static table => table.Bytes);
+        public long StateBytes => driver.Read(static replica => replica.Bytes);
 
         public IStateSync StateSync => QueueType.Instance.Sync;
 
@@ -195,18 +195,18 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<JobCommand> codec) => JobCommandCodec.GetLevel(command);
 
-        public bool TryUnload() => driver.Read(static table => table.TryUnload());
+        public bool TryUnload() => driver.Read(static replica => replica.TryUnload());
 
         public void Apply(JobCommand command, in ApplyContext context)
         {
             foreach (var job in command.Jobs)
                 CopiedValues.Add(job.Body);
-            var droppedTypes = driver._session.Table.DroppedTypes;
+            var droppedTypes = driver._session.Replica.DroppedTypes;
             var loggedCount = droppedTypes.Count;
-            lock (driver.Gate)
+            lock (driver.SyncRoot)
             {
                 driver._session.Apply(command, context.Time.ToUnixTimeMilliseconds(), driver.Context.Now);
-                driver.NotifyWaiters(driver._session.Table.EndedIds);
+                driver.NotifyWaiters(driver._session.Replica.FinishedIds);
             }
 
             for (var i = loggedCount; i < droppedTypes.Count; i++)
@@ -218,9 +218,9 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         // the queue is unused.
         public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is []
             && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control is { Verb: ControlVerb.Barrier } or { Batch.Jobs: [] }
-                or { Schedule: { RunAt: 0, Value: { Job: null, IsPaused: false, Triggers: 0 } } });
+                or { Schedule: { RunAt: 0, Value: { Job: null, IsPaused: false, PendingTriggerCount: 0 } } });
 
-        public void SkipNumbers(NumberSkip skip) => driver._session.Table.SkipNumbers(skip);
+        public void SkipNumbers(NumberSkip skip) => driver._session.Replica.SkipNumbers(skip);
 
         public Unit Query(Unit query) => query;
 
@@ -228,12 +228,12 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             && Array.TrueForAll(command.Extension?.Controls ?? [], static control => control.Verb == ControlVerb.Barrier);
 
         // No lock is needed: this method runs on the group's loop, which is the only writer of the replica.
-        public IEnumerable<ReadOnlyMemory<byte>> Save() => driver._session.Table.Save();
+        public IEnumerable<ReadOnlyMemory<byte>> Save() => driver._session.Replica.Save();
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
 
-        public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.Install(new JobTableCore().Load(pieces));
+        public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.InstallReplica(new QueueReplicaCore().Load(pieces));
 
-        public void Reset() => driver.Install(new JobTableCore());
+        public void Reset() => driver.InstallReplica(new QueueReplicaCore());
     }
 }

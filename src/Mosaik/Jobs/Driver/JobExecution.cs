@@ -14,9 +14,9 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     // hour, which is longer than a rolling update takes.
     private const int MaxDeclines = 72;
 
-    private static readonly TimeSpan AbandonAfter = TimeSpan.FromSeconds(5), BackpressureDelay = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan AbandonDelay = TimeSpan.FromSeconds(5), BackpressureDelay = TimeSpan.FromSeconds(5);
 
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _cancellation = new();
     private (string? Type, string Message)? _failure;
     private WorkerOptions? _policy;
     private volatile bool _hasTimedOut;
@@ -30,7 +30,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     /// Set if the handler has reported a result explicitly; completes with whether the queue recorded that result. Assigned under the
     /// driver's lock.
     /// </summary>
-    public Completion<bool>? Settled { get; set; }
+    public Completion<bool>? SettlementCompletion { get; set; }
 
     private string Group => worker.Offer.Group;
 
@@ -43,34 +43,34 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     public ValueTask<bool> SettleAsync(Outcome outcome, TimeSpan delay = default, string error = "")
     {
-        var settled = driver.SettleAsync(this, outcome, delay, JobText.Shorten(error, JobLimits.ErrorLength));
-        if (outcome == Outcome.Dead)
+        var settleTask = driver.SettleAsync(this, outcome, delay, JobText.Truncate(error, JobLimits.MaxErrorLength));
+        if (outcome == Outcome.DeadLetter)
         {
-            _failure = ("dead_letter", JobText.Shorten(error, JobLimits.ErrorLength));
+            _failure = ("dead_letter", JobText.Truncate(error, JobLimits.MaxErrorLength));
             JobsLog.DeadLetter(driver.Logger, null, driver.Name, Job.Number, Group, Job.CountAttempts() + 1);
         }
 
-        return settled;
+        return settleTask;
     }
 
     /// <summary>Cancels the handler. Runs under the driver's lock.</summary>
     public void Cancel()
     {
-        var isLost = attempt.IsLost;
+        var isLost = attempt.IsLeaseLost;
         if (isLost)
-            Settled?.TrySetResult(false);
-        SignalHandler(isLost);
+            SettlementCompletion?.TrySetResult(false);
+        CancelHandler(isLost);
     }
 
     private static bool IsBackpressure(Exception? error) => error is AggregateException { InnerExceptions: [_, ..] causes }
         ? causes.All(IsBackpressure)
         : error is WorkQueueFullException or QuotaExceededException || (error is not null && IsBackpressure(error.InnerException));
 
-    private void SignalHandler(bool isLost) => driver.Context.Scheduler.Post(async () =>
+    private void CancelHandler(bool isLost) => driver.Context.Scheduler.Post(async () =>
     {
         try
         {
-            await NodeWork.CancelForApplicationAsync(_stop).ConfigureAwait(false);
+            await NodeWork.CancelForApplicationAsync(_cancellation).ConfigureAwait(false);
         }
         catch (AggregateException error)
         {
@@ -85,38 +85,38 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     private async Task RunAsync()
     {
         var (result, startedAt) = ((Outcome: Outcome.Returned, Delay: TimeSpan.Zero, Error: ""), driver.Context.Now);
-        JobDriver.HandlerQueue.Value = driver;
+        JobDriver.CurrentHandlerQueue.Value = driver;
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         try
         {
             // This wait precedes the timeout and the retry policy, so that an unavailable table does not use up the job's attempts.
-            await OutboxOrigin.CatchUpAsync(worker.Services, Job.Body, _stop.Token).ConfigureAwait(false);
-            _stop.Token.ThrowIfCancellationRequested();
+            await OutboxOrigin.CatchUpAsync(worker.Services, Job.Body, _cancellation.Token).ConfigureAwait(false);
+            _cancellation.Token.ThrowIfCancellationRequested();
             (_policy, var handler) = worker.Prepare(this);
-            using (_policy.Timeout is { } timeout ? driver.Context.TimeProvider.CreateTimer(_ => OnTimeout(), null, timeout, AbandonAfter) : null)
-                await handler(_stop.Token).ConfigureAwait(false);
+            using (_policy.Timeout is { } timeout ? driver.Context.TimeProvider.CreateTimer(_ => OnTimeout(), null, timeout, AbandonDelay) : null)
+                await handler(_cancellation.Token).ConfigureAwait(false);
 
             // A handler that polls the token may return normally with its work unfinished, which must not complete the job.
-            if (Settled is null)
-                _stop.Token.ThrowIfCancellationRequested();
+            if (SettlementCompletion is null)
+                _cancellation.Token.ThrowIfCancellationRequested();
             result.Outcome = Outcome.Completed;
         }
-        catch (Exception thrown)
+        catch (Exception exception)
         {
             // An exception thrown after cancellation does not count as a failed attempt, because many libraries report cancellation with
             // their own exception types. A timeout does count.
-            var (error, hasFailed) = _hasTimedOut ? (CreateTimeoutError(thrown), true) : (thrown, !attempt.IsCanceled);
-            if (hasFailed || attempt.IsLost)
+            var (error, hasFailed) = _hasTimedOut ? (CreateTimeoutError(exception), true) : (exception, !attempt.IsCanceled);
+            if (hasFailed || attempt.IsLeaseLost)
                 _failure ??= (error.GetType().FullName, error.Message);
             if (hasFailed && TryClaimResult())
-                result = _policy is null ? Decline(error) : IsBackpressure(thrown) ? Postpone(thrown) : Fail(error);
-            else if (thrown is not OperationCanceledException)
-                JobsLog.HandlerFailedLate(driver.Logger, thrown, driver.Name, Job.Number);
+                result = _policy is null ? Decline(error) : IsBackpressure(exception) ? Postpone(exception) : Fail(error);
+            else if (exception is not OperationCanceledException)
+                JobsLog.HandlerFailedLate(driver.Logger, exception, driver.Name, Job.Number);
         }
         finally
         {
             driver.Telemetry.EndProcess(span, Group, startedAt, _failure);
-            driver.Finish(attempt, result.Outcome, result.Delay, result.Error);
+            driver.OnHandlerReturned(attempt, result.Outcome, result.Delay, result.Error);
         }
     }
 
@@ -126,7 +126,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         if (!_hasTimedOut)
         {
             _hasTimedOut = true;
-            SignalHandler(isLost: false);
+            CancelHandler(isLost: false);
         }
         else if (TryClaimResult())
         {
@@ -135,13 +135,13 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
     }
 
-    private bool TryClaimResult() => Settled is null && Interlocked.Exchange(ref _hasResult, 1) == 0;
+    private bool TryClaimResult() => SettlementCompletion is null && Interlocked.Exchange(ref _hasResult, 1) == 0;
 
     private TimeoutException CreateTimeoutError(Exception? cause) => new($"The handler did not finish within its Timeout of {_policy?.Timeout}.", cause);
 
     private (Outcome, TimeSpan, string) Postpone(Exception error)
     {
-        var delay = Backoff(BackpressureDelay, BackpressureDelay, 0);
+        var delay = ComputeBackoff(BackpressureDelay, BackpressureDelay, 0);
         JobsLog.Backpressure(driver.Logger, error, driver.Name, Job.Number, delay);
         return (Outcome.Returned, delay, "");
     }
@@ -149,38 +149,38 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     private (Outcome, TimeSpan, string) Discard(Exception error)
     {
         JobsLog.Discarded(driver.Logger, error, driver.Name, Job.Number, Group);
-        return (Outcome.Discarded, default, JobText.Shorten(error.ToString(), JobLimits.ErrorLength));
+        return (Outcome.Discarded, default, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 
     private (Outcome, TimeSpan, string) Fail(Exception error)
     {
-        var (number, options) = (Job.CountAttempts() + 1, _policy ?? worker.Options);
-        if (number >= options.MaxAttempts)
-            return options.DiscardsFailedJobs ? Discard(error) : DeadLetter(error);
-        var delay = Backoff(options.RetryDelay, options.MaxRetryDelay, number - 1);
-        JobsLog.Retrying(driver.Logger, error, driver.Name, number, Job.Number, Group, delay);
-        return (Outcome.Retry, delay, JobText.Shorten(error.ToString(), JobLimits.ErrorLength));
+        var (attemptNumber, options) = (Job.CountAttempts() + 1, _policy ?? worker.Options);
+        if (attemptNumber >= options.MaxAttempts)
+            return options.DiscardsFailedJobs ? Discard(error) : MoveToDeadLetters(error);
+        var delay = ComputeBackoff(options.RetryDelay, options.MaxRetryDelay, attemptNumber - 1);
+        JobsLog.Retrying(driver.Logger, error, driver.Name, attemptNumber, Job.Number, Group, delay);
+        return (Outcome.Retry, delay, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 
     private (Outcome, TimeSpan, string) Decline(Exception error)
     {
-        var declines = Job.History?.Declines ?? 0;
-        if (declines >= MaxDeclines)
-            return DeadLetter(error);
-        if (int.IsPow2(declines + 1))
+        var declineCount = Job.History?.DeclineCount ?? 0;
+        if (declineCount >= MaxDeclines)
+            return MoveToDeadLetters(error);
+        if (int.IsPow2(declineCount + 1))
             JobsLog.Unreadable(driver.Logger, error, driver.Name, Job.Number);
-        return (Outcome.Declined, Backoff(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1), declines), "");
+        return (Outcome.Declined, ComputeBackoff(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1), declineCount), "");
     }
 
-    private (Outcome, TimeSpan, string) DeadLetter(Exception error)
+    private (Outcome, TimeSpan, string) MoveToDeadLetters(Exception error)
     {
         JobsLog.DeadLetter(driver.Logger, error, driver.Name, Job.Number, Group, Job.CountAttempts() + 1);
-        return (Outcome.Dead, default, JobText.Shorten(error.ToString(), JobLimits.ErrorLength));
+        return (Outcome.DeadLetter, default, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 
-    private TimeSpan Backoff(TimeSpan first, TimeSpan longest, int doublings)
+    private TimeSpan ComputeBackoff(TimeSpan initialDelay, TimeSpan maxDelay, int doublings)
     {
         var jitter = 1 - (driver.Context.Random.NextUInt64() % 200 / 1000.0);
-        return TimeSpan.FromMilliseconds((long)(Math.Min(Math.ScaleB(first.TotalMilliseconds, doublings), longest.TotalMilliseconds) * jitter));
+        return TimeSpan.FromMilliseconds((long)(Math.Min(Math.ScaleB(initialDelay.TotalMilliseconds, doublings), maxDelay.TotalMilliseconds) * jitter));
     }
 }

@@ -13,18 +13,18 @@ internal sealed class JobScheduler(JobDriver driver)
     private const long MinIntervalMs = 20, MaxIntervalMs = 1000;
 
     // This operation matches no dead letter. It brings the local replica up to date without activating feature level 2 for a mistyped name.
-    private static readonly Operation Barrier = new(Verb.Remove, "", -1, "");
+    private static readonly QueueOperation Barrier = new(Verb.Remove, "", -1, "");
 
     private readonly Lock _lock = new();
     private readonly ScheduleCore _core = new(Hash(driver.Context.LocalId), driver.Context.Policy.ApplicationTime?.GetUtcNow().ToUnixTimeMilliseconds());
-    private TimeSpan _planAt;
+    private TimeSpan _nextPlanAt;
 
-    public (int Overdue, int Overridden) Problems
+    public (int Overdue, int Overridden) ProblemCounts
     {
         get
         {
             lock (_lock)
-                return (_core.Overdue, _core.Overridden);
+                return (_core.OverdueCount, _core.OverriddenCount);
         }
     }
 
@@ -32,7 +32,7 @@ internal sealed class JobScheduler(JobDriver driver)
     public void Declare(string? application, IEnumerable<ScheduleDeclaration> declarations)
     {
         lock (_lock)
-            _core.Declare(application, declarations, _planAt = driver.Context.Now);
+            _core.Declare(application, declarations, _nextPlanAt = driver.Context.Now);
         driver.Wake();
     }
 
@@ -42,45 +42,45 @@ internal sealed class JobScheduler(JobDriver driver)
         var now = driver.Context.Now;
         lock (_lock)
         {
-            if (now < _planAt)
-                return _planAt;
-            _planAt = now + driver.Context.Policy.LimitWait(TimeSpan.FromMilliseconds(MaxIntervalMs));
-            var schedules = Read();
+            if (now < _nextPlanAt)
+                return _nextPlanAt;
+            _nextPlanAt = now + driver.Context.Policy.ClampDelay(TimeSpan.FromMilliseconds(MaxIntervalMs));
+            var schedules = ReadSchedules();
 
             // Payload factories may read the node's data, and a release that never becomes ready must not change any schedule.
             if (!driver.Group.IsOnline || !_core.HasWork(schedules) || driver.FindUnusableComponent() is not null)
-                return _planAt;
-            var input = new ScheduleInput(driver.WallTime, now, driver.Group.IsLeader, GetPeers());
+                return _nextPlanAt;
+            var input = new ScheduleInput(driver.WallTime, now, driver.Group.IsLeader, GetPeerHashes());
             foreach (var change in _core.Plan(schedules, input))
             {
                 var declaration = _core.FindDeclaration(change.Name);
                 _ = driver.Context.Scheduler.StartApplicationCode(() => ProposeAsync(change, declaration, schedules)); // reports its result to the core
             }
 
-            return _planAt = TimeMath.Min(_planAt, now + TimeSpan.FromMilliseconds(Math.Max(1, _core.NextDue - input.Wall)));
+            return _nextPlanAt = TimeMath.Min(_nextPlanAt, now + TimeSpan.FromMilliseconds(Math.Max(1, _core.NextDueAt - input.WallTime)));
         }
     }
 
     /// <summary>Reads the schedules from the local replica, ordered by name.</summary>
-    public List<JobSchedule> List() => [.. Read().All.Values.Where(static stored => stored.IsListed()).Select(static stored => new JobSchedule(stored))];
+    public List<JobSchedule> List() => [.. ReadSchedules().ByName.Values.Where(static storedSchedule => storedSchedule.IsListed()).Select(static storedSchedule => new JobSchedule(storedSchedule))];
 
     public async ValueTask SetAsync(ScheduleDeclaration schedule, PreparedJob job, CancellationToken cancellationToken)
     {
-        RequireUndeclared(schedule.Name, isDeclaredByPeer: false);
+        ThrowIfDeclared(schedule.Name, isDeclaredByPeer: false);
         await UpdateAsync(schedule.Name, Set, cancellationToken).ConfigureAwait(false);
 
-        ScheduleChange Set(StoredSchedule? stored)
+        ScheduleChange Set(StoredSchedule? storedSchedule)
         {
-            var value = stored?.Redefine(schedule.Rule, schedule.Calendar, driver.WallTime) ?? new StoredSchedule(schedule.Name, schedule.Rule).MoveTo(driver.WallTime, schedule.Calendar);
-            return new(value.Name, value.Version, value with { Job = job, Application = 0, Declarer = 0 });
+            var value = storedSchedule?.Redefine(schedule.Rule, schedule.Cron, driver.WallTime) ?? new StoredSchedule(schedule.Name, schedule.Rule).WithProcessedUntil(driver.WallTime, schedule.Cron);
+            return new(value.Name, value.Version, value with { Job = job, ApplicationHash = 0, DeclarerHash = 0 });
         }
     }
 
     public ValueTask<bool> TriggerAsync(string name, CancellationToken cancellationToken) =>
-        ModifyAsync(name, static stored => stored with { Triggers = stored.Triggers + 1 }, cancellationToken);
+        ModifyAsync(name, static storedSchedule => storedSchedule with { PendingTriggerCount = storedSchedule.PendingTriggerCount + 1 }, cancellationToken);
 
     public ValueTask<bool> PauseAsync(string name, CancellationToken cancellationToken) =>
-        ModifyAsync(name, static stored => stored with { IsPaused = true }, cancellationToken);
+        ModifyAsync(name, static storedSchedule => storedSchedule with { IsPaused = true }, cancellationToken);
 
     public ValueTask<bool> ResumeAsync(string name, CancellationToken cancellationToken) => ModifyAsync(name, Resume, cancellationToken);
 
@@ -89,31 +89,31 @@ internal sealed class JobScheduler(JobDriver driver)
     {
         return ModifyAsync(name, Remove, cancellationToken);
 
-        StoredSchedule? Remove(StoredSchedule stored)
+        StoredSchedule? Remove(StoredSchedule storedSchedule)
         {
-            RequireUndeclared(name, isDeclaredByPeer: GetPeers().Contains(stored.Declarer));
+            ThrowIfDeclared(name, isDeclaredByPeer: GetPeerHashes().Contains(storedSchedule.DeclarerHash));
             return null;
         }
     }
 
     private static ulong Hash(PeerId peer) => LevelOneSchedules.Hash(peer.ToString(null, null));
 
-    private HashSet<ulong> GetPeers() => [.. driver.Group.Bonds.Select(static bond => Hash(bond.PeerId))];
+    private HashSet<ulong> GetPeerHashes() => [.. driver.Group.Bonds.Select(static bond => Hash(bond.PeerId))];
 
-    private ScheduleSet Read() => driver.Read(static table => table.GetSchedules());
+    private ScheduleSet ReadSchedules() => driver.Read(static replica => replica.GetSchedules());
 
-    private StoredSchedule Resume(StoredSchedule stored)
+    private StoredSchedule Resume(StoredSchedule storedSchedule)
     {
-        if (!stored.IsPaused)
-            return stored;
-        CronCalendar? calendar;
+        if (!storedSchedule.IsPaused)
+            return storedSchedule;
+        CronSchedule? cron;
         lock (_lock)
-            calendar = _core.FindDeclaration(stored.Name) is { } declaration && declaration.Matches(stored) ? declaration.Calendar : CronCalendar.Find(stored.Rule);
-        return calendar is not null ? stored.MoveTo(Math.Max(stored.After, driver.WallTime), calendar) with { IsPaused = false } : throw new InvalidOperationException(
-            $"The schedule \"{stored.Name}\" was not resumed, because this host does not have the time zone \"{stored.Rule.Zone}\". Install the time zone data (tzdata).");
+            cron = _core.FindDeclaration(storedSchedule.Name) is { } declaration && declaration.Matches(storedSchedule) ? declaration.Cron : CronSchedule.FromRule(storedSchedule.Rule);
+        return cron is not null ? storedSchedule.WithProcessedUntil(Math.Max(storedSchedule.ProcessedUntil, driver.WallTime), cron) with { IsPaused = false } : throw new InvalidOperationException(
+            $"The schedule \"{storedSchedule.Name}\" was not resumed, because this host does not have the time zone \"{storedSchedule.Rule.TimeZoneId}\". Install the time zone data (tzdata).");
     }
 
-    private void RequireUndeclared(string name, bool isDeclaredByPeer)
+    private void ThrowIfDeclared(string name, bool isDeclaredByPeer)
     {
         lock (_lock)
         {
@@ -126,14 +126,14 @@ internal sealed class JobScheduler(JobDriver driver)
     private ValueTask<bool> ModifyAsync(string name, Func<StoredSchedule, StoredSchedule?> modify, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(name);
-        return UpdateAsync(name, stored => stored?.IsListed() == true ? new(name, stored.Version, modify(stored)) : null, cancellationToken);
+        return UpdateAsync(name, storedSchedule => storedSchedule?.IsListed() == true ? new(name, storedSchedule.Version, modify(storedSchedule)) : null, cancellationToken);
     }
 
     /// <summary>Repeats a compare-and-swap until it succeeds. Returns false if <paramref name="plan"/> returns no change.</summary>
     private async ValueTask<bool> UpdateAsync(string name, Func<StoredSchedule?, ScheduleChange?> plan, CancellationToken cancellationToken)
     {
-        await driver.OperateAsync(Barrier, cancellationToken).ConfigureAwait(false);
-        while (plan(Read().All.GetValueOrDefault(name)) is { } change)
+        await driver.ExecuteOperationAsync(Barrier, cancellationToken).ConfigureAwait(false);
+        while (plan(ReadSchedules().ByName.GetValueOrDefault(name)) is { } change)
         {
             if (await WriteAsync(change, cancellationToken).ConfigureAwait(false) == JobReply.Accepted)
             {
@@ -146,7 +146,7 @@ internal sealed class JobScheduler(JobDriver driver)
     }
 
     private ValueTask<int> WriteAsync(ScheduleChange change, CancellationToken cancellationToken) =>
-        driver.ControlAsync(new JobControl(ControlVerb.ChangeSchedule) { Schedule = change.WithToken(driver.Context.Random.NextUInt64()) }, cancellationToken);
+        driver.ExecuteControlAsync(new JobControl(ControlVerb.ChangeSchedule) { Schedule = change.WithToken(driver.Context.Random.NextUInt64()) }, cancellationToken);
 
     [SuppressMessage("Design", "CA1031", Justification = "The application's payload factory may throw any exception, and the change is retried.")]
     private async Task ProposeAsync(ScheduleChange change, ScheduleDeclaration? declaration, ScheduleSet schedules)
@@ -155,17 +155,17 @@ internal sealed class JobScheduler(JobDriver driver)
         try
         {
             if (change is { RunAt: > 0, Value.Job: null })
-                change = change with { Job = declaration?.CreateJob?.Invoke(declaration.Calendar.ToLocalTime(change.RunAt)) };
-            if (schedules.ExceedsLevelOne(change) && driver.Context.LogLimiter.TryPass(nameof(JobsLog.ScheduleRecordsExhausted), out _))
+                change = change with { Job = declaration?.CreateJob?.Invoke(declaration.Cron.ToLocalTime(change.RunAt)) };
+            if (schedules.ExceedsLevelOneCapacity(change) && driver.Context.LogLimiter.ShouldLog(nameof(JobsLog.ScheduleRecordsExhausted), out _))
                 JobsLog.ScheduleRecordsExhausted(driver.Logger, driver.Name);
-            var reply = schedules.ToLevelOne(change, driver.WallTime, driver.Group.Time.NextStamp) switch
+            var reply = schedules.ToLevelOne(change, driver.WallTime, driver.Group.Time.NextTimestamp) switch
             {
                 ({ } job, _) => driver.EnqueueAsync(job, change.Job?.Details ?? default, CancellationToken.None),
-                (_, { } operation) => driver.OperateAsync(operation, CancellationToken.None),
+                (_, { } operation) => driver.ExecuteOperationAsync(operation, CancellationToken.None),
                 _ => WriteAsync(change, CancellationToken.None),
             };
             isAccepted = await reply.ConfigureAwait(false) == JobReply.Accepted;
-            if (isAccepted == true && change.Value is { } value && schedules.All.GetValueOrDefault(value.Name) is var old && (old?.Rule, old?.RetiredAt) != (value.Rule, value.RetiredAt))
+            if (isAccepted == true && change.Value is { } value && schedules.ByName.GetValueOrDefault(value.Name) is var previousSchedule && (previousSchedule?.Rule, previousSchedule?.RetiredAt) != (value.Rule, value.RetiredAt))
                 JobsLog.ScheduleChanged(driver.Logger, driver.Name, SettingText.Visible(value.Name), value.RetiredAt == 0 ? $"set to {value.Rule.Cron}" : "removed");
         }
         catch (Exception error)
@@ -175,14 +175,14 @@ internal sealed class JobScheduler(JobDriver driver)
         }
 
         lock (_lock)
-            _core.OnFinished(change.Name, isAccepted, driver.Context.Now);
+            _core.OnProposalFinished(change.Name, isAccepted, driver.Context.Now);
         PlanSoon();
     }
 
     private void PlanSoon()
     {
         lock (_lock)
-            _planAt = TimeMath.Min(_planAt, driver.Context.Now + TimeSpan.FromMilliseconds(MinIntervalMs));
+            _nextPlanAt = TimeMath.Min(_nextPlanAt, driver.Context.Now + TimeSpan.FromMilliseconds(MinIntervalMs));
         driver.Wake();
     }
 }

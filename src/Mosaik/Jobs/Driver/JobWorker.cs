@@ -9,7 +9,7 @@ namespace Mosaik.Jobs.Driver;
 /// <param name="prepare">Deserializes a job and selects its handler. Throws if this release cannot do so.</param>
 /// <param name="scheduler">The node's scheduler.</param>
 internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, PreparedHandler> prepare, TaskScheduler scheduler)
-    : LocalWorker(new Offer(options.ConsumerGroup, options.Concurrency, options.MaxCrashes))
+    : LocalWorker(new WorkerOffer(options.ConsumerGroup, options.Concurrency, options.MaxCrashes))
 {
     /// <summary>The work queue handle that started this worker.</summary>
     public object? Owner { get; init; }
@@ -25,7 +25,7 @@ internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, Prepar
     public Completion Stopped { get; } = new(scheduler);
 
     /// <summary>The attempts whose handler has ignored its timeout and is still running. Guarded by the driver's lock.</summary>
-    public List<LocalAttempt> Abandoned { get; } = [];
+    public List<LocalAttempt> AbandonedAttempts { get; } = [];
 }
 
 /// <summary>The handler and the retry policy for one type of job.</summary>

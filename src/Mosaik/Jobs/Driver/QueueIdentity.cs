@@ -12,5 +12,5 @@ internal sealed record QueueIdentity(string Name, string Type)
 {
     public GroupKey Key => GroupKey.FromName(StoreId.From(Name));
 
-    public UniqueId Signature => QueueType.Instance.SignatureOf(Name, [Type]);
+    public UniqueId Signature => QueueType.Instance.ComputeSignature(Name, [Type]);
 }

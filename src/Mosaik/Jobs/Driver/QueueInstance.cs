@@ -9,15 +9,15 @@ namespace Mosaik.Jobs.Driver;
 /// Holds the driver and the payload codec that all handles of a work queue share on this node. The codec is null in the CLI, which does not
 /// know the payload type.
 /// </summary>
-internal sealed class QueueInstance(ServiceDefinition definition, ValueCodec? values) : ServiceInstance(definition)
+internal sealed class QueueInstance(ServiceDefinition definition, ValueCodec? payloadCodec) : ServiceInstance(definition)
 {
     public JobDriver Driver { get; set; } = null!; // set before a handle exists
 
-    public ValueCodec? Values => values;
+    public ValueCodec? PayloadCodec => payloadCodec;
 
-    public override ExportedState? Export() => Driver?.Read(static table => table.IsUnloaded ? null : QueueType.Export(table)); // Driver may not be set yet
+    public override ExportedState? Export() => Driver?.Read(static replica => replica.IsUnloaded ? null : QueueType.Export(replica)); // Driver may not be set yet
 
-    public override Task BeforeLeavingAsync() => Driver.StopRemainingWorkersAsync();
+    public override Task PrepareToLeaveAsync() => Driver.StopRemainingWorkersAsync();
 
     public override ValueTask CloseAsync() => Driver.DisposeAsync();
 }

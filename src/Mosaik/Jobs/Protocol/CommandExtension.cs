@@ -16,15 +16,15 @@ internal sealed record CommandExtension(JobOrigin Origin, JobDetails[] Details, 
 
     public bool IsValid(int jobCount) => Origin <= JobOrigin.OwnHandler
         && Details.Length == jobCount && Array.TrueForAll(Details, static details => details.IsValid())
-        && Controls.Length <= JobLimits.BatchItems && Array.TrueForAll(Controls, static control => control.IsValid())
-        && (Subscriptions is null || (Subscriptions.Length <= JobLimits.Groups && Array.TrueForAll(Subscriptions, static item => item.IsValid())));
+        && Controls.Length <= JobLimits.MaxBatchItems && Array.TrueForAll(Controls, static control => control.IsValid())
+        && (Subscriptions is null || (Subscriptions.Length <= JobLimits.MaxGroups && Array.TrueForAll(Subscriptions, static item => item.IsValid())));
 }
 
 /// <summary>How a new job is deduplicated and routed. A job without a type goes to every consumer group.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct JobDetails(JobConflict IfExists, string? Type)
 {
-    public bool IsValid() => IfExists is >= JobConflict.Ignore and <= JobConflict.ReplaceIfFinished && Type is null or { Length: <= JobLimits.TextLength };
+    public bool IsValid() => IfExists is >= JobConflict.Ignore and <= JobConflict.ReplaceIfFinished && Type is null or { Length: <= JobLimits.MaxTextLength };
 }
 
 /// <summary>The kind of caller that enqueues a job. Each successive value may use more of the queue's reserved capacity.</summary>

@@ -10,7 +10,7 @@ namespace Mosaik.Jobs.Protocol;
 /// </summary>
 internal readonly ref struct JobBody
 {
-    private const int MaxHeaderBytes = 3 * JobLimits.TextLength;
+    private const int MaxHeaderBytes = 3 * JobLimits.MaxTextLength;
 
     public readonly ReadOnlySpan<byte> Id, Key, TraceParent, TraceState, Payload;
 
@@ -20,14 +20,14 @@ internal readonly ref struct JobBody
     public JobBody(byte[] bytes)
     {
         var reader = new PostcardReader(bytes);
-        _isValid = (!HasCustomHeaders(bytes) || (reader.TryReadRaw(Marker.Length, out _) && reader.TryReadBytes(JobLimits.HeadersBytes, out _customHeaders)))
+        _isValid = (!HasCustomHeaders(bytes) || (reader.TryReadRaw(CustomHeadersMarker.Length, out _) && reader.TryReadBytes(JobLimits.MaxHeadersBytes, out _customHeaders)))
             && reader.TryReadBytes(MaxHeaderBytes, out Id) && reader.TryReadBytes(MaxHeaderBytes, out Key)
             && reader.TryReadBytes(MaxHeaderBytes, out TraceParent) && reader.TryReadBytes(MaxHeaderBytes, out TraceState);
         Payload = reader.Unread;
     }
 
-    public static IEqualityComparer<byte[]> ByKey { get; } = EqualityComparer<byte[]>.Create(
-        static (one, other) => new JobBody(one ?? []).Key.SequenceEqual(new JobBody(other ?? []).Key),
+    public static IEqualityComparer<byte[]> OrderingKeyComparer { get; } = EqualityComparer<byte[]>.Create(
+        static (left, right) => new JobBody(left ?? []).Key.SequenceEqual(new JobBody(right ?? []).Key),
         static body =>
         {
             var hash = default(HashCode);
@@ -36,13 +36,13 @@ internal readonly ref struct JobBody
         });
 
     // The prefix of a body that starts with the application's headers. Feature level 1 rejects the prefix as an id that is too long.
-    private static ReadOnlySpan<byte> Marker => [0xff, 0x7f];
+    private static ReadOnlySpan<byte> CustomHeadersMarker => [0xff, 0x7f];
 
-    public static bool HasCustomHeaders(byte[] bytes) => bytes.AsSpan().StartsWith(Marker);
+    public static bool HasCustomHeaders(byte[] bytes) => bytes.AsSpan().StartsWith(CustomHeadersMarker);
 
-    public static bool IsValid(byte[] bytes) => new JobBody(bytes) is { _isValid: true, Payload.Length: <= JobLimits.PayloadBytes };
+    public static bool IsValid(byte[] bytes) => new JobBody(bytes) is { _isValid: true, Payload.Length: <= JobLimits.MaxPayloadBytes };
 
-    public static string? TextOf(ReadOnlySpan<byte> header) => header.IsEmpty ? null : Encoding.UTF8.GetString(header);
+    public static string? DecodeHeader(ReadOnlySpan<byte> header) => header.IsEmpty ? null : Encoding.UTF8.GetString(header);
 
     public static byte[] Encode(
         ReadOnlySpan<byte> payload, string? id = null, string? key = null, string? traceParent = null, string? traceState = null,
@@ -61,7 +61,7 @@ internal readonly ref struct JobBody
 
                 var pairs = writer.Written.ToArray();
                 writer.Reset();
-                writer.WriteRaw(Marker);
+                writer.WriteRaw(CustomHeadersMarker);
                 writer.WriteBytes(pairs);
             }
 

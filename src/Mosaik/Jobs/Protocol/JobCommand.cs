@@ -11,7 +11,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <remarks>Each command carries the settings that apply to its requests, so releases with different settings can share a queue.</remarks>
 [GenerateShape]
 internal sealed partial record JobCommand(
-    CommandNumber Number, Presence Presence, Admission Admission, Settlement[] Settlements, NewJob[] Jobs, Operation[] Operations, Expiration[] Expirations)
+    CommandNumber Number, WorkerHeartbeat WorkerHeartbeat, AdmissionSettings AdmissionSettings, Settlement[] Settlements, NewJob[] Jobs, QueueOperation[] Operations, LeaseExpiration[] Expirations)
 {
     /// <summary>The fields of feature level 2, or null in a command of level 1. <see cref="JobCommandCodec"/> encodes them.</summary>
     [PropertyShape(Ignore = true)]
@@ -19,55 +19,55 @@ internal sealed partial record JobCommand(
 
     /// <summary>Whether the command is within the bounds that the state machine relies on.</summary>
     public bool IsValid() =>
-        Presence is { Node.Length: <= JobLimits.NameLength, Offers.Length: <= JobLimits.Groups, Renewal: >= 0 and <= long.MaxValue / 2 }
+        WorkerHeartbeat is { Node.Length: <= JobLimits.MaxNameLength, Offers.Length: <= JobLimits.MaxGroups, RenewalTicks: >= 0 and <= long.MaxValue / 2 }
         && (Extension?.IsValid(Jobs.Length)
             ?? !(Array.Exists(Jobs, static job => JobBody.HasCustomHeaders(job.Body)) || Array.Exists(Settlements, static item => item.Outcome == Outcome.Discarded)))
-        && Presence.LeaseMs is > 0 and <= JobLimits.LeaseMs
-        && Array.TrueForAll(Presence.Offers, static offer => IsName(offer.Group) && offer.Slots is >= 0 and <= JobLimits.Concurrency)
-        && Presence.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == Presence.Offers.Length
-        && Admission is { Groups.Length: <= JobLimits.Groups, IdWindowMs: >= 0 and <= JobLimits.DelayMs } && Array.TrueForAll(Admission.Groups, IsName)
-        && Math.Max(Math.Max(Settlements.Length, Jobs.Length), Operations.Length) <= JobLimits.BatchItems
-        && Array.TrueForAll(Settlements, static item => item is { Outcome: <= Outcome.Discarded, DelayMs: >= 0 and <= JobLimits.DelayMs, Error.Length: <= JobLimits.ErrorLength })
-        && Array.TrueForAll(Jobs, static job => job.DelayMs is >= 0 and <= JobLimits.DelayMs && JobBody.IsValid(job.Body)
-            && job.Occurrence is null or { Name.Length: <= JobLimits.NameLength, Definition.Length: <= JobLimits.TextLength, At: >= 0 })
-        && Array.TrueForAll(Operations, static item => item is { Verb: <= Verb.AddSchedule, Name.Length: <= JobLimits.NameLength, Definition.Length: <= JobLimits.TextLength });
+        && WorkerHeartbeat.LeaseMs is > 0 and <= JobLimits.MaxLeaseMs
+        && Array.TrueForAll(WorkerHeartbeat.Offers, static offer => IsValidName(offer.Group) && offer.Slots is >= 0 and <= JobLimits.MaxConcurrency)
+        && WorkerHeartbeat.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == WorkerHeartbeat.Offers.Length
+        && AdmissionSettings is { Groups.Length: <= JobLimits.MaxGroups, DeduplicationWindowMs: >= 0 and <= JobLimits.MaxDelayMs } && Array.TrueForAll(AdmissionSettings.Groups, IsValidName)
+        && Math.Max(Math.Max(Settlements.Length, Jobs.Length), Operations.Length) <= JobLimits.MaxBatchItems
+        && Array.TrueForAll(Settlements, static item => item is { Outcome: <= Outcome.Discarded, DelayMs: >= 0 and <= JobLimits.MaxDelayMs, Error.Length: <= JobLimits.MaxErrorLength })
+        && Array.TrueForAll(Jobs, static job => job.DelayMs is >= 0 and <= JobLimits.MaxDelayMs && JobBody.IsValid(job.Body)
+            && job.ScheduleOccurrence is null or { Name.Length: <= JobLimits.MaxNameLength, Definition.Length: <= JobLimits.MaxTextLength, Time: >= 0 })
+        && Array.TrueForAll(Operations, static item => item is { Verb: <= Verb.AddSchedule, Name.Length: <= JobLimits.MaxNameLength, Definition.Length: <= JobLimits.MaxTextLength });
 
     // The public API also rejects invisible characters. That check is omitted here, because it depends on the runtime's Unicode version and
     // could give different results on different replicas.
-    private static bool IsName(string text) => text.Length is > 0 and <= JobLimits.NameLength;
+    private static bool IsValidName(string text) => text.Length is > 0 and <= JobLimits.MaxNameLength;
 }
 
 /// <summary>A heartbeat that renews the sender's lease and replaces the sender's list of workers.</summary>
 /// <param name="Node">The name of the sender, for operators.</param>
-/// <param name="Renewal">The sender's monotonic time in ticks.</param>
+/// <param name="RenewalTicks">The sender's monotonic time in ticks.</param>
 /// <param name="LeaseMs">The duration of the sender's lease.</param>
 /// <param name="Offers">The sender's workers.</param>
-internal sealed record Presence(string Node, long Renewal, long LeaseMs, Offer[] Offers);
+internal sealed record WorkerHeartbeat(string Node, long RenewalTicks, long LeaseMs, WorkerOffer[] Offers);
 
 /// <summary>A worker's offer to run up to <c>Slots</c> jobs of a consumer group concurrently.</summary>
-internal readonly record struct Offer(string Group, int Slots, int MaxCrashes);
+internal readonly record struct WorkerOffer(string Group, int Slots, int MaxCrashes);
 
 /// <summary>
 /// The sender's settings for admitting new jobs: the queue size limit, the deduplication window, and the consumer groups to create if they
 /// do not exist.
 /// </summary>
-internal sealed record Admission(long MaxBytes, long IdWindowMs, string[] Groups);
+internal sealed record AdmissionSettings(long MaxBytes, long DeduplicationWindowMs, string[] Groups);
 
 /// <summary>The result of a job attempt. The fencing token identifies the attempt.</summary>
 internal readonly record struct Settlement(long Token, Outcome Outcome, long DelayMs, string Error);
 
 /// <summary>A job to enqueue. The occurrence is null unless the job is recurring.</summary>
-internal readonly record struct NewJob(byte[] Body, long DelayMs, Occurrence? Occurrence);
+internal readonly record struct NewJob(byte[] Body, long DelayMs, ScheduleOccurrence? ScheduleOccurrence);
 
 /// <summary>One scheduled run of a recurring job. <c>Definition</c> is the schedule as a string.</summary>
-internal sealed record Occurrence(string Name, string Definition, long At);
+internal sealed record ScheduleOccurrence(string Name, string Definition, long Time);
 
 /// <summary>An administrative request. For dead letters, an empty name selects all consumer groups and the number 0 selects all jobs.</summary>
-internal sealed record Operation(Verb Verb, string Name, long Number, string Definition);
+internal sealed record QueueOperation(Verb Verb, string Name, long Number, string Definition);
 
 /// <summary>Expires a session's lease, unless the session has renewed the lease since the given renewal.</summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct Expiration(ulong Session, long Renewal);
+internal readonly record struct LeaseExpiration(ulong Session, long RenewalTicks);
 
 /// <summary>One result for each settlement, job, operation and control of a command, in that order.</summary>
 [GenerateShape]
@@ -89,7 +89,7 @@ internal enum Outcome : byte
 {
     Completed,
     Retry,
-    Dead,
+    DeadLetter,
 
     /// <summary>The job was not started, was canceled or was postponed. The attempt is not counted.</summary>
     Returned,

@@ -12,8 +12,8 @@ namespace Mosaik.Jobs.Protocol;
 /// </summary>
 internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
 {
-    private readonly PostcardDatumCodec<JobCommand> _postcard = new() { Form = PostcardForm.Canonical };
-    private readonly PostcardDatumCodec<ExtendedCommand> _extended = new() { Form = PostcardForm.Canonical };
+    private readonly PostcardDatumCodec<JobCommand> _levelOneCodec = new() { DecodeMode = PostcardForm.Canonical };
+    private readonly PostcardDatumCodec<ExtendedCommand> _levelTwoCodec = new() { DecodeMode = PostcardForm.Canonical };
 
     public static JobCommandCodec Instance { get; } = new();
 
@@ -24,20 +24,20 @@ internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
     {
         if (datum.Extension is null)
         {
-            _postcard.Encode(datum, writer);
+            _levelOneCodec.Encode(datum, writer);
             return;
         }
 
         writer.Write(CommandExtension.Marker);
-        _extended.Encode(new ExtendedCommand(datum, datum.Extension), writer);
+        _levelTwoCodec.Encode(new ExtendedCommand(datum, datum.Extension), writer);
     }
 
     /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out JobCommand datum)
     {
         if (GetLevel(payload) == 1)
-            return _postcard.TryDecode(payload, out datum) && datum.IsValid();
-        datum = _extended.TryDecode(payload[CommandExtension.Marker.Length..], out var parts) ? parts.Command with { Extension = parts.Extension } : null;
+            return _levelOneCodec.TryDecode(payload, out datum) && datum.IsValid();
+        datum = _levelTwoCodec.TryDecode(payload[CommandExtension.Marker.Length..], out var extendedCommand) ? extendedCommand.Command with { Extension = extendedCommand.Extension } : null;
         return datum is not null && datum.IsValid();
     }
 }

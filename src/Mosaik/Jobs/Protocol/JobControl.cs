@@ -22,7 +22,7 @@ internal sealed record JobControl(ControlVerb Verb)
 
     public ScheduleChange? Schedule { get; init; }
 
-    public bool IsValid() => Enum.IsDefined(Verb) && Group is null or { Length: <= JobLimits.NameLength } && Id.Length <= JobLimits.TextLength
+    public bool IsValid() => Enum.IsDefined(Verb) && Group is null or { Length: <= JobLimits.MaxNameLength } && Id.Length <= JobLimits.MaxTextLength
         && State is >= JobState.Delayed and <= JobState.DeadLetter && Number >= 0 && Schedule?.IsValid() != false
         && (Batch is null || (Batch is { Token: not 0, Jobs.Length: <= OutboxBatch.MaxJobs }
             && Array.TrueForAll(Batch.Jobs, static job => job.WaitedMs >= 0 && PreparedJob.Decode(job.Job) is not null)));

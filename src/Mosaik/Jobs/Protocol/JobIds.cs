@@ -7,82 +7,82 @@ namespace Mosaik.Jobs.Protocol;
 internal sealed class JobIds
 {
     // These errors do not count against the queue's size limit, so they are truncated.
-    private const int ErrorLength = 200;
+    private const int MaxErrorLength = 200;
 
-    private readonly Dictionary<string, IdEntry> _known = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, IdEntry> _entries = new(StringComparer.Ordinal);
 
     public long Bytes { get; private set; }
 
     /// <summary>The ids whose job has left all consumer groups, in the order of their expiration. Callers must not modify the set.</summary>
-    public SortedSet<IdEntry> Finished { get; } = new(Comparer<IdEntry>.Create(
-        static (one, other) => one.Time != other.Time ? one.Time.CompareTo(other.Time) : string.CompareOrdinal(one.Id, other.Id)));
+    public SortedSet<IdEntry> FinishedEntries { get; } = new(Comparer<IdEntry>.Create(
+        static (left, right) => left.WindowOrExpiresAt != right.WindowOrExpiresAt ? left.WindowOrExpiresAt.CompareTo(right.WindowOrExpiresAt) : string.CompareOrdinal(left.Id, right.Id)));
 
-    public static long BytesOf(string? id) => id is null ? 0 : JobLimits.Overhead + (2L * id.Length);
+    public static long GetSize(string? id) => id is null ? 0 : JobLimits.OverheadBytes + (2L * id.Length);
 
-    public bool Contains(string id) => _known.ContainsKey(id);
+    public bool Contains(string id) => _entries.ContainsKey(id);
 
-    public IdEntry? Find(string? id) => id is null ? null : _known.GetValueOrDefault(id);
+    public IdEntry? Find(string? id) => id is null ? null : _entries.GetValueOrDefault(id);
 
     public void Set(IdEntry entry)
     {
-        if (Find(entry.Id) is not { } previous)
-            Bytes += BytesOf(entry.Id);
-        else if (previous.Copies == 0)
-            Finished.Remove(previous);
-        _known[entry.Id] = entry;
-        if (entry.Copies == 0)
-            Finished.Add(entry);
+        if (Find(entry.Id) is not { } previousEntry)
+            Bytes += GetSize(entry.Id);
+        else if (previousEntry.CopyCount == 0)
+            FinishedEntries.Remove(previousEntry);
+        _entries[entry.Id] = entry;
+        if (entry.CopyCount == 0)
+            FinishedEntries.Add(entry);
     }
 
     /// <summary>Assigns an id to a new job. Replaced jobs that are still running remain included in the id's copy count.</summary>
-    public void Assign(string id, long number, int copies, long windowMs, long now)
+    public void Assign(string id, long number, int copyCount, long windowMs, long now)
     {
-        var entry = new IdEntry(id, copies + (Find(id)?.Copies ?? 0), windowMs, number, copies > 0 ? JobState.Completed : JobState.Canceled);
-        Set(entry.Copies > 0 ? entry : Finish(entry, now));
+        var entry = new IdEntry(id, copyCount + (Find(id)?.CopyCount ?? 0), windowMs, number, copyCount > 0 ? JobState.Completed : JobState.Canceled);
+        Set(entry.CopyCount > 0 ? entry : MarkFinished(entry, now));
     }
 
     /// <summary>Records that one consumer group no longer has the job.</summary>
     public void Release(string id, StoredJob job, JobState outcome, long now)
     {
-        var entry = _known[id];
+        var entry = _entries[id];
         if (entry.Number == job.Number && outcome >= entry.Outcome)
         {
             var isCompleted = outcome == JobState.Completed;
             entry = entry with { Outcome = outcome, Attempts = job.CountAttempts() + (isCompleted ? 1 : 0), Error = isCompleted ? "" : entry.Error };
         }
 
-        Set(entry.Copies > 1 ? entry with { Copies = entry.Copies - 1 } : Finish(entry, now));
+        Set(entry.CopyCount > 1 ? entry with { CopyCount = entry.CopyCount - 1 } : MarkFinished(entry, now));
     }
 
     /// <summary>Lets the next job with this id bypass deduplication. The status of the current job stays available.</summary>
-    public void AllowReuse(string id) => Set(_known[id] with { IsReusable = true });
+    public void AllowReuse(string id) => Set(_entries[id] with { IsReusable = true });
 
     public void RecordError(StoredJob job, string error)
     {
         if (Find(job.ReadId()) is { } entry && entry.Number == job.Number)
-            Set(entry with { Error = JobText.Shorten(error, ErrorLength) });
+            Set(entry with { Error = JobText.Truncate(error, MaxErrorLength) });
     }
 
     public void Expire(long now)
     {
-        while (Finished.Min is { Time: var until } entry && until <= now)
+        while (FinishedEntries.Min is { WindowOrExpiresAt: var expiresAt } entry && expiresAt <= now)
         {
-            Finished.Remove(entry);
-            _known.Remove(entry.Id);
-            Bytes -= BytesOf(entry.Id);
+            FinishedEntries.Remove(entry);
+            _entries.Remove(entry.Id);
+            Bytes -= GetSize(entry.Id);
         }
     }
 
-    public IdEntry[] ToArray() => [.. _known.Values];
+    public IdEntry[] ToArray() => [.. _entries.Values];
 
-    private static IdEntry Finish(IdEntry entry, long now) => entry with { Copies = 0, Time = now + entry.Time, FinishedAt = now };
+    private static IdEntry MarkFinished(IdEntry entry, long now) => entry with { CopyCount = 0, WindowOrExpiresAt = now + entry.WindowOrExpiresAt, FinishedAt = now };
 }
 
 /// <summary>A retained job id. Snapshots of level 1 omit the outcome and the fields after it, so no command may depend on those fields.</summary>
 /// <param name="Id">The id.</param>
-/// <param name="Copies">The number of jobs with this id in all consumer groups.</param>
-/// <param name="Time">
-/// The length of the deduplication window while <paramref name="Copies"/> is above zero; otherwise the time at which the id expires.
+/// <param name="CopyCount">The number of jobs with this id in all consumer groups.</param>
+/// <param name="WindowOrExpiresAt">
+/// The length of the deduplication window while <paramref name="CopyCount"/> is above zero; otherwise the time at which the id expires.
 /// </param>
 /// <param name="Number">The number of the latest job with this id.</param>
 /// <param name="Outcome">The least successful outcome of that job in any consumer group so far.</param>
@@ -91,7 +91,7 @@ internal sealed class JobIds
 /// <param name="Error">The beginning of the last error.</param>
 /// <param name="IsReusable">Whether the job was canceled by its id. Commands may depend on this field, because it is always false at level 1.</param>
 internal sealed record IdEntry(
-    string Id, int Copies, long Time, long Number, JobState Outcome, int Attempts = 0, long FinishedAt = 0, string Error = "", bool IsReusable = false);
+    string Id, int CopyCount, long WindowOrExpiresAt, long Number, JobState Outcome, int Attempts = 0, long FinishedAt = 0, string Error = "", bool IsReusable = false);
 
 /// <summary>The fields of an <see cref="IdEntry"/> that a snapshot of level 1 stores.</summary>
-internal readonly record struct KnownId(string Id, int Copies, long Time);
+internal readonly record struct LevelOneIdEntry(string Id, int CopyCount, long WindowOrExpiresAt);

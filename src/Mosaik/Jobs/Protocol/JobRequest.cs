@@ -14,29 +14,29 @@ internal class JobRequest : SessionRequest
 
     public JobOrigin Origin { get; init; }
 
-    public Operation? Operation { get; init; }
+    public QueueOperation? Operation { get; init; }
 
     public JobControl? Control { get; init; }
 
     public bool IsJob => Operation is null && Control is null;
 
     /// <summary>Whether the request requires feature level 2. A job's type alone does not, because level 1 has no subscriptions.</summary>
-    public bool NeedsExtension => IsJob ? Details.IfExists != JobConflict.Ignore || JobBody.HasCustomHeaders(Job.Body) : Control is not null;
+    public bool RequiresLevelTwo => IsJob ? Details.IfExists != JobConflict.Ignore || JobBody.HasCustomHeaders(Job.Body) : Control is not null;
 
     /// <summary>A result code from <see cref="JobReply"/>, or the number of affected jobs. Null while the request is pending.</summary>
     public int? Result { get; private set; }
 
-    public override bool IsAnswered => Result is not null;
+    public override bool IsCompleted => Result is not null;
 
-    public int Bytes => JobLimits.Overhead + (IsJob ? Job.Body.Length : Control?.CountBytes() ?? 0);
+    public int Bytes => JobLimits.OverheadBytes + (IsJob ? Job.Body.Length : Control?.CountBytes() ?? 0);
 
-    /// <summary>Sets the result and adds the request to <paramref name="answered"/>, unless the request already has a result.</summary>
-    public bool TryAnswer(int result, List<JobRequest> answered)
+    /// <summary>Sets the result and adds the request to <paramref name="completedRequests"/>, unless the request already has a result.</summary>
+    public bool TryComplete(int result, List<JobRequest> completedRequests)
     {
-        if (IsAnswered)
+        if (IsCompleted)
             return false;
         Result = result;
-        answered.Add(this);
+        completedRequests.Add(this);
         return true;
     }
 }

@@ -8,13 +8,13 @@ internal sealed partial class JobSessionCore
 
     // Most handlers return right after completing their job explicitly. Their slot is still advertised as free during this time, which
     // saves a round trip per job.
-    private static readonly TimeSpan ReturnTimeout = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan HandlerReturnTimeout = TimeSpan.FromMilliseconds(100);
 
     private readonly List<LocalWorker> _workers = [];
     private readonly List<LocalAttempt> _attempts = [];
-    private readonly HashSet<long> _tokens = [];
-    private readonly Queue<LocalAttempt> _settling = [];
-    private bool _hasTableChanged;
+    private readonly HashSet<long> _fencingTokens = [];
+    private readonly Queue<LocalAttempt> _attemptsToSettle = [];
+    private bool _hasReplicaChanged;
     private TimeSpan _nextReturnDeadline = TimeSpan.MaxValue;
 
     public IReadOnlyList<LocalWorker> Workers => _workers;
@@ -22,9 +22,9 @@ internal sealed partial class JobSessionCore
     /// <summary>Whether the workers take no new jobs, because data that their handlers may need is not ready on this node.</summary>
     public bool IsSuspended { get; set; }
 
-    private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeavesAt ?? worker.DrainsUntil ?? TimeSpan.MaxValue)
+    private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeaveDeadline ?? worker.DrainDeadline ?? TimeSpan.MaxValue)
         .Append(_nextReturnDeadline)
-        .Append(_attempts.Exists(CanBeLost) ? _leases.ValidUntil : TimeSpan.MaxValue).Min();
+        .Append(_attempts.Exists(DependsOnLease) ? _leases.ValidUntil : TimeSpan.MaxValue).Min();
 
     /// <summary>Adds a worker. This process must not already have a worker in the same consumer group.</summary>
     public void AddWorker(LocalWorker worker) => _workers.Add(worker);
@@ -34,8 +34,8 @@ internal sealed partial class JobSessionCore
     {
         if (attempt.Settlement is not null)
             return false;
-        attempt.Settlement = new Settlement(attempt.Assignment.Token, outcome, (long)Math.Ceiling(delay.TotalMilliseconds), error);
-        _settling.Enqueue(attempt);
+        attempt.Settlement = new Settlement(attempt.Assignment.FencingToken, outcome, (long)Math.Ceiling(delay.TotalMilliseconds), error);
+        _attemptsToSettle.Enqueue(attempt);
         return true;
     }
 
@@ -45,87 +45,87 @@ internal sealed partial class JobSessionCore
     public void OnHandlerReturned(LocalAttempt attempt)
     {
         Settle(attempt, Outcome.Returned);
-        attempt.Worker?.Executing -= 1;
+        attempt.Worker?.RunningHandlerCount -= 1;
         attempt.Worker = null;
     }
 
-    private static bool CanBeLost(LocalAttempt attempt) => attempt is { Worker: not null, IsLost: false, IsAccepted: not true };
+    private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsAccepted: not true };
 
     // Returns the capacity that each worker offers to the queue. A handler that keeps running after its job was revoked or settled still
     // occupies a slot.
-    private IEnumerable<Offer> Offers() => _workers.Where(static worker => !worker.IsStopping).Select(worker =>
-        worker.Offer with { Slots = _isIdle || IsSuspended ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.OutlivesJob) });
+    private IEnumerable<WorkerOffer> GetOffers() => _workers.Where(static worker => !worker.IsStopping).Select(worker =>
+        worker.Offer with { Slots = _isIdle || IsSuspended ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering) });
 
     private void AdvanceWorkers(TimeSpan now)
     {
-        if (_workers.Count + _attempts.Count == 0 && Table.FindHolder(_id) is null)
+        if (_workers.Count + _attempts.Count == 0 && Replica.FindProcess(_sessionId) is null)
             return;
-        if (_hasTableChanged)
+        if (_hasReplicaChanged)
             ReadAssignments();
-        FindLingeringHandlers(now);
+        MarkLingeringHandlers(now);
         foreach (var worker in _workers)
-            worker.DrainsUntil = now < worker.DrainsUntil ? worker.DrainsUntil : null;
-        var (isValid, isFresh) = (now < _leases.ValidUntil, now < _leases.FreshUntil);
+            worker.DrainDeadline = now < worker.DrainDeadline ? worker.DrainDeadline : null;
+        var (isLeaseValid, isLeaseFresh) = (now < _leases.ValidUntil, now < _leases.FreshUntil);
         foreach (var attempt in _attempts)
         {
             if (attempt.Worker is { } worker)
-                CancelIfNeeded(attempt, worker, isValid);
-            else if (attempt is { IsHeld: true, Settlement: null })
-                TryStart(attempt, isFresh);
+                CancelIfNeeded(attempt, worker, isLeaseValid);
+            else if (attempt is { IsAssigned: true, Settlement: null })
+                TryStart(attempt, isLeaseFresh);
         }
 
-        _attempts.RemoveAll(attempt => attempt is { IsHeld: false, Worker: null } && _tokens.Remove(attempt.Assignment.Token));
-        foreach (var worker in _workers.FindAll(static worker => worker is { IsStopping: true, Executing: 0 }))
+        _attempts.RemoveAll(attempt => attempt is { IsAssigned: false, Worker: null } && _fencingTokens.Remove(attempt.Assignment.FencingToken));
+        foreach (var worker in _workers.FindAll(static worker => worker is { IsStopping: true, RunningHandlerCount: 0 }))
         {
-            worker.LeavesAt ??= now + LeaveTimeout;
-            if (now < worker.LeavesAt && IsRegistered(worker.Offer.Group))
+            worker.LeaveDeadline ??= now + LeaveTimeout;
+            if (now < worker.LeaveDeadline && IsRegistered(worker.Offer.Group))
                 continue;
             _workers.Remove(worker);
-            Effects.Stopped.Add(worker);
+            Effects.StoppedWorkers.Add(worker);
         }
     }
 
     private void ReadAssignments()
     {
-        _hasTableChanged = false;
-        var own = Table.FindHolder(_id);
-        var running = own?.Running;
+        _hasReplicaChanged = false;
+        var localProcess = Replica.FindProcess(_sessionId);
+        var runningJobs = localProcess?.RunningJobs;
         foreach (var attempt in _attempts)
-            attempt.IsHeld = running?.ContainsKey(attempt.Assignment.Token) == true;
-        foreach (var assignment in running?.Values ?? [])
+            attempt.IsAssigned = runningJobs?.ContainsKey(attempt.Assignment.FencingToken) == true;
+        foreach (var assignment in runningJobs?.Values ?? [])
         {
-            if (_tokens.Add(assignment.Token))
+            if (_fencingTokens.Add(assignment.FencingToken))
                 _attempts.Add(new LocalAttempt(assignment));
         }
 
-        if (own is not { Withdrawn.Count: > 0 })
+        if (localProcess is not { WithdrawnJobs.Count: > 0 })
             return;
         foreach (var attempt in _attempts)
-            attempt.IsWithdrawn |= own.Withdrawn.GetValueOrDefault(attempt.Assignment.Token) == Withdrawal.Canceled;
+            attempt.IsWithdrawn |= localProcess.WithdrawnJobs.GetValueOrDefault(attempt.Assignment.FencingToken) == WithdrawalReason.Canceled;
     }
 
-    private void FindLingeringHandlers(TimeSpan now)
+    private void MarkLingeringHandlers(TimeSpan now)
     {
         _nextReturnDeadline = TimeSpan.MaxValue;
         foreach (var attempt in _attempts)
         {
-            if (attempt is not { Worker: not null, IsHeld: false, OutlivesJob: false })
+            if (attempt is not { Worker: not null, IsAssigned: false, IsLingering: false })
                 continue;
             var releasedAt = attempt.ReleasedAt ??= now;
-            attempt.OutlivesJob = attempt.IsLost || attempt.Settlement is null || now - releasedAt >= ReturnTimeout;
-            if (!attempt.OutlivesJob && releasedAt < _nextReturnDeadline - ReturnTimeout)
-                _nextReturnDeadline = releasedAt + ReturnTimeout;
+            attempt.IsLingering = attempt.IsLeaseLost || attempt.Settlement is null || now - releasedAt >= HandlerReturnTimeout;
+            if (!attempt.IsLingering && releasedAt < _nextReturnDeadline - HandlerReturnTimeout)
+                _nextReturnDeadline = releasedAt + HandlerReturnTimeout;
         }
     }
 
     private void CancelIfNeeded(LocalAttempt attempt, LocalWorker worker, bool isLeaseValid)
     {
-        var isRevoked = attempt is { IsHeld: false, Settlement: null } or { IsAccepted: false };
-        var isLost = CanBeLost(attempt) && (isRevoked || !isLeaseValid);
-        if (!isLost && (attempt.IsCanceled || !(worker is { IsStopping: true, DrainsUntil: null } || attempt.IsWithdrawn)))
+        var isRevoked = attempt is { IsAssigned: false, Settlement: null } or { IsAccepted: false };
+        var isLost = DependsOnLease(attempt) && (isRevoked || !isLeaseValid);
+        if (!isLost && (attempt.IsCanceled || !(worker is { IsStopping: true, DrainDeadline: null } || attempt.IsWithdrawn)))
             return;
-        (attempt.IsCanceled, attempt.IsLost) = (true, isLost);
-        Effects.Canceled.Add(attempt);
+        (attempt.IsCanceled, attempt.IsLeaseLost) = (true, isLost);
+        Effects.AttemptsToCancel.Add(attempt);
     }
 
     private void TryStart(LocalAttempt attempt, bool isLeaseFresh)
@@ -134,28 +134,28 @@ internal sealed partial class JobSessionCore
         {
             Settle(attempt, Outcome.Returned);
         }
-        else if (isLeaseFresh && worker.Executing < worker.Offer.Slots)
+        else if (isLeaseFresh && worker.RunningHandlerCount < worker.Offer.Slots)
         {
             attempt.Worker = worker;
-            worker.Executing++;
-            Effects.Started.Add(attempt);
+            worker.RunningHandlerCount++;
+            Effects.AttemptsToStart.Add(attempt);
         }
     }
 
     // A job must not wait on this process for a slot that a lingering handler occupies, because another worker may be idle.
     private bool IsOverbooked(LocalWorker worker) =>
-        worker.Executing >= worker.Offer.Slots && !_attempts.Exists(attempt => attempt.Worker == worker && attempt is { IsHeld: false, OutlivesJob: false });
+        worker.RunningHandlerCount >= worker.Offer.Slots && !_attempts.Exists(attempt => attempt.Worker == worker && attempt is { IsAssigned: false, IsLingering: false });
 
-    private bool IsRegistered(string group) => _inFlight?.Presence.Offers.Any(offer => offer.Group == group) == true
-        || (Table.FindHolder(_id) is { } own && (own.OfferFor(group) is not null || own.CountRunning(group) > 0));
+    private bool IsRegistered(string group) => _inFlightCommand?.WorkerHeartbeat.Offers.Any(offer => offer.Group == group) == true
+        || (Replica.FindProcess(_sessionId) is { } localProcess && (localProcess.FindOffer(group) is not null || localProcess.CountRunning(group) > 0));
 
     private void OnSettled(ReadOnlySpan<int> results)
     {
         foreach (var result in results)
         {
-            var attempt = _settling.Dequeue();
+            var attempt = _attemptsToSettle.Dequeue();
             attempt.IsAccepted = result == JobReply.Accepted;
-            Effects.Settled.Add(attempt);
+            Effects.SettledAttempts.Add(attempt);
         }
     }
 }

@@ -16,27 +16,27 @@ namespace Mosaik.Jobs.Protocol;
 /// </remarks>
 internal sealed partial class JobSessionCore
 {
-    private const int RetryErrorLength = 500;
+    private const int MaxRetryErrorLength = 500;
 
     private static readonly TimeSpan MinTickInterval = TimeSpan.FromMilliseconds(10);
 
-    private readonly ulong _id;
+    private readonly ulong _sessionId;
     private readonly SessionSettings _settings;
     private readonly LeaseTracker _leases;
     private readonly RequestQueue _requests;
-    private JobCommand? _inFlight;
-    private ulong _lastNumber;
+    private JobCommand? _inFlightCommand;
+    private ulong _lastCommandNumber;
     private long _lastRenewal, _observedTime;
     private TimeSpan _appliedAt;
 
     public JobSessionCore(ulong id, SessionSettings settings)
     {
-        (_id, _settings) = (id, settings);
+        (_sessionId, _settings) = (id, settings);
         _leases = new LeaseTracker(id, settings.Lease);
-        _requests = new RequestQueue(settings.Admission.MaxBytes, settings.Timeout, Effects.Answered);
+        _requests = new RequestQueue(settings.Admission.MaxBytes, settings.Timeout, Effects.CompletedRequests);
     }
 
-    public JobTableCore Table { get; private set; } = new();
+    public QueueReplicaCore Replica { get; private set; } = new();
 
     /// <summary>The name under which other members and operators see this process.</summary>
     public string NodeName { get => field ?? _settings.Node; set; }
@@ -44,7 +44,7 @@ internal sealed partial class JobSessionCore
     public JobEffects Effects { get; } = new();
 
     /// <summary>Whether a local worker has a subscription that cannot be sent before feature level 2 is active.</summary>
-    public bool AwaitsLevel => Table.Level == 1 && _workers.Exists(static worker => worker.Subscription is not null);
+    public bool IsAwaitingLevelTwo => Replica.Level == 1 && _workers.Exists(static worker => worker.Subscription is not null);
 
     /// <summary>
     /// The time at which this process next has a command to send. Only the leader sends commands in order to expire leases or to make
@@ -54,22 +54,22 @@ internal sealed partial class JobSessionCore
     {
         get
         {
-            if (_inFlight is not null)
+            if (_inFlightCommand is not null)
                 return TimeSpan.MaxValue;
-            var own = Table.FindHolder(_id);
-            if (_settling.Count > 0 || !Offers().SequenceEqual(own?.Presence.Offers ?? []) || (Table.Level > 1 && FindChangedSubscriptions() is not null))
+            var localProcess = Replica.FindProcess(_sessionId);
+            if (_attemptsToSettle.Count > 0 || !GetOffers().SequenceEqual(localProcess?.Heartbeat.Offers ?? []) || (Replica.Level > 1 && FindChangedSubscriptions() is not null))
                 return TimeSpan.Zero;
-            var next = Min(_requests.NextSend(Table), own is null ? TimeSpan.MaxValue : GetRenewalTime(own));
+            var next = Min(_requests.GetNextSendTime(Replica), localProcess is null ? TimeSpan.MaxValue : GetRenewalTime(localProcess));
             if (_leaderSince is null)
                 return next;
-            if (Table.NextDue is not long.MaxValue and var due)
-                next = Min(next, _appliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(due - Math.Max(Table.Time, _observedTime), 0, JobLimits.LeaseMs))));
-            return Table.Holders.Select(GetExpirationTime).Append(next).Min();
+            if (Replica.NextDueAt is not long.MaxValue and var dueAt)
+                next = Min(next, _appliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(dueAt - Math.Max(Replica.Time, _observedTime), 0, JobLimits.MaxLeaseMs))));
+            return Replica.Processes.Select(GetExpirationTime).Append(next).Min();
         }
     }
 
     /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
-    public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? _id : null;
+    public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? _sessionId : null;
 
     /// <summary>Records the wall-clock time, so that the leader sends a command if a clock jump has made a delayed job due.</summary>
     public void ObserveTime(long time) => _observedTime = time;
@@ -78,23 +78,23 @@ internal sealed partial class JobSessionCore
     public void Apply(JobCommand command, long time, TimeSpan now)
     {
         // A duplicate does not advance the queue's time, so it must not restart the wait for the next delayed job.
-        if (Table.Sessions.IsNew(command.Number))
+        if (Replica.Sessions.IsNew(command.Number))
             _appliedAt = now;
-        Table.Apply(command, time);
+        Replica.Apply(command, time);
         TrackLease(command.Number.Session, now);
         foreach (var expiration in command.Expirations)
             TrackLease(expiration.Session, now);
     }
 
     /// <summary>Replaces the local replica with one that was loaded from a snapshot.</summary>
-    public void Install(JobTableCore table, TimeSpan now)
+    public void InstallReplica(QueueReplicaCore replica, TimeSpan now)
     {
         // A renewal that is in both the old and the new state keeps its deadline, so that snapshots do not extend a crashed process's
         // lease.
-        var previous = Table.Holders;
-        (Table, _appliedAt, _hasTableChanged) = (table, now, true);
-        foreach (var holder in previous.Concat(table.Holders))
-            TrackLease(holder.Session, now);
+        var previousProcesses = Replica.Processes;
+        (Replica, _appliedAt, _hasReplicaChanged) = (replica, now, true);
+        foreach (var process in previousProcesses.Concat(replica.Processes))
+            TrackLease(process.Session, now);
     }
 
     public void Submit(JobRequest request, TimeSpan now) => _requests.Add(request, now);
@@ -110,38 +110,38 @@ internal sealed partial class JobSessionCore
     public JobCommand TakeCommand(TimeSpan now)
     {
         _lastRenewal = Math.Max(_lastRenewal + 1, now.Ticks);
-        var maxBytes = _requests.Take(Table, now);
+        var maxBytes = _requests.StartBatch(Replica, now);
 
         // The extension is built before the jobs, so that a concurrent cancellation can never leave a job without its details.
-        var extension = Table.Level > 1 || _requests.NeedsExtension ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
-        return _inFlight = new JobCommand(
-            Table.Sessions.CreateCommandNumber(_id, ++_lastNumber),
-            new Presence(NodeName, _lastRenewal, LeaseMs, [.. Offers()]),
+        var extension = Replica.Level > 1 || _requests.BatchRequiresLevelTwo ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
+        return _inFlightCommand = new JobCommand(
+            Replica.Sessions.CreateCommandNumber(_sessionId, ++_lastCommandNumber),
+            new WorkerHeartbeat(NodeName, _lastRenewal, LeaseMs, [.. GetOffers()]),
             _settings.Admission with { MaxBytes = maxBytes },
             BuildSettlements(),
             _requests.BuildJobs(),
             _requests.BuildOperations(),
-            [.. Table.Holders.Where(holder => GetExpirationTime(holder) <= now).Select(static holder => new Expiration(holder.Session, holder.Presence.Renewal))])
+            [.. Replica.Processes.Where(process => GetExpirationTime(process) <= now).Select(static process => new LeaseExpiration(process.Session, process.Heartbeat.RenewalTicks))])
         {
             Extension = extension,
         };
     }
 
     /// <summary>Rebuilds the in-flight command for a retry. Requests that have since failed or been canceled are replaced with no-ops.</summary>
-    public JobCommand RebuildCommand() => _inFlight! with // called only while in flight
+    public JobCommand RebuildCommand() => _inFlightCommand! with // called only while in flight
     {
         Jobs = _requests.BuildJobs(),
         Operations = _requests.BuildOperations(),
-        Extension = _inFlight.Extension is { } extension ? extension with { Controls = _requests.BuildControls() } : null,
+        Extension = _inFlightCommand.Extension is { } extension ? extension with { Controls = _requests.BuildControls() } : null,
     };
 
     /// <summary>Handles the reply to the in-flight command, after the local replica has applied that command.</summary>
     public void OnExecuted(TimeSpan now)
     {
-        if (_inFlight is not { } command)
+        if (_inFlightCommand is not { } command)
             return;
-        _inFlight = null;
-        if (Table.Sessions.ReplyTo(command.Number) is not { } reply)
+        _inFlightCommand = null;
+        if (Replica.Sessions.FindReply(command.Number) is not { } reply)
         {
             _requests.OnResults(default, now); // no reply is available; resending the job results is harmless
             return;
@@ -152,7 +152,7 @@ internal sealed partial class JobSessionCore
         _requests.OnResults(results.AsMemory(command.Settlements.Length), now);
         foreach (var worker in _workers)
         {
-            if (Table.FindHolder(_id)?.OfferFor(worker.Offer.Group) is not null && Table.FindGroup(worker.Offer.Group) is null)
+            if (Replica.FindProcess(_sessionId)?.FindOffer(worker.Offer.Group) is not null && Replica.FindGroup(worker.Offer.Group) is null)
                 worker.IsStopping = worker.IsRejected = true;
         }
     }
@@ -162,25 +162,25 @@ internal sealed partial class JobSessionCore
     {
         _requests.Expire(TimeSpan.MaxValue);
         foreach (var worker in _workers)
-            (worker.IsStopping, worker.LeavesAt) = (true, TimeSpan.Zero);
+            (worker.IsStopping, worker.LeaveDeadline) = (true, TimeSpan.Zero);
         AdvanceWorkers(TimeSpan.MaxValue);
     }
 
     private Settlement[] BuildSettlements()
     {
-        var (settlements, errorBytes) = (_settling.Take(JobLimits.BatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault()).ToArray(), 0L);
+        var (settlements, errorBytes) = (_attemptsToSettle.Take(JobLimits.MaxBatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault()).ToArray(), 0L);
         foreach (ref var settlement in settlements.AsSpan())
         {
-            if (Table.Level == 1 && settlement.Outcome == Outcome.Discarded)
-                settlement = settlement with { Outcome = Outcome.Dead };
-            if (settlement is { Outcome: not Outcome.Dead, Error.Length: > RetryErrorLength })
-                settlement = settlement with { Error = JobText.Shorten(settlement.Error, RetryErrorLength) };
-            if (settlement.Outcome != Outcome.Dead)
+            if (Replica.Level == 1 && settlement.Outcome == Outcome.Discarded)
+                settlement = settlement with { Outcome = Outcome.DeadLetter };
+            if (settlement is { Outcome: not Outcome.DeadLetter, Error.Length: > MaxRetryErrorLength })
+                settlement = settlement with { Error = JobText.Truncate(settlement.Error, MaxRetryErrorLength) };
+            if (settlement.Outcome != Outcome.DeadLetter)
                 continue;
 
             // The state machine of level 1 stores the error of a dead letter without checking the queue's size, so the sender has to check.
             // The sender takes less than an equal share of the space, because its replica may not show all workers yet.
-            settlement = settlement with { Error = Table.FitError(settlement.Error, _settings.Admission.MaxBytes, errorBytes, 2 * (Table.Holders.Count + 1)) };
+            settlement = settlement with { Error = Replica.TruncateError(settlement.Error, _settings.Admission.MaxBytes, errorBytes, 2 * (Replica.Processes.Count + 1)) };
             errorBytes += 2 * settlement.Error.Length;
         }
 
@@ -190,10 +190,10 @@ internal sealed partial class JobSessionCore
     /// <summary>Returns the subscriptions of the registered workers, or null if the queue already has these subscriptions.</summary>
     private Subscription[]? FindChangedSubscriptions()
     {
-        Subscription[] wanted = [.. _workers.Select(static worker => worker.Subscription).OfType<Subscription>().Where(item => Offers().Any(offer => offer.Group == item.Group))];
-        return wanted.SequenceEqual(Table.FindHolder(_id)?.Subscriptions ?? [], Subscription.ByValue) ? null : wanted;
+        Subscription[] desiredSubscriptions = [.. _workers.Select(static worker => worker.Subscription).OfType<Subscription>().Where(item => GetOffers().Any(offer => offer.Group == item.Group))];
+        return desiredSubscriptions.SequenceEqual(Replica.FindProcess(_sessionId)?.Subscriptions ?? [], Subscription.ValueComparer) ? null : desiredSubscriptions;
     }
 }
 
 /// <summary>The settings of one process's session.</summary>
-internal sealed record SessionSettings(string Node, TimeSpan Lease, TimeSpan Timeout, Admission Admission);
+internal sealed record SessionSettings(string Node, TimeSpan Lease, TimeSpan Timeout, AdmissionSettings Admission);

@@ -8,17 +8,17 @@ namespace Mosaik.Jobs.Protocol;
 /// <typeparam name="T">The payload type of the queue.</typeparam>
 internal static class JobTypeNames<T>
 {
-    private static readonly JsonDerivedTypeAttribute[] Declared = [.. typeof(T).GetCustomAttributes<JsonDerivedTypeAttribute>(inherit: false)];
+    private static readonly JsonDerivedTypeAttribute[] DerivedTypes = [.. typeof(T).GetCustomAttributes<JsonDerivedTypeAttribute>(inherit: false)];
 
     /// <summary>Returns the names of the declared JSON types that are or derive from a type.</summary>
-    public static string[] GetDeclared(Type type) => [.. Declared.Where(derived => derived.DerivedType.IsAssignableTo(type)).Select(static derived => Get(derived.DerivedType))];
+    public static string[] GetDeclaredNames(Type type) => [.. DerivedTypes.Where(attribute => attribute.DerivedType.IsAssignableTo(type)).Select(static attribute => GetName(attribute.DerivedType))];
 
     /// <summary>Returns the JSON type discriminator, which survives renaming the class, or else the name of the class.</summary>
-    public static string Get(Type type)
+    public static string GetName(Type type)
     {
-        foreach (var derived in Declared)
+        foreach (var attribute in DerivedTypes)
         {
-            if (derived.DerivedType == type && Convert.ToString(derived.TypeDiscriminator, CultureInfo.InvariantCulture) is { Length: > 0 } name)
+            if (attribute.DerivedType == type && Convert.ToString(attribute.TypeDiscriminator, CultureInfo.InvariantCulture) is { Length: > 0 } name)
                 return name;
         }
 

@@ -1,19 +1,19 @@
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>A worker of this process.</summary>
-internal class LocalWorker(Offer offer)
+internal class LocalWorker(WorkerOffer offer)
 {
-    public Offer Offer => offer;
+    public WorkerOffer Offer => offer;
 
     /// <summary>The settings that the worker requests for its consumer group. A value other than null activates feature level 2.</summary>
     public virtual Subscription? Subscription => null;
 
-    public int Executing { get; set; }
+    public int RunningHandlerCount { get; set; }
 
     public bool IsStopping { get; set; }
 
     /// <summary>The time at which a stopping worker cancels the handlers that are still running. Null cancels them immediately.</summary>
-    public TimeSpan? DrainsUntil { get; set; }
+    public TimeSpan? DrainDeadline { get; set; }
 
     /// <summary>Whether the queue could not create this worker's consumer group.</summary>
     public bool IsRejected { get; set; }
@@ -21,7 +21,7 @@ internal class LocalWorker(Offer offer)
     /// <summary>
     /// The deadline for a stopping worker. Until then, the worker waits for the queue to confirm that the worker's jobs have been returned.
     /// </summary>
-    public TimeSpan? LeavesAt { get; set; }
+    public TimeSpan? LeaveDeadline { get; set; }
 }
 
 /// <summary>A job that is assigned to this process.</summary>
@@ -33,11 +33,11 @@ internal sealed class LocalAttempt(Assignment assignment)
     public LocalWorker? Worker { get; set; }
 
     /// <summary>Whether the replicated queue state still assigns the job to this process.</summary>
-    public bool IsHeld { get; set; } = true;
+    public bool IsAssigned { get; set; } = true;
 
     public bool IsCanceled { get; set; }
 
-    public bool IsLost { get; set; }
+    public bool IsLeaseLost { get; set; }
 
     /// <summary>Whether the application or an operator has canceled the job.</summary>
     public bool IsWithdrawn { get; set; }
@@ -46,7 +46,7 @@ internal sealed class LocalAttempt(Assignment assignment)
     public TimeSpan? ReleasedAt { get; set; }
 
     /// <summary>Whether the handler still runs, and occupies a slot, although its job is no longer assigned to this process.</summary>
-    public bool OutlivesJob { get; set; }
+    public bool IsLingering { get; set; }
 
     /// <summary>The first result reported for this attempt. Later results are ignored.</summary>
     public Settlement? Settlement { get; set; }

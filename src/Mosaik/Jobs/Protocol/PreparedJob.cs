@@ -13,5 +13,5 @@ internal sealed partial record PreparedJob(byte[] Body, long DelayMs, JobDetails
 
     public byte[] Encode() => PostcardSerializer.Default.Encode(this);
 
-    public bool IsValid() => JobBody.IsValid(Body) && DelayMs is >= 0 and <= JobLimits.DelayMs && Details.IsValid();
+    public bool IsValid() => JobBody.IsValid(Body) && DelayMs is >= 0 and <= JobLimits.MaxDelayMs && Details.IsValid();
 }

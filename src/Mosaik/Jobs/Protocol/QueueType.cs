@@ -14,7 +14,7 @@ internal sealed record QueueType() : DataType("work-queue", "value")
     public static QueueType Instance { get; } = new()
     {
         PartitionHazard = "run the same job",
-        AgreesOnTime = true,
+        UsesLeaderTimestamps = true,
         PrefersJson = true,
 
         // Retain only a short log, because log entries duplicate the payloads that are already in the backlog.
@@ -25,37 +25,37 @@ internal sealed record QueueType() : DataType("work-queue", "value")
     /// Takes a shallow copy of all jobs immediately. The jobs are sorted and converted lazily, when the result is enumerated outside the
     /// driver's lock.
     /// </summary>
-    public static ExportedState Export(JobTableCore table)
+    public static ExportedState Export(QueueReplicaCore replica)
     {
         List<(string Group, string State, StoredJob Job)> jobs =
         [
-            .. table.Holders.SelectMany(static holder => holder.Running.Values, static (_, attempt) => (attempt.Group, "running", attempt.Job)),
-            .. table.Groups.SelectMany(static backlog => backlog.Copy().SelectMany(static part => part.Jobs, (part, job) =>
-                (backlog.Name, part.Place switch { JobPlace.Dead => "dead", JobPlace.Delayed or JobPlace.Successor => "delayed", _ => "waiting" }, job))),
+            .. replica.Processes.SelectMany(static process => process.RunningJobs.Values, static (_, attempt) => (attempt.Group, "running", attempt.Job)),
+            .. replica.Groups.SelectMany(static backlog => backlog.CopyLists().SelectMany(static part => part.Jobs, (part, job) =>
+                (backlog.Name, part.Place switch { JobListKind.DeadLetters => "dead", JobListKind.Delayed or JobListKind.Successor => "delayed", _ => "waiting" }, job))),
         ];
-        return new(jobs.Count, jobs.OrderBy(static row => row.Job.Number).ThenBy(static row => row.Group, StringComparer.Ordinal).Select(ItemOf));
+        return new(jobs.Count, jobs.OrderBy(static row => row.Job.Number).ThenBy(static row => row.Group, StringComparer.Ordinal).Select(ToExportedItem));
     }
 
-    public override UniqueId SignatureOf(StoreId store, string[] types) => UniqueId.From("mosaik.net/jobs/1").Derive(types[0]);
+    public override UniqueId ComputeSignature(StoreId store, string[] types) => UniqueId.From("mosaik.net/jobs/1").Derive(types[0]);
 
     public override OfflineReplica CreateOfflineReplica()
     {
-        var table = new JobTableCore();
-        return new(chunks => table.Load(chunks), Apply, () => Export(table));
+        var replica = new QueueReplicaCore();
+        return new(chunks => replica.Load(chunks), Apply, () => Export(replica));
 
-        void Apply(ReadOnlySpan<byte> bytes, long time) => table.Apply(
+        void Apply(ReadOnlySpan<byte> bytes, long time) => replica.Apply(
             JobCommandCodec.Instance.TryDecode(bytes, out var command) ? command : throw new InvalidDataException("A command of the work queue is malformed."), time);
     }
 
-    private static ExportedItem ItemOf((string Group, string State, StoredJob Job) row) => new([new JobBody(row.Job.Body).Payload.ToArray(), Encoding.UTF8.GetBytes(JsonText.Write(writer =>
+    private static ExportedItem ToExportedItem((string Group, string State, StoredJob Job) row) => new([new JobBody(row.Job.Body).Payload.ToArray(), Encoding.UTF8.GetBytes(JsonText.Write(writer =>
     {
         var body = new JobBody(row.Job.Body);
         writer.WriteStartObject();
         writer.WriteNumber("job", row.Job.Number);
         writer.WriteString("group", row.Group);
         writer.WriteString("state", row.State);
-        writer.WriteString("id", JobBody.TextOf(body.Id));
-        writer.WriteString("key", JobBody.TextOf(body.Key));
+        writer.WriteString("id", JobBody.DecodeHeader(body.Id));
+        writer.WriteString("key", JobBody.DecodeHeader(body.Key));
         writer.WriteString("dueAt", DateTimeOffset.FromUnixTimeMilliseconds(row.Job.DueAt));
         writer.WriteNumber("attempts", row.Job.CountAttempts());
         writer.WriteString("error", row.Job.History?.Error is [_, ..] error ? error : null);

@@ -10,23 +10,23 @@ namespace Mosaik.Jobs.Protocol;
 /// </summary>
 /// <param name="maxBytes">The work queue's size limit.</param>
 /// <param name="timeout">The timeout of each request.</param>
-/// <param name="answered">The list to which completed requests are added.</param>
-internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequest> answered)
+/// <param name="completedRequests">The list to which completed requests are added.</param>
+internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequest> completedRequests)
 {
-    public const int BatchBytes = 256 * 1024;
+    public const int MaxBatchBytes = 256 * 1024;
 
     // No-op replacements for canceled requests. All releases ignore a recurring job that is not due yet, and a request to remove a dead
     // letter that does not exist.
-    private static readonly NewJob NoJob = new(JobBody.Encode([]), 0, new Occurrence("", "", long.MaxValue));
-    private static readonly Operation NoOperation = new(Verb.Remove, "", -1, "");
+    private static readonly NewJob NoOpJob = new(JobBody.Encode([]), 0, new ScheduleOccurrence("", "", long.MaxValue));
+    private static readonly QueueOperation NoOpOperation = new(Verb.Remove, "", -1, "");
 
-    private int _turn;
+    private int _currentBufferIndex;
 
-    public bool HasJobs => Array.Exists(Lanes, static lane => lane.Requests.WaitingCount > 0);
+    public bool HasJobs => Array.Exists(Buffers, static buffer => buffer.Requests.WaitingCount > 0);
 
-    public bool NeedsExtension => Controls.BatchCount > 0 || Lanes[_turn].Requests.Build(static request => request.NeedsExtension, false).Contains(true);
+    public bool BatchRequiresLevelTwo => Controls.BatchCount > 0 || Buffers[_currentBufferIndex].Requests.BuildBatch(static request => request.RequiresLevelTwo, false).Contains(true);
 
-    private EnqueueLane[] Lanes => field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueLane(origin, maxBytes, answered))];
+    private EnqueueBuffer[] Buffers => field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueBuffer(origin, maxBytes, completedRequests))];
 
     private SessionCore<JobRequest> Operations => field ??= new(Fail);
 
@@ -36,31 +36,31 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
     {
         (request.StartedAt, request.Timeout) = (now, timeout);
         if (request.IsJob)
-            Lanes[(int)request.Origin].Add(request);
-        else if (Operations.WaitingCount + Controls.WaitingCount >= 64 * JobLimits.BatchItems)
-            request.TryAnswer(JobReply.Full, answered);
+            Buffers[(int)request.Origin].Add(request);
+        else if (Operations.WaitingCount + Controls.WaitingCount >= 64 * JobLimits.MaxBatchItems)
+            request.TryComplete(JobReply.Full, completedRequests);
         else
             (request.Control is null ? Operations : Controls).Add(request);
     }
 
-    public TimeSpan NextSend(JobTableCore table) => Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : Lanes.Min(lane => lane.GetNextSend(table));
+    public TimeSpan GetNextSendTime(QueueReplicaCore replica) => Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : Buffers.Min(buffer => buffer.GetNextSendTime(replica));
 
     /// <summary>
     /// Starts a batch, and returns the queue size limit for it. A command has only one limit, so job origins are served round-robin.
     /// </summary>
-    public long Take(JobTableCore table, TimeSpan now)
+    public long StartBatch(QueueReplicaCore replica, TimeSpan now)
     {
-        while (Operations is { BatchCount: < JobLimits.BatchItems, WaitingCount: > 0 })
-            Operations.TakeNext();
-        for (var i = 0; i < Lanes.Length; i++)
+        while (Operations is { BatchCount: < JobLimits.MaxBatchItems, WaitingCount: > 0 })
+            Operations.MoveNextToBatch();
+        for (var i = 0; i < Buffers.Length; i++)
         {
-            _turn = (_turn + 1) % Lanes.Length;
+            _currentBufferIndex = (_currentBufferIndex + 1) % Buffers.Length;
 
             // Administrative requests can enqueue jobs too, and must not use the capacity that is reserved for handlers.
-            if (Lanes[_turn].Origin == JobOrigin.Publisher)
+            if (Buffers[_currentBufferIndex].Origin == JobOrigin.Publisher)
                 TakeControls();
-            if (Lanes[_turn].GetNextSend(table) <= now)
-                return Lanes[_turn].Take(table);
+            if (Buffers[_currentBufferIndex].GetNextSendTime(replica) <= now)
+                return Buffers[_currentBufferIndex].FillBatch(replica);
             if (Controls.BatchCount > 0)
                 break;
         }
@@ -68,25 +68,25 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
         return maxBytes;
     }
 
-    public NewJob[] BuildJobs() => Lanes[_turn].Requests.Build(static request => request.Job, NoJob);
+    public NewJob[] BuildJobs() => Buffers[_currentBufferIndex].Requests.BuildBatch(static request => request.Job, NoOpJob);
 
-    public Operation[] BuildOperations() => Operations.Build(static request => request.Operation ?? NoOperation, NoOperation);
+    public QueueOperation[] BuildOperations() => Operations.BuildBatch(static request => request.Operation ?? NoOpOperation, NoOpOperation);
 
-    public JobControl[] BuildControls() => Controls.Build(static request => request.Control ?? JobControl.Barrier, JobControl.Barrier);
+    public JobControl[] BuildControls() => Controls.BuildBatch(static request => request.Control ?? JobControl.Barrier, JobControl.Barrier);
 
     public CommandExtension BuildExtension(Subscription[]? subscriptions) =>
-        new(Lanes[_turn].Origin, Lanes[_turn].Requests.Build(static request => request.Details, default), BuildControls(), subscriptions);
+        new(Buffers[_currentBufferIndex].Origin, Buffers[_currentBufferIndex].Requests.BuildBatch(static request => request.Details, default), BuildControls(), subscriptions);
 
     /// <summary>
-    /// Handles the results of the batch from the last <see cref="Take"/> call. <paramref name="results"/> is empty if the outcome is
+    /// Handles the results of the batch from the last <see cref="StartBatch"/> call. <paramref name="results"/> is empty if the outcome is
     /// unknown.
     /// </summary>
     public void OnResults(ReadOnlyMemory<int> results, TimeSpan now)
     {
-        var (jobs, operations) = (Lanes[_turn].Requests.BatchCount, Operations.BatchCount);
-        Lanes[_turn].OnResults(GetResult, now);
-        Operations.Complete((request, i) => request.TryAnswer(GetResult(jobs + i), answered));
-        Controls.Complete((request, i) => request.TryAnswer(GetResult(jobs + operations + i), answered));
+        var (jobCount, operationCount) = (Buffers[_currentBufferIndex].Requests.BatchCount, Operations.BatchCount);
+        Buffers[_currentBufferIndex].OnResults(GetResult, now);
+        Operations.CompleteBatch((request, i) => request.TryComplete(GetResult(jobCount + i), completedRequests));
+        Controls.CompleteBatch((request, i) => request.TryComplete(GetResult(jobCount + operationCount + i), completedRequests));
 
         int GetResult(int index) => results.IsEmpty ? JobReply.Unknown : results.Span[index];
     }
@@ -94,24 +94,24 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
     /// <summary>Fails the calls whose deadline has passed, and returns the next deadline.</summary>
     public TimeSpan Expire(TimeSpan now, TimeSpan timeoutsStartAt = default)
     {
-        var next = Min(ExpireRequests(Operations), ExpireRequests(Controls));
-        foreach (var lane in Lanes)
-            next = Min(next, ExpireRequests(lane.Requests));
-        return next;
+        var nextDeadline = Min(ExpireRequests(Operations), ExpireRequests(Controls));
+        foreach (var buffer in Buffers)
+            nextDeadline = Min(nextDeadline, ExpireRequests(buffer.Requests));
+        return nextDeadline;
 
         TimeSpan ExpireRequests(SessionCore<JobRequest> requests)
         {
-            requests.Postpone(timeoutsStartAt);
-            return requests.Expire(now);
+            requests.PostponeTimeouts(timeoutsStartAt);
+            return requests.ExpireRequests(now);
         }
     }
 
     private void TakeControls()
     {
-        for (var bytes = 0; bytes < BatchBytes && Controls is { BatchCount: < JobLimits.BatchItems, Next: { } request }; Controls.TakeNext())
+        for (var bytes = 0; bytes < MaxBatchBytes && Controls is { BatchCount: < JobLimits.MaxBatchItems, NextRequest: { } request }; Controls.MoveNextToBatch())
             bytes += request.Bytes;
     }
 
     private void Fail(JobRequest request, OfflineOutcome outcome) =>
-        request.TryAnswer(outcome == OfflineOutcome.Unknown ? JobReply.Unknown : JobReply.NotSubmitted, answered);
+        request.TryComplete(outcome == OfflineOutcome.Unknown ? JobReply.Unknown : JobReply.NotSubmitted, completedRequests);
 }

@@ -10,26 +10,26 @@ namespace Mosaik.Jobs.Protocol;
 /// </param>
 internal sealed record StoredJob(long Number, long DueAt, byte[] Body, JobHistory? History)
 {
-    public static IComparer<StoredJob> ByDueTime { get; } =
-        Comparer<StoredJob>.Create(static (one, other) => one.DueAt != other.DueAt ? one.DueAt.CompareTo(other.DueAt) : one.Number.CompareTo(other.Number));
+    public static IComparer<StoredJob> DueTimeComparer { get; } =
+        Comparer<StoredJob>.Create(static (left, right) => left.DueAt != right.DueAt ? left.DueAt.CompareTo(right.DueAt) : left.Number.CompareTo(right.Number));
 
-    public string? ReadId() => JobBody.TextOf(new JobBody(Body).Id);
+    public string? ReadId() => JobBody.DecodeHeader(new JobBody(Body).Id);
 
     /// <summary>Returns the number of attempts that failed or were interrupted by a crash.</summary>
-    public int CountAttempts() => History is null ? 0 : History.Failures + History.Crashes;
+    public int CountAttempts() => History is null ? 0 : History.FailureCount + History.CrashCount;
 
     /// <summary>Returns the job's size, as counted against the queue's size limit.</summary>
-    public long CountBytes() => JobLimits.Overhead + Body.Length + (2L * (History?.Error.Length ?? 0));
+    public long CountBytes() => JobLimits.OverheadBytes + Body.Length + (2L * (History?.Error.Length ?? 0));
 }
 
 /// <summary>
 /// Counts the outcomes of a job's earlier attempts. A decline is a delivery to a worker that could not deserialize the job. At feature
 /// level 1, <c>Error</c> is set only for a dead letter.
 /// </summary>
-internal sealed record JobHistory(int Failures, int Crashes, int Declines, string Error)
+internal sealed record JobHistory(int FailureCount, int CrashCount, int DeclineCount, string Error)
 {
     public static JobHistory None { get; } = new(0, 0, 0, "");
 }
 
 /// <summary>The assignment of a job to a worker process (a session) for one attempt.</summary>
-internal sealed record Assignment(long Token, ulong Session, string Group, StoredJob Job, long StartedAt, int MaxCrashes);
+internal sealed record Assignment(long FencingToken, ulong Session, string Group, StoredJob Job, long StartedAt, int MaxCrashes);

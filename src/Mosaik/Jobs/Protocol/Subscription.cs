@@ -9,30 +9,30 @@ internal sealed record Subscription(string Group, string[] Types, long MaxBytes,
 {
     public static Subscription Unrestricted { get; } = new("", [], 0, 0);
 
-    public static IEqualityComparer<Subscription> ByValue { get; } = EqualityComparer<Subscription>.Create(static (one, other) =>
-        (one?.Group, one?.MaxBytes, one?.RetentionMs) == (other?.Group, other?.MaxBytes, other?.RetentionMs) && (one?.Types).AsSpan().SequenceEqual(other?.Types));
+    public static IEqualityComparer<Subscription> ValueComparer { get; } = EqualityComparer<Subscription>.Create(static (first, other) =>
+        (first?.Group, first?.MaxBytes, first?.RetentionMs) == (other?.Group, other?.MaxBytes, other?.RetentionMs) && (first?.Types).AsSpan().SequenceEqual(other?.Types));
 
-    public bool IsValid() => Group.Length <= JobLimits.NameLength && MaxBytes >= 0 && RetentionMs is >= 0 and <= JobLimits.DelayMs
-        && Types.Length <= JobLimits.Types && Array.TrueForAll(Types, static type => type.Length <= JobLimits.TextLength);
+    public bool IsValid() => Group.Length <= JobLimits.MaxNameLength && MaxBytes >= 0 && RetentionMs is >= 0 and <= JobLimits.MaxDelayMs
+        && Types.Length <= JobLimits.MaxTypes && Array.TrueForAll(Types, static type => type.Length <= JobLimits.MaxTextLength);
 
     public bool Includes(string? type) => type is null || Types is [] || Array.IndexOf(Types, type) >= 0;
 
     /// <summary>Combines the settings of two workers, choosing for each setting the value that retains more jobs.</summary>
     public Subscription Merge(Subscription other) => new(
         Group,
-        Types is not [] && other.Types is not [] && Types.Union(other.Types, StringComparer.Ordinal).ToArray() is { Length: <= JobLimits.Types } types ? types : [],
+        Types is not [] && other.Types is not [] && Types.Union(other.Types, StringComparer.Ordinal).ToArray() is { Length: <= JobLimits.MaxTypes } types ? types : [],
         MergeLimits(MaxBytes, other.MaxBytes),
         MergeLimits(RetentionMs, other.RetentionMs));
 
-    private static long MergeLimits(long one, long other) => one == 0 || other == 0 ? 0 : Math.Max(one, other);
+    private static long MergeLimits(long first, long other) => first == 0 || other == 0 ? 0 : Math.Max(first, other);
 }
 
 /// <summary>The state that feature level 2 adds to a consumer group.</summary>
 /// <param name="Subscription">The merged subscriptions of the group's workers. They remain in effect while the group has no worker.</param>
-/// <param name="KeepsTypesUntil">The time until which the types of a departed worker remain subscribed, or null.</param>
+/// <param name="TypeRetentionDeadline">The time until which the types of a departed worker remain subscribed, or null.</param>
 /// <param name="IsPaused">Whether the assignment of jobs is suspended.</param>
 /// <param name="FormerTypes">The types that the subscription has listed before, most recent first.</param>
-internal sealed record GroupPolicy(Subscription Subscription, long? KeepsTypesUntil, bool IsPaused, string[] FormerTypes)
+internal sealed record GroupPolicy(Subscription Subscription, long? TypeRetentionDeadline, bool IsPaused, string[] FormerTypes)
 {
     public bool IsOrWasSubscribedTo(string type) => Subscription.Includes(type) || Array.IndexOf(FormerTypes, type) >= 0;
 }

@@ -22,16 +22,16 @@ internal static class ClosedPortProbe
     /// Probes the port for a few seconds with one-byte datagrams, which a running node ignores. Returns true if the port is closed, and
     /// false if it is open or the result is inconclusive.
     /// </summary>
-    /// <param name="port">The node's last known address.</param>
+    /// <param name="endPoint">The node's last known address.</param>
     /// <param name="isStillNeeded">Whether the result is still needed.</param>
     /// <param name="cancellationToken">Stops the probe.</param>
-    public static async Task<bool> IsClosedAsync(IPEndPoint port, Func<bool> isStillNeeded, CancellationToken cancellationToken)
+    public static async Task<bool> IsClosedAsync(IPEndPoint endPoint, Func<bool> isStillNeeded, CancellationToken cancellationToken)
     {
         try
         {
 #pragma warning disable RS0030 // needs a connected socket; simulated nodes do not probe
-            using var socket = new Socket(port.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
-            await socket.ConnectAsync(port, cancellationToken).ConfigureAwait(false);
+            using var socket = new Socket(endPoint.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
+            await socket.ConnectAsync(endPoint, cancellationToken).ConfigureAwait(false);
             for (var i = 0; i < MaxProbes && isStillNeeded(); i++)
             {
                 await socket.SendAsync(new byte[1], cancellationToken).ConfigureAwait(false);

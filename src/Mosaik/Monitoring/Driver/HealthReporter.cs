@@ -9,7 +9,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>Runs the evaluation of <c>mosaik status</c> in the background, and publishes the result to the log and the metrics.</summary>
-internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings, Watcher> watch, Meter meter, ILogger logger)
+internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings, Watcher> createWatcher, Meter meter, ILogger logger)
 {
     /// <summary>The limit on label combinations, which is needed because peers supply the codes.</summary>
     private const int MaxSeries = 256;
@@ -27,23 +27,23 @@ internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings,
         MaxPolledNodes = 32,
     };
 
-    private readonly GuardedGauge _level = meter.CreateGauge<long>("mosaik.health.level", null, "0 if the network is healthy, 1 if degraded, 2 if unhealthy.");
-    private readonly GuardedGauge _findings = meter.CreateGauge<long>("mosaik.health.findings", null, "Current findings of the health evaluation.");
+    private readonly GuardedGauge _levelGauge = meter.CreateGauge<long>("mosaik.health.level", null, "0 if the network is healthy, 1 if degraded, 2 if unhealthy.");
+    private readonly GuardedGauge _findingsGauge = meter.CreateGauge<long>("mosaik.health.findings", null, "Current findings of the health evaluation.");
     private readonly List<(string Code, Level Level)> _series = [];
     private readonly ProblemTracker _tracker = new();
 
     public async Task RunAsync()
     {
-        var pause = new Signal(node.Links.Scheduler, node.Links.TimeProvider);
+        var delayTimer = new Signal(node.Links.Scheduler, node.Links.TimeProvider);
         while (!node.Termination.IsCancellationRequested)
         {
             try
             {
-                await pause.WaitAsync(Interval, node.Termination).ConfigureAwait(false);
-                var watcher = watch(Settings);
+                await delayTimer.WaitAsync(Interval, node.Termination).ConfigureAwait(false);
+                var watcher = createWatcher(Settings);
                 await using var disposal = watcher.ConfigureAwait(false);
                 while (true)
-                    Publish((await watcher.NextAsync(node.Termination).ConfigureAwait(false)).Health);
+                    Publish((await watcher.WaitForNextAsync(node.Termination).ConfigureAwait(false)).Health);
             }
             catch (Exception error)
             {
@@ -52,33 +52,33 @@ internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings,
 
                 // Without an evaluation, the metrics must not keep reporting the last result.
                 LogFailed(logger, error);
-                Record(new HealthAssessment([new Problem(Level.Degraded, "", "", "", "") { Code = "check-failed" }]));
+                RecordMetrics(new HealthAssessment([new Problem(Level.Degraded, "", "", "", "") { Code = "check-failed" }]));
             }
         }
     }
 
     private void Publish(HealthAssessment health)
     {
-        Record(health);
-        var (confirmed, resolved) = _tracker.Update(health, node.Now);
-        foreach (var problem in resolved)
+        RecordMetrics(health);
+        var (confirmedProblems, resolvedProblems) = _tracker.Update(health, node.Now);
+        foreach (var problem in resolvedProblems)
             LogResolved(logger, problem.Code, problem.Summary);
-        foreach (var problem in confirmed)
+        foreach (var problem in confirmedProblems)
             LogFinding(logger, problem.Level == Level.Healthy ? LogLevel.Information : LogLevel.Warning, problem.Code, problem.Summary, problem.Cause, problem.Impact, problem.Fix);
     }
 
-    private void Record(HealthAssessment health)
+    private void RecordMetrics(HealthAssessment health)
     {
         var network = node.NetworkId.ToString("S", null);
-        var current = health.Problems.Concat(health.Notices).ToLookup(static problem => (problem.Code, problem.Level));
-        _level.Record((long)health.Level, new TagList { { "network", network } });
+        var problemsBySeries = health.Problems.Concat(health.Notices).ToLookup(static problem => (problem.Code, problem.Level));
+        _levelGauge.Record((long)health.Level, new TagList { { "network", network } });
 
         // Exporters keep the last value of a gauge, so a resolved finding is recorded as zero.
-        _series.AddRange([.. current.Select(static similar => similar.Key).Except(_series).Take(MaxSeries - _series.Count)]);
+        _series.AddRange([.. problemsBySeries.Select(static grouping => grouping.Key).Except(_series).Take(MaxSeries - _series.Count)]);
         foreach (var series in _series)
         {
             var level = series.Level switch { Level.Healthy => "notice", Level.Degraded => "degraded", _ => "unhealthy" };
-            _findings.Record(current[series].Count(), new TagList { { "network", network }, { "code", series.Code }, { "level", level } });
+            _findingsGauge.Record(problemsBySeries[series].Count(), new TagList { { "network", network }, { "code", series.Code }, { "level", level } });
         }
     }
 

@@ -16,18 +16,18 @@ internal sealed class PeerNameCache(LocalNode node)
     /// The age after which a cached name is requested again when the peer connects, because the peer may have restarted with a different
     /// name.
     /// </summary>
-    private static readonly TimeSpan RefreshAfter = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromMinutes(10);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, (string Name, TimeSpan At)> _known = [];
+    private readonly Dictionary<PeerId, (string Name, TimeSpan At)> _entries = [];
 
     /// <summary>Returns a peer's name, or an empty string if it is unknown.</summary>
-    public string NameOf(PeerId peer)
+    public string GetName(PeerId peer)
     {
         if (peer == node.Id)
             return node.Name;
         lock (_lock)
-            return _known.TryGetValue(peer, out var known) ? known.Name : "";
+            return _entries.TryGetValue(peer, out var entry) ? entry.Name : "";
     }
 
     public void Update(NodeFigures report)
@@ -44,10 +44,10 @@ internal sealed class PeerNameCache(LocalNode node)
     {
         lock (_lock)
         {
-            var isKnown = _known.TryGetValue(peer, out var known);
-            if (peer == node.Id || (isKnown && node.Now - known.At < RefreshAfter))
+            var isKnown = _entries.TryGetValue(peer, out var entry);
+            if (peer == node.Id || (isKnown && node.Now - entry.At < RefreshInterval))
                 return;
-            Put(peer, isKnown ? known.Name : "");
+            Put(peer, isKnown ? entry.Name : "");
         }
 
         node.StartBackgroundTask(() => FetchAsync(peer));
@@ -70,8 +70,8 @@ internal sealed class PeerNameCache(LocalNode node)
 
     private void Put(PeerId peer, string name)
     {
-        if (_known.Count >= Capacity && !_known.ContainsKey(peer))
-            _known.Remove(_known.MinBy(static known => (known.Value.At, known.Key)).Key);
-        _known[peer] = (name, node.Now);
+        if (_entries.Count >= Capacity && !_entries.ContainsKey(peer))
+            _entries.Remove(_entries.MinBy(static entry => (entry.Value.At, entry.Key)).Key);
+        _entries[peer] = (name, node.Now);
     }
 }

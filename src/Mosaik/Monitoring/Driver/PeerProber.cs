@@ -22,45 +22,45 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
 
     private readonly Lock _lock = new();
     private readonly LocalNode _node = discovery.Driver.Node;
-    private readonly SortedDictionary<PeerId, (StatusPoller Poller, DateTimeOffset StartedAt)> _probed = [];
+    private readonly SortedDictionary<PeerId, (StatusPoller Poller, DateTimeOffset StartedAt)> _pollers = [];
     private TimeSpan? _probeUntil; // null while no watcher requests probing
 
-    /// <summary>Keeps probing for at least <paramref name="time"/>, and returns the current results.</summary>
-    public IReadOnlyList<PeerProbeResult> KeepProbing(TimeSpan time)
+    /// <summary>Keeps probing for at least <paramref name="duration"/>, and returns the current results.</summary>
+    public IReadOnlyList<PeerProbeResult> KeepProbing(TimeSpan duration)
     {
         lock (_lock)
         {
             var now = _node.Now;
-            if (_probeUntil is null && time > TimeSpan.Zero)
+            if (_probeUntil is null && duration > TimeSpan.Zero)
             {
                 _probeUntil = now;
                 SelectPeers();
                 _node.StartBackgroundTask(RunAsync);
             }
 
-            if (_probeUntil < now + time)
-                _probeUntil = now + time;
-            return [.. _probed.Select(probed => ResultOf(probed.Key, probed.Value.Poller, now))];
+            if (_probeUntil < now + duration)
+                _probeUntil = now + duration;
+            return [.. _pollers.Select(entry => GetResult(entry.Key, entry.Value.Poller, now))];
         }
     }
 
-    private PeerProbeResult ResultOf(PeerId peer, StatusPoller poller, TimeSpan now)
+    private PeerProbeResult GetResult(PeerId peer, StatusPoller poller, TimeSpan now)
     {
         var (reachability, (path, rtt)) = (poller.GetReachability(), poller.LastPath);
-        if (reachability.OutageAt(now) is { } reason)
-            return new PeerProbeResult(peer, PeerProbeState.Unresponsive, now - reachability.PendingSince ?? default) { Reason = reason, Name = peerNames.NameOf(peer) };
+        if (reachability.GetOutageReason(now) is { } reason)
+            return new PeerProbeResult(peer, PeerProbeState.Unresponsive, now - reachability.PendingSince ?? default) { Reason = reason, Name = peerNames.GetName(peer) };
         return reachability.RespondedAt is { } respondedAt
             ? new PeerProbeResult(peer, path is TransportAddress.Relay ? PeerProbeState.Relayed : PeerProbeState.Direct, now - respondedAt) { Rtt = rtt ?? default }
-            : new PeerProbeResult(peer, PeerProbeState.Pending, now - reachability.PendingSince ?? default) { Name = peerNames.NameOf(peer) };
+            : new PeerProbeResult(peer, PeerProbeState.Pending, now - reachability.PendingSince ?? default) { Name = peerNames.GetName(peer) };
     }
 
     private async Task RunAsync()
     {
-        var pause = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider);
+        var delayTimer = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider);
         try
         {
             do
-                await pause.WaitAsync(SelectionInterval, _node.Termination).ConfigureAwait(false);
+                await delayTimer.WaitAsync(SelectionInterval, _node.Termination).ConfigureAwait(false);
             while (RefreshOrStop(isStopping: false));
         }
         catch (OperationCanceledException)
@@ -79,9 +79,9 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
                 return true;
             }
 
-            foreach (var (poller, _) in _probed.Values)
+            foreach (var (poller, _) in _pollers.Values)
                 poller.Dispose();
-            _probed.Clear();
+            _pollers.Clear();
             _probeUntil = isStopping ? TimeSpan.MaxValue : null; // MaxValue prevents a restart
             return false;
         }
@@ -95,23 +95,23 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
     {
         var (catalog, localEntry, now) = (discovery.Catalog, discovery.Driver.Local.Entry, _node.Now);
         var members = localEntry.Groups.IsEmpty ? [] : catalog.Peers.Where(peer => peer.Groups.Any(localEntry.Groups.Contains)).Select(static peer => peer.Id).Order().ToList();
-        var awaited = streams.GetCounters().Where(static end => end is { IsProducer: false, Connected: 0 })
-            .SelectMany(end => catalog.PeersOf(end.Stream)).Select(static peer => peer.Id).Order();
-        var unresponsive = _probed.Where(probed => probed.Value.Poller.GetReachability().OutageAt(now) is not null).Select(static probed => probed.Key);
-        var chosen = members.Concat(unresponsive).Concat(_node.GetActivePeers()).Concat(awaited).Distinct().Where(peer => peer != _node.Id)
+        var awaitedProducers = streams.GetCounters().Where(static stream => stream is { IsProducer: false, ConnectedCount: 0 })
+            .SelectMany(stream => catalog.PeersOf(stream.Stream)).Select(static peer => peer.Id).Order();
+        var unresponsivePeers = _pollers.Where(entry => entry.Value.Poller.GetReachability().GetOutageReason(now) is not null).Select(static entry => entry.Key);
+        var selectedPeers = members.Concat(unresponsivePeers).Concat(_node.GetActivePeers()).Concat(awaitedProducers).Distinct().Where(peer => peer != _node.Id)
             .Select(catalog.Get).OfType<PeerInfo>().Take(MaxProbedPeers).ToList();
-        foreach (var (peer, (poller, startedAt)) in _probed.ToList())
+        foreach (var (peer, (poller, startedAt)) in _pollers.ToList())
         {
-            if (chosen.Exists(one => one.Id == peer && one.StartedAt == startedAt))
+            if (selectedPeers.Exists(selectedPeer => selectedPeer.Id == peer && selectedPeer.StartedAt == startedAt))
                 continue;
             poller.Dispose();
-            _probed.Remove(peer);
+            _pollers.Remove(peer);
         }
 
-        foreach (var peer in chosen.Where(peer => !_probed.ContainsKey(peer.Id)))
+        foreach (var peer in selectedPeers.Where(peer => !_pollers.ContainsKey(peer.Id)))
         {
             var poller = new StatusPoller(_node, peer.Id, Timing, static () => new StatusRequest(StatusDepth.Name), OnReport);
-            _probed[peer.Id] = (poller, peer.StartedAt);
+            _pollers[peer.Id] = (poller, peer.StartedAt);
             poller.Start();
         }
     }

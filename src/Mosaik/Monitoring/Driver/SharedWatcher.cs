@@ -7,26 +7,26 @@ namespace Mosaik.Monitoring.Driver;
 /// Shares one <see cref="Watcher"/> (a network monitor) among an application's dashboards and health checks. The watcher starts on first
 /// use and stops ten minutes after the last use, so that the collected history survives a page reload. Thread-safe.
 /// </summary>
-internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher> watch)
+internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher> createWatcher)
 {
-    private static readonly TimeSpan Linger = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(10);
 
     private readonly Lock _lock = new();
     private Watcher? _watcher;
-    private TimeSpan _usedAt;
+    private TimeSpan _lastUsedAt;
 
     /// <summary>Returns the watcher. Callers must call this method repeatedly to keep the watcher running.</summary>
     /// <exception cref="NetworkClosedException">The node has stopped.</exception>
-    public Watcher Use()
+    public Watcher GetOrStart()
     {
         lock (_lock)
         {
             if (node.Termination.IsCancellationRequested)
                 throw new NetworkClosedException();
-            _usedAt = node.Now;
+            _lastUsedAt = node.Now;
             if (_watcher is not null)
                 return _watcher;
-            var watcher = _watcher = watch(new WatchSettings { IncludesSelf = true });
+            var watcher = _watcher = createWatcher(new WatchSettings { IncludesSelf = true });
             node.StartBackgroundTask(() => DisposeWhenIdleAsync(watcher));
             return watcher;
         }
@@ -34,12 +34,12 @@ internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher>
 
     private async Task DisposeWhenIdleAsync(Watcher watcher)
     {
-        await using var ending = watcher.ConfigureAwait(false);
-        var pause = new Signal(node.Links.Scheduler, node.Links.TimeProvider);
+        await using var disposal = watcher.ConfigureAwait(false);
+        var delayTimer = new Signal(node.Links.Scheduler, node.Links.TimeProvider);
         try
         {
-            while (TimeLeft() is { } left)
-                await pause.WaitAsync(left, node.Termination).ConfigureAwait(false);
+            while (GetRemainingTimeOrExpire() is { } remainingTime)
+                await delayTimer.WaitAsync(remainingTime, node.Termination).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -48,15 +48,15 @@ internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher>
     }
 
     /// <summary>
-    /// Returns the time until the watcher expires. If it has expired, returns null, and the next call to <see cref="Use"/> starts a new
+    /// Returns the time until the watcher expires. If it has expired, returns null, and the next call to <see cref="GetOrStart"/> starts a new
     /// watcher.
     /// </summary>
-    private TimeSpan? TimeLeft()
+    private TimeSpan? GetRemainingTimeOrExpire()
     {
         lock (_lock)
         {
-            if (_usedAt + Linger - node.Now is var left && left > TimeSpan.Zero)
-                return left;
+            if (_lastUsedAt + IdleTimeout - node.Now is var remainingTime && remainingTime > TimeSpan.Zero)
+                return remainingTime;
             _watcher = null;
             return null;
         }

@@ -34,6 +34,6 @@ internal sealed class StatusClient(LocalNode node)
     }
 
     /// <summary>Waits for the interval between two requests, using the node's clock.</summary>
-    public async ValueTask PauseAsync(TimeSpan interval, CancellationToken cancellationToken) =>
+    public async ValueTask DelayAsync(TimeSpan interval, CancellationToken cancellationToken) =>
         await new Signal(node.Links.Scheduler, node.Links.TimeProvider).WaitAsync(interval, cancellationToken).ConfigureAwait(false);
 }

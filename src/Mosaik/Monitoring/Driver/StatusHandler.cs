@@ -19,21 +19,21 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
 
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
 
-    private CachedResponse? _last;
+    private CachedResponse? _cachedResponse;
 
     /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         using var firstRequestDeadline = inbound.StartDeadline(termination);
         var link = await inbound.AcceptLinkAsync(firstRequestDeadline, termination).ConfigureAwait(false);
-        await using var closing = link.ConfigureAwait(false);
+        await using var linkDisposal = link.ConfigureAwait(false);
 
         // On a graceful shutdown, notify the client directly. The client could otherwise miss the gossiped leave notification and report a
         // crash. Cancellation callbacks run in reverse registration order, so this callback runs before the link is closed.
         await using var departure = termination.UnsafeRegister(_ => NotifyDeparture(link), null).ConfigureAwait(false);
         link.Receiver.MaxPayload = 2 * UniqueId.Length; // a request is the network id plus a few bytes
         var request = await link.ReceiveAsync(firstRequestDeadline).ConfigureAwait(false);
-        var pause = new Signal(context.Scheduler, context.TimeProvider);
+        var delayTimer = new Signal(context.Scheduler, context.TimeProvider);
         while (true)
         {
             if (request.Length < UniqueId.Length || NetworkId.FromRaw(request.Span[..UniqueId.Length]) != network)
@@ -43,8 +43,8 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
             }
 
             using var deadline = new Deadline(context.TimeProvider, IdleTimeout, "The status exchange", link.RemoteId, null, termination);
-            await link.SendRawAsync(ResponseTo(StatusRequest.Read(request.Span[UniqueId.Length..])), deadline).ConfigureAwait(false);
-            await pause.WaitAsync(MinInterval, termination).ConfigureAwait(false);
+            await link.SendRawAsync(CreateResponse(StatusRequest.Read(request.Span[UniqueId.Length..])), deadline).ConfigureAwait(false);
+            await delayTimer.WaitAsync(MinInterval, termination).ConfigureAwait(false);
             request = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         }
     }
@@ -55,11 +55,11 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
             link.Connection.Abort(CloseCode.GracefulShutdown, "");
     }
 
-    private byte[] ResponseTo(StatusRequest request) => request.Depth switch
+    private byte[] CreateResponse(StatusRequest request) => request.Depth switch
     {
-        StatusDepth.Name => StatusCodec.Encode(source.ReadName()),
+        StatusDepth.Name => StatusCodec.Encode(source.ReadMinimalReport()),
         StatusDepth.Details => EncodeWithinLimit(source.ReadDetails(request)),
-        _ => CurrentResponse(),
+        _ => GetCachedResponse(),
     };
 
     /// <summary>
@@ -69,18 +69,18 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
     {
         var bytes = StatusCodec.Encode(report);
         if (bytes.Length > WireProtocol.Status.MaxInboundPayload && report.Details is { } details)
-            bytes = StatusCodec.Encode(report with { Details = details with { Streams = [], Groups = [], Configuration = details.Configuration is { } all ? all with { Groups = [] } : null } });
+            bytes = StatusCodec.Encode(report with { Details = details with { Streams = [], Groups = [], Configuration = details.Configuration is { } configuration ? configuration with { Groups = [] } : null } });
         return bytes.Length > WireProtocol.Status.MaxInboundPayload ? StatusCodec.Encode(report with { Details = null }) : bytes;
     }
 
-    private byte[] CurrentResponse()
+    private byte[] GetCachedResponse()
     {
-        if (Volatile.Read(ref _last) is { } last && context.TimeProvider.GetElapsedTime(last.At) < CacheDuration)
-            return last.Bytes;
+        if (Volatile.Read(ref _cachedResponse) is { } cachedResponse && context.TimeProvider.GetElapsedTime(cachedResponse.CreatedAt) < CacheDuration)
+            return cachedResponse.Bytes;
         var response = new CachedResponse(StatusCodec.Encode(source.Read()), context.TimeProvider.GetTimestamp());
-        Volatile.Write(ref _last, response);
+        Volatile.Write(ref _cachedResponse, response);
         return response.Bytes;
     }
 
-    private sealed record CachedResponse(byte[] Bytes, long At);
+    private sealed record CachedResponse(byte[] Bytes, long CreatedAt);
 }

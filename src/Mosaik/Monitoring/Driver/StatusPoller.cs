@@ -12,22 +12,22 @@ namespace Mosaik.Monitoring.Driver;
 /// <param name="node">The local node.</param>
 /// <param name="peer">The peer to poll.</param>
 /// <param name="timing">The intervals and the timeout.</param>
-/// <param name="request">Creates the next request.</param>
+/// <param name="createRequest">Creates the next request.</param>
 /// <param name="onReport">Receives each report, and returns whether to keep the connection open.</param>
-internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> request, Func<NodeFigures, bool> onReport) : IDisposable
+internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> createRequest, Func<NodeFigures, bool> onReport) : IDisposable
 {
     // QUIC error codes. The last two are TLS alerts.
     private const ulong ConnectionRefused = 0x02, BadCertificate = 0x12a, NoApplicationProtocol = 0x178;
 
-    private static readonly TimeSpan ShortPause = TimeSpan.FromMilliseconds(500), LongPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ShortRetryDelay = TimeSpan.FromMilliseconds(500), LongRetryDelay = TimeSpan.FromSeconds(5);
 
     /// <summary>A peer that has been unresponsive for this long is retried less often.</summary>
-    private static readonly TimeSpan BackoffAfter = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan BackoffThreshold = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
     private readonly StatusClient _client = new(node);
-    private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
-    private readonly Signal _wake = new(node.Links.Scheduler, node.Links.TimeProvider);
+    private readonly CancellationTokenSource _stopSource = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
+    private readonly Signal _retrySignal = new(node.Links.Scheduler, node.Links.TimeProvider);
     private PollReachability _reachability = new(timing.Timeout);
     private TransportAddress? _path;
     private TimeSpan? _rtt;
@@ -45,7 +45,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
 
     public void Start()
     {
-        var token = _stop.Token;
+        var token = _stopSource.Token;
         Update(reachability => reachability.WithRequest(node.Now));
         node.StartBackgroundTask(() => RunAsync(token));
     }
@@ -55,7 +55,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
     {
         lock (_lock)
         {
-            if (!_isOutageRecorded && _reachability.RespondedAt is not null && _reachability.OutageAt(node.Now) is { } reason)
+            if (!_isOutageRecorded && _reachability.RespondedAt is not null && _reachability.GetOutageReason(node.Now) is { } reason)
             {
                 _isOutageRecorded = true;
                 node.RecordEvent(new NodeEvent(NodeEventKind.Silent, peer) { Number = (long)reason });
@@ -68,24 +68,24 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
     public void RecordFailure(OutageReason reason) => Update(reachability => reachability.WithFailure(reason));
 
     /// <summary>Retries an unresponsive peer immediately. Called when discovery shows that the peer is running.</summary>
-    public void RetryNow() => _wake.Set();
+    public void RetryNow() => _retrySignal.Set();
 
     public void Dispose()
     {
-        _stop.Cancel();
-        _stop.Dispose();
+        _stopSource.Cancel();
+        _stopSource.Dispose();
     }
 
-    private static TransportCloseInfo? RefusalOf(MosaikException error) =>
+    private static TransportCloseInfo? FindProtocolError(MosaikException error) =>
         (error.InnerException as TransportException)?.CloseInfo is { Kind: TransportCloseKind.Protocol } info ? info : null;
 
-    private static OutageReason ReasonOf(MosaikException error) => (error, RefusalOf(error)?.Code.Value) switch
+    private static OutageReason GetOutageReason(MosaikException error) => (error, FindProtocolError(error)?.Code.Value) switch
     {
         (_, BadCertificate) => OutageReason.OtherIdentity,
         (_, ConnectionRefused) => OutageReason.Refused,
         (LinkException e, _) when e.RemoteCode == CloseCode.DifferentNetwork => OutageReason.OtherNetwork,
         (LinkException { Phase: LinkPhase.Open, InnerException: null or TransportException { CloseInfo: null } }, _) => OutageReason.NoAddress,
-        _ => OutageReason.NoAnswer,
+        _ => OutageReason.NoResponse,
     };
 
     private async Task RunAsync(CancellationToken token)
@@ -94,11 +94,11 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
         {
             while (true)
             {
-                var pause = await PollAsync(token).ConfigureAwait(false);
+                var delay = await PollAsync(token).ConfigureAwait(false);
                 if (GetReachability().PendingSince is null)
-                    await _client.PauseAsync(pause, token).ConfigureAwait(false);
+                    await _client.DelayAsync(delay, token).ConfigureAwait(false);
                 else
-                    await _wake.WaitAsync(pause, token).ConfigureAwait(false);
+                    await _retrySignal.WaitAsync(delay, token).ConfigureAwait(false);
             }
         }
         catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
@@ -118,17 +118,17 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
             {
                 while (true)
                 {
-                    var report = await _client.RequestAsync(link, request(), token).ConfigureAwait(false);
+                    var report = await _client.RequestAsync(link, createRequest(), token).ConfigureAwait(false);
                     var keepOpen = onReport(report);
                     OnResponse(hasNoStatus: false, link.Connection.RemoteAddress, link.Rtt);
                     if (!keepOpen || timing.Interval >= StatusClient.MaxIdleTime)
                         return keepOpen ? timing.Interval : timing.ReconnectInterval;
-                    await _client.PauseAsync(timing.Interval, token).ConfigureAwait(false);
+                    await _client.DelayAsync(timing.Interval, token).ConfigureAwait(false);
                     Update(reachability => reachability.WithRequest(node.Now));
                 }
             }
         }
-        catch (MosaikException error) when (RefusalOf(error)?.Code.Value == NoApplicationProtocol || error is LinkException { Kind: LinkErrorKind.Decode })
+        catch (MosaikException error) when (FindProtocolError(error)?.Code.Value == NoApplicationProtocol || error is LinkException { Kind: LinkErrorKind.Decode })
         {
             OnResponse(hasNoStatus: true, node.PathTo(peer), node.TryGetRtt(peer));
             return timing.ReconnectInterval;
@@ -137,8 +137,8 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
         {
             if ((error as LinkException)?.RemoteCode == CloseCode.GracefulShutdown)
                 node.RecordEvent(new NodeEvent(NodeEventKind.Left, peer));
-            RecordFailure(ReasonOf(error));
-            return node.Now - GetReachability().PendingSince > BackoffAfter ? LongPause : ShortPause;
+            RecordFailure(GetOutageReason(error));
+            return node.Now - GetReachability().PendingSince > BackoffThreshold ? LongRetryDelay : ShortRetryDelay;
         }
     }
 

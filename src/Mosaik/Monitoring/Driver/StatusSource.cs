@@ -20,9 +20,9 @@ using Mosaik.Streams;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>Builds this node's status report from existing state and counters.</summary>
-/// <remarks>The seed count is the number of configured seed sources, which is reported as <see cref="NodeConfiguration.Seeds"/>.</remarks>
+/// <remarks>The seed count is the number of configured seed sources, which is reported as <see cref="NodeConfiguration.SeedCount"/>.</remarks>
 internal sealed class StatusSource(
-    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seeds)
+    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seedCount)
 {
     private static readonly string Version =
         typeof(StatusSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "";
@@ -34,45 +34,45 @@ internal sealed class StatusSource(
     public bool IsGracefulShutdown => _node.IsGracefulShutdown;
 
     /// <summary>Returns a minimal report with only the node's name, uptime and version.</summary>
-    public NodeFigures ReadName() => new() { Peer = _node.Id, Name = _node.Name, Uptime = _node.Now, Version = Version };
+    public NodeFigures ReadMinimalReport() => new() { Peer = _node.Id, Name = _node.Name, Uptime = _node.Now, Version = Version };
 
     /// <summary>Returns the current report, without details.</summary>
-    public NodeFigures Read() => ReadName() with
+    public NodeFigures Read() => ReadMinimalReport() with
     {
         Streams =
         [
-            .. streams.GetCounters().Select(static t => new StreamFigures
+            .. streams.GetCounters().Select(static counters => new StreamFigures
             {
-                Id = t.Stream,
-                Datum = NameOf(t.MessageType),
-                IsProducer = t.IsProducer,
-                Connected = t.Connected,
-                Datums = t.Datums,
-                Bytes = t.Bytes,
-                Missed = t.Missed,
+                Id = counters.Stream,
+                Datum = FormatTypeName(counters.MessageType),
+                IsProducer = counters.IsProducer,
+                Connected = counters.ConnectedCount,
+                Datums = counters.MessageCount,
+                Bytes = counters.Bytes,
+                Missed = counters.MissedCount,
             }),
         ],
-        Groups = [.. discovery.Driver.Local.Entry.Groups.Select(Describe).OfType<GroupFigures>()],
-        Bonds = discovery.Driver.Local.Entry.Groups.ToDictionary(static id => id, BondsOf),
+        Groups = [.. discovery.Driver.Local.Entry.Groups.Select(FindGroupStatus).OfType<GroupFigures>()],
+        Bonds = discovery.Driver.Local.Entry.Groups.ToDictionary(static id => id, GetConnectedMembers),
     };
 
     /// <summary>Returns the current report with the additional details that are needed for health analysis.</summary>
     public NodeFigures ReadDetails(StatusRequest request)
     {
         var report = Read();
-        groups.Context.Budget.Changed?.Invoke(); // refresh the memory and disk usage, which an idle node does not measure
+        groups.Context.Budget.RequestCheck?.Invoke(); // refresh the memory and disk usage, which an idle node does not measure
         var usesSystemClock = ReferenceEquals(_node.Links.TimeProvider, TimeProvider.System); // a simulated node has no process of its own
         return report with
         {
             Details = new NodeDetails
             {
                 CpuTime = usesSystemClock ? Environment.CpuUsage.TotalTime / Environment.ProcessorCount : default,
-                Memory = usesSystemClock ? Environment.WorkingSet : 0,
-                Quotas = BudgetMonitor.Read(groups, UsageReport.MaxGroups),
-                Findings = _node.Findings.Read(),
+                WorkingSetBytes = usesSystemClock ? Environment.WorkingSet : 0,
+                Quotas = BudgetMonitor.CreateReport(groups, UsageReport.MaxGroups),
+                Findings = _node.Findings.GetFindings(),
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
-                Streams = [.. report.Streams.Take(StatusCodec.MaxListed).Select(DetailsOf)],
-                Groups = [.. report.Groups.Take(StatusCodec.MaxListed).Select(DetailsOf)],
+                Streams = [.. report.Streams.Take(StatusCodec.MaxListLength).Select(GetDetails)],
+                Groups = [.. report.Groups.Take(StatusCodec.MaxListLength).Select(GetDetails)],
                 AbsentVoters =
                 [
                     .. from status in report.Groups
@@ -80,26 +80,26 @@ internal sealed class StatusSource(
                        where !voter.IsPresent
                        select (status.Id, voter),
                 ],
-                Probes = _prober.KeepProbing(request.ProbeFor),
-                Conflicts = [.. groups.Drivers.Where(static driver => driver.Status.Current.Core.Conflict is not null).OrderBy(static driver => driver.GroupId).Select(MemberReports.Of)],
-                Events = EventsAfter(request.EventsAfter),
-                Configuration = ReadConfiguration() with { Groups = [.. report.Groups.Take(StatusCodec.MaxListed).Select(ConfigurationOf)] },
-                Queues = [.. jobs.Opened.Where(static queue => queue.Options.Secret is null).Select(static queue => (queue.Group.Id, queue.GetStatistics()))],
+                Probes = _prober.KeepProbing(request.ProbeDuration),
+                Conflicts = [.. groups.Drivers.Where(static driver => driver.Status.Current.Core.Conflict is not null).OrderBy(static driver => driver.GroupId).Select(MemberReports.Create)],
+                Events = GetEventsAfter(request.LastEventSequence),
+                Configuration = ReadConfiguration() with { Groups = [.. report.Groups.Take(StatusCodec.MaxListLength).Select(GetConfiguration)] },
+                Queues = [.. jobs.OpenQueues.Where(static queue => queue.Options.Secret is null).Select(static queue => (queue.Group.Id, queue.GetStatistics()))],
             },
         };
     }
 
     /// <summary>Returns the health findings for this node's groups, heap and work queues.</summary>
-    public IEnumerable<Finding> ReadFindings(TimeSpan hungJobTime) =>
+    public IEnumerable<Finding> ReadFindings(TimeSpan hungJobThreshold) =>
     [
-        .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.Find).OfType<Finding>(),
+        .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.Diagnose).OfType<Finding>(),
         .. FindFullHeap(),
-        .. from queue in jobs.Opened
+        .. from queue in jobs.OpenQueues
            where queue.Group.IsOnline
            from consumers in queue.GetStatistics().ConsumerGroups
            let isSecret = queue.Options.Secret is not null
-           let hungAfter = queue.HasWorkerWithoutTimeout(consumers.Name) ? hungJobTime : default(TimeSpan?)
-           from finding in JobOutcomes.Evaluate(isSecret ? $"{queue.Group.Id:S}" : queue.Name, isSecret ? consumers with { Name = "" } : consumers, hungAfter)
+           let hungAfter = queue.HasWorkerWithoutTimeout(consumers.Name) ? hungJobThreshold : default(TimeSpan?)
+           from finding in ConsumerGroupHealth.Evaluate(isSecret ? $"{queue.Group.Id:S}" : queue.Name, isSecret ? consumers with { Name = "" } : consumers, hungAfter)
            select finding with { Group = queue.Group.Id },
     ];
 
@@ -107,25 +107,25 @@ internal sealed class StatusSource(
     public NodeConfiguration ReadConfiguration() => new()
     {
         Zone = groups.Context.Profile.Zone ?? "",
-        Seeds = seeds,
+        SeedCount = seedCount,
         Faults = _node.Faults.Current,
-        Suspended = [.. groups.Drivers.Select(SuspensionOf).OfType<SuspendedGroup>().OrderBy(static group => group.Id)],
+        SuspendedGroups = [.. groups.Drivers.Select(FindSuspension).OfType<SuspendedGroup>().OrderBy(static group => group.Id)],
     };
 
     /// <summary>Returns this node's events after a sequence number, with the currently known peer names.</summary>
-    public IReadOnlyList<NodeEvent> EventsAfter(ulong serial) =>
-        [.. _node.Events.After(serial).Select(item => item.Peer is { } peer ? item with { PeerName = peerNames.NameOf(peer) } : item)];
+    public IReadOnlyList<NodeEvent> GetEventsAfter(ulong sequenceNumber) =>
+        [.. _node.Events.GetEventsAfter(sequenceNumber).Select(item => item.Peer is { } peer ? item with { PeerName = peerNames.GetName(peer) } : item)];
 
     /// <summary>Returns the other nodes that announce membership in a group.</summary>
-    public IEnumerable<PeerId> MembersOf(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
+    public IEnumerable<PeerId> GetMembers(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
 
     /// <summary>Reports a heap that the application has filled. The memory quota does not reveal this while the node holds little data.</summary>
     private IEnumerable<Finding> FindFullHeap()
     {
-        var report = groups.Context.Budget.Report([]);
-        if (groups.Context.Budget.Probe is not { } probe || report.OtherHeap == 0 || report.Memory.Percent >= Usage.WarningPercent)
+        var report = groups.Context.Budget.CreateReport([]);
+        if (groups.Context.Budget.Probe is not { } probe || report.UntrackedHeapBytes == 0 || report.Memory.Percent >= Usage.WarningPercent)
             yield break;
-        if (new Usage(report.OtherHeap + report.Memory.Used, probe.HeapLimit) is { Percent: >= Usage.WarningPercent } heap)
+        if (new Usage(report.UntrackedHeapBytes + report.Memory.UsedBytes, probe.HeapLimit) is { Percent: >= Usage.WarningPercent } heap)
         {
             yield return new Finding(
                 "heap-full", FindingLevel.Degraded, "The heap is nearly full.", $"Live objects use {heap.Percent}% of the heap ({heap}).",
@@ -133,35 +133,35 @@ internal sealed class StatusSource(
         }
     }
 
-    private IReadOnlyList<PeerId> BondsOf(GroupId id) => [.. groups.Find(id)?.Bonds.Select(static bond => bond.PeerId) ?? []];
+    private IReadOnlyList<PeerId> GetConnectedMembers(GroupId id) => [.. groups.Find(id)?.Bonds.Select(static bond => bond.PeerId) ?? []];
 
-    private StreamDetails DetailsOf(StreamFigures stream) => new(
+    private StreamDetails GetDetails(StreamFigures stream) => new(
         stream.Id.Name ?? "",
         stream.IsProducer
-            ? [.. streams.LagsOf(stream.Id).Select(static lag => new ConsumerDetails(lag.Peer, lag.Behind, lag.Missed, lag.MissingFor, lag.MissedAgo))]
+            ? [.. streams.GetConsumerLags(stream.Id).Select(static lag => new ConsumerDetails(lag.Peer, lag.BacklogCount, lag.MissedCount, lag.TimeSinceEpisodeStart, lag.TimeSinceLastMiss))]
             : []);
 
-    private GroupDetails DetailsOf(GroupFigures report)
+    private GroupDetails GetDetails(GroupFigures report)
     {
         if (groups.Find(report.Id) is not { } group)
             return new GroupDetails("", 0, 0, 0, default, 0, default, 0); // the node has just left the group
         var (quorum, statistics) = (group.Status.Current.Core.QuorumStatus, group.Statistics);
-        var (writes, time) = statistics.Writes;
+        var (writes, time) = statistics.SampledWrites;
         return new GroupDetails(
-            statistics.Name ?? "", quorum.Needed, quorum.Present, quorum.WithoutState, statistics.LeaderAge, writes, time, group.LogBytes);
+            statistics.Name ?? "", quorum.QuorumSize, quorum.PresentCount, quorum.LostStateCount, statistics.TimeSinceLeaderChange, writes, time, group.LogBytes);
     }
 
-    private GroupConfiguration ConfigurationOf(GroupFigures report)
+    private GroupConfiguration GetConfiguration(GroupFigures report)
     {
         if (groups.Find(report.Id) is not { } group)
             return new GroupConfiguration(0, 0, AllowBootstrap: false); // the node has just left the group
-        var (configured, status) = (group.Options.Safety.VoterCount, group.Status.Current.Core);
-        return new GroupConfiguration(configured, status.Voters.Count > 0 ? status.TargetVoters : configured, status.QuorumStatus.AllowBootstrap);
+        var (configuredVoterCount, status) = (group.Options.Safety.VoterCount, group.Status.Current.Core);
+        return new GroupConfiguration(configuredVoterCount, status.Voters.Count > 0 ? status.TargetVoterCount : configuredVoterCount, status.QuorumStatus.AllowBootstrap);
     }
 
-    private SuspendedGroup? SuspensionOf(GroupDriver group)
+    private SuspendedGroup? FindSuspension(GroupDriver group)
     {
-        if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason } || Describe(group.GroupId) is not { } report)
+        if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason } || FindGroupStatus(group.GroupId) is not { } report)
             return null;
         var cause = kind switch
         {
@@ -178,7 +178,7 @@ internal sealed class StatusSource(
         };
     }
 
-    private GroupFigures? Describe(GroupId id)
+    private GroupFigures? FindGroupStatus(GroupId id)
     {
         if (groups.Find(id) is not { } group)
             return null; // the node is leaving the group
@@ -187,7 +187,7 @@ internal sealed class StatusSource(
         return new GroupFigures
         {
             Id = id,
-            Machine = collection?.Definition is { } c ? $"{c.Type.Title}<{string.Join(", ", c.Types.Select(NameOf))}>" : NameOf(group.MachineType),
+            Machine = collection?.Definition is { } definition ? $"{definition.Type.DisplayName}<{string.Join(", ", definition.TypeArguments.Select(FormatTypeName))}>" : FormatTypeName(group.MachineType),
             Role = status.IsVoter ? GroupRole.Voter : GroupRole.Learner,
             IsOnline = status.IsOnline,
             Leader = status.Leader,
@@ -196,9 +196,9 @@ internal sealed class StatusSource(
             Bonds = group.Bonds.Count,
             Store = collection?.StoreId,
             Items = collection?.Count,
-            MissingVoters = MissingVotersText.Of(status.Core),
-            Persistence = status.Voters.Count > 0 || group.Disk is not null
-                ? new PersistenceStatus([.. status.Voters.Select(static voter => voter.PeerId)], group.Disk)
+            MissingVoters = MissingVotersText.Describe(status.Core),
+            Persistence = status.Voters.Count > 0 || group.DiskStatistics is not null
+                ? new PersistenceStatus([.. status.Voters.Select(static voter => voter.PeerId)], group.DiskStatistics)
                 : null,
         };
     }
@@ -207,13 +207,13 @@ internal sealed class StatusSource(
     /// Formats a type name without its namespace. The format must not change, because the health analysis compares type names from nodes
     /// that run different Mosaik versions.
     /// </summary>
-    private static string NameOf(Type? type)
+    private static string FormatTypeName(Type? type)
     {
         if (type is null)
             return "";
         if (type.GetElementType() is { } element)
-            return $"{NameOf(element)}[{new string(',', type.GetArrayRank() - 1)}]";
+            return $"{FormatTypeName(element)}[{new string(',', type.GetArrayRank() - 1)}]";
         var name = type.Name.Split('`')[0];
-        return type.IsGenericType ? $"{name}<{string.Join(", ", type.GenericTypeArguments.Select(NameOf))}>" : name;
+        return type.IsGenericType ? $"{name}<{string.Join(", ", type.GenericTypeArguments.Select(FormatTypeName))}>" : name;
     }
 }

@@ -23,12 +23,12 @@ internal sealed class Watcher : IAsyncDisposable
     private readonly WatchSettings _settings;
     private readonly Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? _isPortClosed;
     private readonly WatchCore _core;
-    private readonly Dictionary<PeerId, PolledPeer> _polled = [];
-    private readonly CancellationTokenSource _stop;
+    private readonly Dictionary<PeerId, PolledPeer> _polledPeers = [];
+    private readonly CancellationTokenSource _stopSource;
     private readonly TimeSpan _startedAt;
     private readonly Task _loop;
     private NetworkOverview _overview;
-    private Completion _updated;
+    private Completion _nextUpdate;
 
     /// <summary>Starts monitoring immediately.</summary>
     /// <param name="discovery">The local node's discovery.</param>
@@ -40,8 +40,8 @@ internal sealed class Watcher : IAsyncDisposable
     {
         (_discovery, _node, _source, _settings, _isPortClosed) = (discovery, discovery.Driver.Node, source, settings, isPortClosed);
         _core = new WatchCore(_node.NetworkId, _node.Id, _node.Name, settings.Names);
-        _stop = CancellationTokenSource.CreateLinkedTokenSource(_node.Termination);
-        _updated = new Completion(_node.Links.Scheduler);
+        _stopSource = CancellationTokenSource.CreateLinkedTokenSource(_node.Termination);
+        _nextUpdate = new Completion(_node.Links.Scheduler);
         _startedAt = _node.Now;
         _overview = Refresh();
         _loop = _node.Links.Scheduler.Start(RunAsync);
@@ -63,45 +63,45 @@ internal sealed class Watcher : IAsyncDisposable
     /// How long each polled node is asked to keep probing its peers. The duration exceeds the polling interval, so probing continues
     /// between requests.
     /// </summary>
-    private TimeSpan ProbeFor => _settings.ProbesPeers ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
+    private TimeSpan ProbeDuration => _settings.ProbesPeers ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
 
     /// <summary>Waits for the next overview.</summary>
     /// <exception cref="NetworkClosedException">The watcher or its node has stopped.</exception>
-    public async ValueTask<NetworkOverview> NextAsync(CancellationToken cancellationToken)
+    public async ValueTask<NetworkOverview> WaitForNextAsync(CancellationToken cancellationToken)
     {
-        await Volatile.Read(ref _updated).WaitAsync(cancellationToken).ConfigureAwait(false);
+        await Volatile.Read(ref _nextUpdate).WaitAsync(cancellationToken).ConfigureAwait(false);
         return Overview;
     }
 
     /// <summary>
-    /// Waits until the initial discovery and polling are complete, or until <paramref name="wait"/> has elapsed since the watcher started.
+    /// Waits until the initial discovery and polling are complete, or until <paramref name="timeout"/> has elapsed since the watcher started.
     /// </summary>
-    public async ValueTask<NetworkOverview> SettleAsync(TimeSpan wait, CancellationToken cancellationToken)
+    public async ValueTask<NetworkOverview> WaitUntilSettledAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         var overview = Overview;
-        while (!overview.IsSettled && _node.Now - _startedAt < wait)
-            overview = await NextAsync(cancellationToken).ConfigureAwait(false);
+        while (!overview.IsSettled && _node.Now - _startedAt < timeout)
+            overview = await WaitForNextAsync(cancellationToken).ConfigureAwait(false);
         return overview;
     }
 
     public async ValueTask DisposeAsync()
     {
-        _stop.Cancel();
+        _stopSource.Cancel();
         await _loop.ConfigureAwait(false);
-        _stop.Dispose();
+        _stopSource.Dispose();
     }
 
     private async Task RunAsync()
     {
-        var pause = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider);
+        var delayTimer = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider);
         Exception stopReason = new NetworkClosedException();
         try
         {
             while (true)
             {
-                await pause.WaitAsync(TimeMath.Min(_settings.Interval, _settings.MaxRefreshInterval), _stop.Token).ConfigureAwait(false);
+                await delayTimer.WaitAsync(TimeMath.Min(_settings.Interval, _settings.MaxRefreshInterval), _stopSource.Token).ConfigureAwait(false);
                 Volatile.Write(ref _overview, Refresh());
-                Interlocked.Exchange(ref _updated, new Completion(_node.Links.Scheduler)).TrySetResult();
+                Interlocked.Exchange(ref _nextUpdate, new Completion(_node.Links.Scheduler)).TrySetResult();
             }
         }
         catch (OperationCanceledException)
@@ -113,28 +113,28 @@ internal sealed class Watcher : IAsyncDisposable
             stopReason = error; // fail the waiters, so that they do not treat a stale overview as current
         }
 
-        foreach (var polled in _polled.Values)
-            polled.Poller.Dispose();
-        _updated.TrySetException(stopReason);
+        foreach (var polledPeer in _polledPeers.Values)
+            polledPeer.Poller.Dispose();
+        _nextUpdate.TrySetException(stopReason);
     }
 
     private NetworkOverview Refresh()
     {
         var peers = _discovery.Catalog.Peers.OrderBy(static peer => peer.Id).ToList();
-        var selected = (_settings.PollsOnlyMembers ? SelectMembers(peers) : peers).Select(static peer => peer.Id).ToHashSet();
-        foreach (var gone in _polled.Keys.Where(id => !selected.Contains(id)).Order().ToList())
+        var selectedIds = (_settings.PollsOnlyMembers ? SelectMembers(peers) : peers).Select(static peer => peer.Id).ToHashSet();
+        foreach (var removedId in _polledPeers.Keys.Where(id => !selectedIds.Contains(id)).Order().ToList())
         {
-            _polled.Remove(gone, out var polled);
-            polled?.Poller.Dispose();
+            _polledPeers.Remove(removedId, out var polledPeer);
+            polledPeer?.Poller.Dispose();
         }
 
         var observations = peers.ConvertAll(peer =>
-            new PeerObservation(peer.Entry, selected.Contains(peer.Id) ? EnsurePoller(peer)?.GetReachability() : null, _node.PathTo(peer.Id), peer.Rtt));
+            new PeerObservation(peer.Entry, selectedIds.Contains(peer.Id) ? EnsurePoller(peer)?.GetReachability() : null, _node.PathTo(peer.Id), peer.Rtt));
         var localReport = _settings.IncludesSelf
-            ? _source.ReadDetails(RequestFor(_node.Id))
-            : _source.ReadName() with
+            ? _source.ReadDetails(CreateRequest(_node.Id))
+            : _source.ReadMinimalReport() with
             {
-                Details = new NodeDetails { Events = _source.EventsAfter(RequestFor(_node.Id).EventsAfter), Configuration = _source.ReadConfiguration() },
+                Details = new NodeDetails { Events = _source.GetEventsAfter(CreateRequest(_node.Id).LastEventSequence), Configuration = _source.ReadConfiguration() },
             };
         var now = _node.Now;
         if (_settings.IncludesSelf)
@@ -157,54 +157,54 @@ internal sealed class Watcher : IAsyncDisposable
     /// <summary>Gets or starts the poller of a peer. Returns null if too many peers are being polled.</summary>
     private StatusPoller? EnsurePoller(PeerInfo peer)
     {
-        if (_polled.TryGetValue(peer.Id, out var polled) && polled.Entry.StartedAt != peer.StartedAt)
+        if (_polledPeers.TryGetValue(peer.Id, out var polledPeer) && polledPeer.Entry.StartedAt != peer.StartedAt)
         {
-            polled.Poller.Dispose(); // the peer has restarted, and the old poller may still use the previous address
-            _polled.Remove(peer.Id);
-            polled = null;
+            polledPeer.Poller.Dispose(); // the peer has restarted, and the old poller may still use the previous address
+            _polledPeers.Remove(peer.Id);
+            polledPeer = null;
         }
 
-        if (polled is null)
+        if (polledPeer is null)
         {
-            if (_polled.Count >= _settings.MaxPolledNodes)
+            if (_polledPeers.Count >= _settings.MaxPolledNodes)
                 return null;
             var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout);
-            _polled[peer.Id] = polled = new PolledPeer(new StatusPoller(_node, peer.Id, timing, () => RequestFor(peer.Id), OnReport), peer.Entry);
-            polled.Poller.Start();
+            _polledPeers[peer.Id] = polledPeer = new PolledPeer(new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), OnReport), peer.Entry);
+            polledPeer.Poller.Start();
         }
 
-        if (polled.Entry.Version != peer.Version)
-            polled.Poller.RetryNow();
-        polled.Entry = peer.Entry;
-        ProbePort(polled);
-        return polled.Poller;
+        if (polledPeer.Entry.Version != peer.Version)
+            polledPeer.Poller.RetryNow();
+        polledPeer.Entry = peer.Entry;
+        ProbePort(polledPeer);
+        return polledPeer.Poller;
     }
 
     /// <summary>
     /// Checks whether an unresponsive peer's port is closed, which means that its process has exited. Runs once per outage. Probes the last
     /// working address, or all of the peer's addresses if no path is known.
     /// </summary>
-    private void ProbePort(PolledPeer polled)
+    private void ProbePort(PolledPeer polledPeer)
     {
-        if (_isPortClosed is null || polled.Poller.GetReachability().PendingSince is not { } since || _node.Now - since < PortProbeDelay || polled.ProbedOutage == since)
+        if (_isPortClosed is null || polledPeer.Poller.GetReachability().PendingSince is not { } outageStartedAt || _node.Now - outageStartedAt < PortProbeDelay || polledPeer.ProbedOutageStartedAt == outageStartedAt)
             return;
-        polled.ProbedOutage = since;
-        var path = _node.PathTo(polled.Entry.Id);
-        IPEndPoint[] ports = path is TransportAddress.Ip direct ? [direct.ToEndPoint()] : path is null ? [.. polled.Entry.Address.EndPoints] : [];
+        polledPeer.ProbedOutageStartedAt = outageStartedAt;
+        var path = _node.PathTo(polledPeer.Entry.Id);
+        IPEndPoint[] endPoints = path is TransportAddress.Ip direct ? [direct.ToEndPoint()] : path is null ? [.. polledPeer.Entry.Address.EndPoints] : [];
         _node.StartBackgroundTask(async () =>
         {
-            var areClosed = await Task.WhenAll(ports.Select(port => _isPortClosed(port, IsStillNeeded, _node.Termination))).ConfigureAwait(false);
+            var areClosed = await Task.WhenAll(endPoints.Select(endPoint => _isPortClosed(endPoint, IsStillNeeded, _node.Termination))).ConfigureAwait(false);
             if (areClosed.Length > 0 && !areClosed.Contains(false) && IsStillNeeded())
-                polled.Poller.RecordFailure(OutageReason.PortClosed);
+                polledPeer.Poller.RecordFailure(OutageReason.PortClosed);
         });
 
-        bool IsStillNeeded() => polled.Poller.GetReachability().PendingSince == since && !_stop.IsCancellationRequested;
+        bool IsStillNeeded() => polledPeer.Poller.GetReachability().PendingSince == outageStartedAt && !_stopSource.IsCancellationRequested;
     }
 
-    private StatusRequest RequestFor(PeerId peer)
+    private StatusRequest CreateRequest(PeerId peer)
     {
         lock (_lock)
-            return new StatusRequest(StatusDepth.Details, ProbeFor, _core.LastEventOf(peer));
+            return new StatusRequest(StatusDepth.Details, ProbeDuration, _core.GetLastEventSequence(peer));
     }
 
     private bool OnReport(NodeFigures report)
@@ -220,6 +220,6 @@ internal sealed class Watcher : IAsyncDisposable
 
         public PeerEntry Entry { get; set; } = entry;
 
-        public TimeSpan? ProbedOutage { get; set; }
+        public TimeSpan? ProbedOutageStartedAt { get; set; }
     }
 }

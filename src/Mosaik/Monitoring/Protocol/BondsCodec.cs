@@ -16,7 +16,7 @@ internal static class BondsCodec
     /// <summary>Writes the section, unless there are too many peers or bonds to fit in one response.</summary>
     public static void Write(ref PostcardWriter writer, NodeFigures report)
     {
-        var lists = report.Groups.Take(StatusCodec.MaxListed).Select(g => report.Bonds.GetValueOrDefault(g.Id, [])).ToList();
+        var lists = report.Groups.Take(StatusCodec.MaxListLength).Select(g => report.Bonds.GetValueOrDefault(g.Id, [])).ToList();
         var peers = lists.SelectMany(static list => list).Distinct().Order().ToList();
         if (report.Bonds.Count == 0 || peers.Count > MaxPeers || lists.Sum(static list => list.Count) > MaxBonds)
             return;
@@ -38,11 +38,11 @@ internal static class BondsCodec
         if (!reader.TryReadSectionTag(SectionTag))
             return bonds;
         var peers = reader.ReadList(MaxPeers, PostcardFields.ReadPeerUnchecked, PeerId.Length);
-        var left = MaxBonds;
+        var remainingBonds = MaxBonds;
         foreach (var group in groups)
         {
-            bonds[group.Id] = reader.ReadList(left, (ref r) => r.TryReadVariant((uint)peers.Length, out var at) ? peers[at] : default);
-            left -= bonds[group.Id].Count;
+            bonds[group.Id] = reader.ReadList(remainingBonds, (ref r) => r.TryReadVariant((uint)peers.Length, out var index) ? peers[index] : default);
+            remainingBonds -= bonds[group.Id].Count;
         }
 
         return bonds;

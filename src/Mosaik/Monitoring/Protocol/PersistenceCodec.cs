@@ -21,18 +21,18 @@ internal static class PersistenceCodec
 
     public static void Write(ref PostcardWriter writer, NodeFigures report)
     {
-        var items = report.Groups.Take(StatusCodec.MaxListed)
-            .Select((group, at) => (Index: at, Reason: group.MissingVoters ?? "", Persistence: group.Persistence))
+        var items = report.Groups.Take(StatusCodec.MaxListLength)
+            .Select((group, index) => (Index: index, Reason: group.MissingVoters ?? "", Persistence: group.Persistence))
             .Where(static item => item.Reason.Length > 0 || item.Persistence is not null).ToList();
         if (items.Count == 0)
             return;
         writer.WriteByte(SectionTag);
         writer.WriteCount(items.Count);
-        foreach (var (at, reason, persistence) in items)
+        foreach (var (index, reason, persistence) in items)
         {
-            writer.WriteCount(at);
+            writer.WriteCount(index);
             writer.WriteString(reason.AsSpan(0, Math.Min(reason.Length, MaxReasonLength)));
-            var voters = persistence?.Voters is { Count: <= MaxVoters } few ? few : [];
+            var voters = persistence?.Voters is { Count: <= MaxVoters } listedVoters ? listedVoters : [];
             writer.WriteCount(voters.Count);
             foreach (var voter in voters)
                 writer.WriteRaw(voter.AsSpan());
@@ -40,7 +40,7 @@ internal static class PersistenceCodec
             if (persistence?.Disk is not { } disk)
                 continue;
             writer.WriteUInt64((ulong)disk.Bytes);
-            writer.WriteUInt64((ulong)disk.Flushes);
+            writer.WriteUInt64((ulong)disk.FlushCount);
             writer.WriteUInt64((ulong)disk.FlushTime.TotalMicroseconds);
         }
     }
@@ -49,12 +49,12 @@ internal static class PersistenceCodec
     public static void ReadInto(ref PostcardReader reader, GroupFigures[] groups)
     {
         var count = reader.TryReadSectionTag(SectionTag) ? reader.ReadCount(groups.Length, MinItemBytes) : 0;
-        for (var i = 0; i < count && reader.TryReadVariant((uint)groups.Length, out var at); i++)
+        for (var i = 0; i < count && reader.TryReadVariant((uint)groups.Length, out var index); i++)
         {
             var reason = StatusCodec.ReadName(ref reader, MaxReasonLength);
             var voters = reader.ReadList(MaxVoters, PostcardFields.ReadPeerUnchecked, PeerId.Length);
-            DiskTotals? disk = reader.ReadBool() ? new(reader.ReadNumber(), reader.ReadNumber(), reader.ReadTime()) : null;
-            groups[at] = groups[at] with
+            DiskTotals? disk = reader.ReadBool() ? new(reader.ReadNumber(), reader.ReadNumber(), reader.ReadDuration()) : null;
+            groups[index] = groups[index] with
             {
                 MissingVoters = reason.Length > 0 ? reason : null,
                 Persistence = voters.Length > 0 || disk is not null ? new PersistenceStatus(voters, disk) : null,

@@ -10,15 +10,15 @@ namespace Mosaik.Networking.Driver;
 /// Discovers this node's public address behind NAT by querying relays and directly connected peers. The periodic queries also keep the NAT
 /// mapping alive.
 /// </summary>
-/// <param name="transport">Returns the transport used for queries.</param>
+/// <param name="getTransport">Returns the transport used for queries.</param>
 /// <param name="peers">Returns the directly connected peers and their addresses.</param>
-/// <param name="relays">Queries the relays for this node's observed addresses.</param>
+/// <param name="queryRelays">Queries the relays for this node's observed addresses.</param>
 /// <param name="timeProvider">The clock.</param>
 /// <param name="scheduler">Runs continuations.</param>
 internal sealed class AddressFinder(
-    Func<ITransport> transport,
+    Func<ITransport> getTransport,
     Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> peers,
-    Func<CancellationToken, Task<IReadOnlyList<IPEndPoint>>> relays,
+    Func<CancellationToken, Task<IReadOnlyList<IPEndPoint>>> queryRelays,
     TimeProvider timeProvider,
     TaskScheduler scheduler)
 {
@@ -28,7 +28,7 @@ internal sealed class AddressFinder(
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>The query interval. It is below 30 s, because NATs drop a mapping that is unused for that long.</summary>
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(25);
+    private static readonly TimeSpan QueryInterval = TimeSpan.FromSeconds(25);
 
     private static readonly TimeSpan InitialDelay = TimeSpan.FromSeconds(1);
 
@@ -50,8 +50,8 @@ internal sealed class AddressFinder(
     /// Receives each round's results, relays first. Each result has this node's observed address and the address of the peer that observed
     /// it (null for a relay).
     /// </param>
-    /// <param name="stop">Stops the loop.</param>
-    public async Task RunAsync(Action<IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)>> onResults, CancellationToken stop)
+    /// <param name="cancellationToken">Stops the loop.</param>
+    public async Task RunAsync(Action<IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)>> onResults, CancellationToken cancellationToken)
     {
         var delay = InitialDelay;
         try
@@ -62,18 +62,18 @@ internal sealed class AddressFinder(
                 if (networkChanged)
                     delay = InitialDelay;
                 var queriedPeers = SelectPeers(peers());
-                var relayResults = relays(stop);
-                var peerResults = await Task.WhenAll(queriedPeers.Select(p => QueryAsync(p.Peer, p.At, stop))).ConfigureAwait(false);
-                (IPEndPoint, IPAddress?)[] answers =
+                var relayResults = queryRelays(cancellationToken);
+                var peerResults = await Task.WhenAll(queriedPeers.Select(p => QueryAsync(p.Peer, p.At, cancellationToken))).ConfigureAwait(false);
+                (IPEndPoint, IPAddress?)[] results =
                 [
                     .. (await relayResults.ConfigureAwait(false)).Select(static observed => (observed, (IPAddress?)null)),
                     .. peerResults.Zip(queriedPeers).Where(static a => a.First is not null).Select(static a => (a.First!, (IPAddress?)a.Second.At.Address)), // nulls were filtered out
                 ];
-                if (answers.Length > 0 || networkChanged)
-                    onResults(answers);
+                if (results.Length > 0 || networkChanged)
+                    onResults(results);
                 // Without a response, retry sooner: there may be no peers yet, or none that supports this protocol.
-                delay = answers.Length > 0 || delay * 2 > Interval ? Interval : queriedPeers.Count > 0 ? delay * 2 : delay;
-                await _wake.WaitAsync(delay, stop).ConfigureAwait(false);
+                delay = results.Length > 0 || delay * 2 > QueryInterval ? QueryInterval : queriedPeers.Count > 0 ? delay * 2 : delay;
+                await _wake.WaitAsync(delay, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
@@ -86,13 +86,13 @@ internal sealed class AddressFinder(
     private static List<(PeerId Peer, TransportAddress.Ip At)> SelectPeers(IEnumerable<(PeerId Peer, TransportAddress.Ip At)> peers) =>
         [.. peers.DistinctBy(static p => p.At.Address).OrderBy(static p => DialOrder.IsPrivate(p.At.Address)).Take(MaxQueriedPeers)];
 
-    private async Task<IPEndPoint?> QueryAsync(PeerId peer, TransportAddress.Ip address, CancellationToken stop)
+    private async Task<IPEndPoint?> QueryAsync(PeerId peer, TransportAddress.Ip address, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(QueryTimeout, timeProvider);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         try
         {
-            var connection = await transport().ConnectAsync(peer, [address], WireProtocol.Address.Alpn, linked.Token).ConfigureAwait(false);
+            var connection = await getTransport().ConnectAsync(peer, [address], WireProtocol.Address.Alpn, linked.Token).ConfigureAwait(false);
             try
             {
                 var closeInfo = await connection.WaitClosedAsync(linked.Token).ConfigureAwait(false);
@@ -103,7 +103,7 @@ internal sealed class AddressFinder(
                 connection.Abort(CloseCode.None, "");
             }
         }
-        catch (Exception e) when (e is TransportException || (e is OperationCanceledException && !stop.IsCancellationRequested))
+        catch (Exception e) when (e is TransportException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
             return null; // the peer runs an older release or Rust mosaik, or is unreachable
         }

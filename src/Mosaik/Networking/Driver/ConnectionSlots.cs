@@ -12,37 +12,37 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
     internal const int MaxWaitersPerPeer = 8;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, List<ITransportConnection>> _held = [];
+    private readonly Dictionary<PeerId, List<ITransportConnection>> _connectionsByPeer = [];
     private readonly LinkedList<SlotWaiter> _waiters = [];
-    private int _total;
+    private int _totalCount;
 
     /// <summary>
     /// Acquires a slot. If none is free, the protocol's overflow policy applies: wait, refuse, or close the peer's oldest connection.
     /// </summary>
     /// <returns>False if the connection is refused.</returns>
-    public async ValueTask<bool> EnterAsync(ITransportConnection connection, CancellationToken cancellationToken)
+    public async ValueTask<bool> TryAcquireAsync(ITransportConnection connection, CancellationToken cancellationToken)
     {
         SlotWaiter waiter;
         LinkedListNode<SlotWaiter> node;
-        ITransportConnection? replaced = null;
+        ITransportConnection? evictedConnection = null;
         lock (_lock)
         {
             if (HasFreeSlot(connection.RemoteId))
             {
-                Hold(connection);
+                AssignSlot(connection);
                 return true;
             }
 
-            if (protocol.WhenFull == WireProtocol.Overflow.Refuse)
+            if (protocol.ConnectionOverflowPolicy == WireProtocol.OverflowPolicy.Refuse)
                 return false;
-            if (protocol.WhenFull == WireProtocol.Overflow.ReplaceOldest)
+            if (protocol.ConnectionOverflowPolicy == WireProtocol.OverflowPolicy.ReplaceOldest)
             {
-                if (!_held.TryGetValue(connection.RemoteId, out var peerConnections))
+                if (!_connectionsByPeer.TryGetValue(connection.RemoteId, out var peerConnections))
                     return false; // other peers hold all slots
 
                 // Remove the oldest connection from the list without waiting for it to close, so that it is not chosen for replacement
                 // twice.
-                replaced = peerConnections[0];
+                evictedConnection = peerConnections[0];
                 peerConnections.RemoveAt(0);
                 peerConnections.Add(connection);
             }
@@ -52,9 +52,9 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
             }
         }
 
-        if (replaced is not null)
+        if (evictedConnection is not null)
         {
-            replaced.Abort(protocol.RefusalCode, protocol.RefusalCode.Name);
+            evictedConnection.Abort(protocol.RefusalCode, protocol.RefusalCode.Name);
             return true;
         }
 
@@ -67,7 +67,7 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
 
         try
         {
-            await waiter.Admitted.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await waiter.Admission.WaitAsync(cancellationToken).ConfigureAwait(false);
             return true;
         }
         catch (OperationCanceledException)
@@ -77,57 +77,57 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
                 if (node.List is not null)
                     _waiters.Remove(node);
                 else
-                    Release(connection);
+                    ReleaseLocked(connection);
             }
 
             throw;
         }
     }
 
-    public void Leave(ITransportConnection connection)
+    public void ReleaseSlot(ITransportConnection connection)
     {
         lock (_lock)
-            Release(connection);
+            ReleaseLocked(connection);
     }
 
     private bool HasFreeSlot(PeerId peer) =>
-        _total < protocol.ConnectionsInTotal
-        && (!_held.TryGetValue(peer, out var held) || held.Count < protocol.ConnectionsPerPeer);
+        _totalCount < protocol.MaxTotalConnections
+        && (!_connectionsByPeer.TryGetValue(peer, out var peerConnections) || peerConnections.Count < protocol.MaxConnectionsPerPeer);
 
-    private void Hold(ITransportConnection connection)
+    private void AssignSlot(ITransportConnection connection)
     {
-        if (!_held.TryGetValue(connection.RemoteId, out var held))
-            _held[connection.RemoteId] = held = [];
-        held.Add(connection);
-        _total++;
+        if (!_connectionsByPeer.TryGetValue(connection.RemoteId, out var peerConnections))
+            _connectionsByPeer[connection.RemoteId] = peerConnections = [];
+        peerConnections.Add(connection);
+        _totalCount++;
     }
 
-    private void Release(ITransportConnection connection)
+    private void ReleaseLocked(ITransportConnection connection)
     {
-        if (!_held.TryGetValue(connection.RemoteId, out var held) || !held.Remove(connection))
+        if (!_connectionsByPeer.TryGetValue(connection.RemoteId, out var peerConnections) || !peerConnections.Remove(connection))
             return;
-        if (held.Count == 0)
-            _held.Remove(connection.RemoteId);
-        _total--;
+        if (peerConnections.Count == 0)
+            _connectionsByPeer.Remove(connection.RemoteId);
+        _totalCount--;
         AdmitWaiters();
     }
 
     /// <summary>Grants free slots in FIFO order. A waiter whose peer is at its limit does not block the others.</summary>
     private void AdmitWaiters()
     {
-        for (var node = _waiters.First; node is not null && _total < protocol.ConnectionsInTotal;)
+        for (var node = _waiters.First; node is not null && _totalCount < protocol.MaxTotalConnections;)
         {
             var (waiter, next) = (node.Value, node.Next);
             if (HasFreeSlot(waiter.Connection.RemoteId))
             {
                 _waiters.Remove(node);
-                Hold(waiter.Connection);
-                waiter.Admitted.TrySetResult();
+                AssignSlot(waiter.Connection);
+                waiter.Admission.TrySetResult();
             }
 
             node = next;
         }
     }
 
-    private sealed record SlotWaiter(ITransportConnection Connection, Completion Admitted);
+    private sealed record SlotWaiter(ITransportConnection Connection, Completion Admission);
 }

@@ -18,7 +18,7 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
 
     private readonly Lock _lock = new();
     private readonly DialBudget _budget = new();
-    private readonly HashSet<(PeerId Peer, Signal Wake)> _waiting = []; // an entry lasts only for the few seconds of one connect call
+    private readonly HashSet<(PeerId Peer, Signal Wake)> _waiters = []; // an entry lasts only for the few seconds of one connect call
     private readonly long _epoch = timeProvider.GetTimestamp();
 
     private TimeSpan Now => timeProvider.GetElapsedTime(_epoch);
@@ -30,20 +30,20 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
     {
         var cutoff = Now + MaxQueueTime;
         var wake = new Signal(scheduler, timeProvider);
-        TimeSpan wait;
+        TimeSpan delay;
         try
         {
-            while (!TryReserve(peer, wake, cutoff, out wait))
-                await wake.WaitAsync(wait, cancellationToken).ConfigureAwait(false);
+            while (!TryReserve(peer, wake, cutoff, out delay))
+                await wake.WaitAsync(delay, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
             lock (_lock)
-                _waiting.Remove((peer, wake));
+                _waiters.Remove((peer, wake));
         }
 
-        if (wait > TimeSpan.Zero)
-            await new Signal(scheduler, timeProvider).WaitAsync(wait, cancellationToken).ConfigureAwait(false);
+        if (delay > TimeSpan.Zero)
+            await new Signal(scheduler, timeProvider).WaitAsync(delay, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Tries to reserve an additional attempt in parallel with a pending one.</summary>
@@ -78,41 +78,41 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
         lock (_lock)
         {
             _budget.OnAddressChanged();
-            foreach (var waiting in _waiting)
-                waiting.Wake.Set();
+            foreach (var waiter in _waiters)
+                waiter.Wake.Set();
         }
     }
 
     private void Wake(PeerId peer)
     {
-        foreach (var waiting in _waiting)
+        foreach (var waiter in _waiters)
         {
-            if (waiting.Peer == peer)
-                waiting.Wake.Set();
+            if (waiter.Peer == peer)
+                waiter.Wake.Set();
         }
     }
 
     /// <param name="peer">The peer.</param>
     /// <param name="wake">Signaled when the caller should retry before the wait has elapsed.</param>
     /// <param name="cutoff">The time after which the caller retries only when signaled.</param>
-    /// <param name="wait">On success, the delay before connecting. Otherwise, the delay before retrying.</param>
-    private bool TryReserve(PeerId peer, Signal wake, TimeSpan cutoff, out TimeSpan wait)
+    /// <param name="delay">On success, the delay before connecting. Otherwise, the delay before retrying.</param>
+    private bool TryReserve(PeerId peer, Signal wake, TimeSpan cutoff, out TimeSpan delay)
     {
         var now = Now;
         lock (_lock)
         {
-            wait = _budget.GetPeerDelay(peer, now);
-            if (wait == TimeSpan.Zero)
+            delay = _budget.GetPeerDelay(peer, now);
+            if (delay == TimeSpan.Zero)
             {
-                wait = _budget.Reserve(peer, now);
+                delay = _budget.Reserve(peer, now);
                 return true;
             }
 
-            _waiting.Add((peer, wake));
+            _waiters.Add((peer, wake));
         }
 
-        if (now + wait > cutoff)
-            wait = Timeout.InfiniteTimeSpan;
+        if (now + delay > cutoff)
+            delay = Timeout.InfiniteTimeSpan;
         return false;
     }
 }

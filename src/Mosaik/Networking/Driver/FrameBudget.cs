@@ -20,9 +20,9 @@ internal sealed class FrameBudget
     private readonly Lock _lock = new();
     private readonly TaskScheduler _scheduler;
     private readonly long _perPeerShare;
-    private readonly Dictionary<PeerId, long> _held = [];
+    private readonly Dictionary<PeerId, long> _grantedBytesByPeer = [];
     private readonly LinkedList<Request> _requests = [];
-    private long _available;
+    private long _availableBytes;
 
     /// <summary>
     /// Creates a budget of <paramref name="capacity"/> bytes. A peer may hold several permits that total up to <paramref name="perPeerShare"/>
@@ -31,19 +31,19 @@ internal sealed class FrameBudget
     public FrameBudget(long capacity, TaskScheduler scheduler, long perPeerShare = 0)
     {
         _perPeerShare = perPeerShare;
-        Capacity = _available = capacity;
+        Capacity = _availableBytes = capacity;
         _scheduler = scheduler;
     }
 
     public long Capacity { get; }
 
     /// <summary>The number of bytes not currently granted.</summary>
-    public long Available
+    public long AvailableBytes
     {
         get
         {
             lock (_lock)
-                return _available;
+                return _availableBytes;
         }
     }
 
@@ -55,7 +55,7 @@ internal sealed class FrameBudget
         lock (_lock)
         {
             node = _requests.AddLast(request);
-            Grant();
+            GrantPendingRequests();
         }
 
         try
@@ -70,7 +70,7 @@ internal sealed class FrameBudget
                 if (node.List is not null)
                 {
                     _requests.Remove(node);
-                    Grant(); // the cancelled request may have been blocking the queue
+                    GrantPendingRequests(); // the cancelled request may have been blocking the queue
                 }
                 else
                 {
@@ -86,25 +86,25 @@ internal sealed class FrameBudget
     {
         lock (_lock)
         {
-            _available += request.Bytes;
-            if ((_held[request.Peer] -= request.Bytes) == 0)
-                _held.Remove(request.Peer);
-            Grant();
+            _availableBytes += request.Bytes;
+            if ((_grantedBytesByPeer[request.Peer] -= request.Bytes) == 0)
+                _grantedBytesByPeer.Remove(request.Peer);
+            GrantPendingRequests();
         }
     }
 
-    private void Grant()
+    private void GrantPendingRequests()
     {
         var node = _requests.First;
         while (node is not null)
         {
             var (request, next) = (node.Value, node.Next);
-            if (!_held.TryGetValue(request.Peer, out var held) || held + request.Bytes <= _perPeerShare)
+            if (!_grantedBytesByPeer.TryGetValue(request.Peer, out var grantedBytes) || grantedBytes + request.Bytes <= _perPeerShare)
             {
-                if (request.Bytes > _available)
+                if (request.Bytes > _availableBytes)
                     return; // later requests must not overtake a request that is waiting for memory
-                _available -= request.Bytes;
-                _held[request.Peer] = held + request.Bytes;
+                _availableBytes -= request.Bytes;
+                _grantedBytesByPeer[request.Peer] = grantedBytes + request.Bytes;
                 _requests.Remove(node);
                 request.Granted.TrySetResult();
             }

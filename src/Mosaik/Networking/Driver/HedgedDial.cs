@@ -23,8 +23,8 @@ internal sealed class HedgedDial
     private readonly Func<CancellationToken, ValueTask<ITransportConnection>> _connect;
     private readonly TimeProvider _timeProvider;
     private readonly Completion<ITransportConnection> _outcome;
-    private readonly Signal _changed;
-    private int _addressChanges;
+    private readonly Signal _stateChanged;
+    private int _addressChangeCount;
 
     /// <summary>Creates the operation without starting it.</summary>
     /// <param name="connect">Performs one attempt.</param>
@@ -36,42 +36,42 @@ internal sealed class HedgedDial
         _connect = connect;
         _timeProvider = timeProvider;
         _outcome = new Completion<ITransportConnection>(scheduler);
-        _changed = new Signal(scheduler, timeProvider);
+        _stateChanged = new Signal(scheduler, timeProvider);
     }
 
     /// <summary>Runs attempts until one produces a result.</summary>
     /// <param name="hedgeDelays">The start times of additional attempts, relative to this call and in ascending order.</param>
-    /// <param name="mayDial">Called before each additional attempt. Returning false skips it.</param>
+    /// <param name="tryReserveAttempt">Called before each additional attempt. Returning false skips it.</param>
     /// <param name="cancellationToken">Cancels all attempts.</param>
     /// <exception cref="TransportException">The connection failed.</exception>
     public async ValueTask<ITransportConnection> RunAsync(
-        IReadOnlyList<TimeSpan> hedgeDelays, Func<bool> mayDial, CancellationToken cancellationToken)
+        IReadOnlyList<TimeSpan> hedgeDelays, Func<bool> tryReserveAttempt, CancellationToken cancellationToken)
     {
         var startedAt = _timeProvider.GetTimestamp();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         List<Task> attempts = [AttemptAsync(stop.Token)];
         try
         {
-            int next = 0, handledChanges = 0;
+            int nextHedgeIndex = 0, handledChanges = 0;
             while (!_outcome.IsCompleted)
             {
-                if (handledChanges < Math.Min(Volatile.Read(ref _addressChanges), MaxAddressChanges))
+                if (handledChanges < Math.Min(Volatile.Read(ref _addressChangeCount), MaxAddressChanges))
                 {
                     handledChanges++;
                     attempts.Add(AttemptAsync(stop.Token));
                 }
-                else if (next == hedgeDelays.Count)
+                else if (nextHedgeIndex == hedgeDelays.Count)
                 {
-                    await _changed.WaitAsync(cancellationToken).ConfigureAwait(false);
+                    await _stateChanged.WaitAsync(cancellationToken).ConfigureAwait(false);
                 }
-                else if (hedgeDelays[next] - _timeProvider.GetElapsedTime(startedAt) is var wait && wait > TimeSpan.Zero)
+                else if (hedgeDelays[nextHedgeIndex] - _timeProvider.GetElapsedTime(startedAt) is var wait && wait > TimeSpan.Zero)
                 {
-                    await _changed.WaitAsync(wait, cancellationToken).ConfigureAwait(false);
+                    await _stateChanged.WaitAsync(wait, cancellationToken).ConfigureAwait(false);
                 }
                 else
                 {
-                    next++;
-                    if (mayDial())
+                    nextHedgeIndex++;
+                    if (tryReserveAttempt())
                         attempts.Add(AttemptWithTimeoutAsync(stop.Token));
                 }
             }
@@ -95,8 +95,8 @@ internal sealed class HedgedDial
     /// <summary>Called when this host's address changes. Thread-safe.</summary>
     public void OnAddressChanged()
     {
-        Interlocked.Increment(ref _addressChanges);
-        _changed.Set();
+        Interlocked.Increment(ref _addressChangeCount);
+        _stateChanged.Set();
     }
 
     private async Task AttemptWithTimeoutAsync(CancellationToken stop)
@@ -123,6 +123,6 @@ internal sealed class HedgedDial
             _outcome.TrySetException(e);
         }
 
-        _changed.Set();
+        _stateChanged.Set();
     }
 }

@@ -31,15 +31,15 @@ internal sealed class InboundConnection
     /// was accepted, so it includes any wait caused by connection limits.
     /// </summary>
     public Deadline StartDeadline(CancellationToken cancellationToken) =>
-        StartDeadline(Protocol.FirstMessageDeadline, cancellationToken);
+        StartDeadline(Protocol.FirstMessageTimeout, cancellationToken);
 
-    public Deadline StartDeadline(TimeSpan limit, CancellationToken cancellationToken)
+    public Deadline StartDeadline(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var remaining = limit - _context.TimeProvider.GetElapsedTime(_acceptedAt);
+        var remaining = timeout - _context.TimeProvider.GetElapsedTime(_acceptedAt);
         return new Deadline(
             _context.TimeProvider, remaining, $"Waiting for the first message of {Protocol}", RemoteId, null, cancellationToken);
     }
 
-    public ValueTask<Link> AcceptLinkAsync(Deadline deadline, CancellationToken owner) =>
-        Link.AcceptAsync(_context, Protocol, Connection, deadline, owner);
+    public ValueTask<Link> AcceptLinkAsync(Deadline deadline, CancellationToken ownerToken) =>
+        Link.AcceptAsync(_context, Protocol, Connection, deadline, ownerToken);
 }

@@ -23,16 +23,16 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     /// The limit on unauthenticated inbound connections. On overflow the oldest is closed, because legitimate peers authenticate within a
     /// round trip.
     /// </summary>
-    internal const int MaxUnauthenticated = 1024;
+    internal const int MaxUnauthenticatedConnections = 1024;
 
-    private const string NoKey = "has no network key", DifferentKey = "has a different network key";
+    private const string NoKeyReason = "has no network key", DifferentKeyReason = "has a different network key";
 
     private static readonly TimeSpan AuthenticationTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
-    private readonly LinkedList<ITransportConnection> _unauthenticated = [];
-    private readonly Mailbox<ITransportConnection> _authenticated = new(MaxUnauthenticated, context.Scheduler);
-    private readonly LogLimiter _limiter = new(context.TimeProvider, TimeSpan.FromMinutes(1));
+    private readonly LinkedList<ITransportConnection> _unauthenticatedConnections = [];
+    private readonly Mailbox<ITransportConnection> _authenticatedConnections = new(MaxUnauthenticatedConnections, context.Scheduler);
+    private readonly LogLimiter _logLimiter = new(context.TimeProvider, TimeSpan.FromMinutes(1));
     private int _isAccepting;
 
     public event EventHandler? LocalAddressesChanged
@@ -66,7 +66,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     {
         if (Interlocked.Exchange(ref _isAccepting, 1) == 0)
             tasks.Start(AcceptAllAsync);
-        return _authenticated.ReadAsync(cancellationToken);
+        return _authenticatedConnections.ReadAsync(cancellationToken);
     }
 
     public void Abort() => inner.Abort();
@@ -74,31 +74,31 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     public ValueTask DisposeAsync() => inner.DisposeAsync();
 
     /// <returns>False if the stream ends before the buffer is full.</returns>
-    private static async ValueTask<bool> FillAsync(ITransportStream stream, Memory<byte> buffer, CancellationToken token)
+    private static async ValueTask<bool> TryReadExactlyAsync(ITransportStream stream, Memory<byte> buffer, CancellationToken token)
     {
-        while (!buffer.IsEmpty && await stream.ReadAsync(buffer, token).ConfigureAwait(false) is > 0 and var read)
-            buffer = buffer[read..];
+        while (!buffer.IsEmpty && await stream.ReadAsync(buffer, token).ConfigureAwait(false) is > 0 and var bytesRead)
+            buffer = buffer[bytesRead..];
         return buffer.IsEmpty;
     }
 
     /// <summary>Fills the buffer, and verifies that the stream ends immediately afterwards.</summary>
     private static async ValueTask<bool> ReadToEndAsync(ITransportStream stream, Memory<byte> buffer, CancellationToken token) =>
-        await FillAsync(stream, buffer, token).ConfigureAwait(false) && await stream.ReadAsync(new byte[1], token).ConfigureAwait(false) == 0;
+        await TryReadExactlyAsync(stream, buffer, token).ConfigureAwait(false) && await stream.ReadAsync(new byte[1], token).ConfigureAwait(false) == 0;
 
-    private async ValueTask<ITransportConnection> AuthenticateAsClientAsync(ValueTask<ITransportConnection> dial, CancellationToken token)
+    private async ValueTask<ITransportConnection> AuthenticateAsClientAsync(ValueTask<ITransportConnection> connectTask, CancellationToken token)
     {
-        var connection = await dial.ConfigureAwait(false);
+        var connection = await connectTask.ConfigureAwait(false);
         try
         {
-            var (binding, answer) = (GetChannelBinding(connection), new byte[NetworkKey.ProofLength]);
+            var (binding, response) = (GetChannelBinding(connection), new byte[NetworkKey.ProofLength]);
             var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
             await stream.WriteAsync(key.CreateOffer(binding), completeWrites: true, token).ConfigureAwait(false);
-            if (await ReadToEndAsync(stream, answer, token).ConfigureAwait(false) && key.VerifyAnswer(binding, answer))
+            if (await ReadToEndAsync(stream, response, token).ConfigureAwait(false) && key.VerifyResponse(binding, response))
                 return OnAuthenticated(connection);
         }
         catch (TransportException e) when (e.CloseInfo?.RemoteCode is { } code && (code == CloseCode.WrongKey || code == CloseCode.ProtocolViolation))
         {
-            throw RefuseWithException(connection, code == CloseCode.WrongKey ? DifferentKey : NoKey);
+            throw RefuseWithException(connection, code == CloseCode.WrongKey ? DifferentKeyReason : NoKeyReason);
         }
         catch
         {
@@ -106,7 +106,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
             throw;
         }
 
-        throw RefuseWithException(connection, DifferentKey);
+        throw RefuseWithException(connection, DifferentKeyReason);
     }
 
     private async Task AcceptAllAsync()
@@ -122,7 +122,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
         }
         catch (Exception e)
         {
-            _authenticated.Complete(e); // propagate the error to callers of AcceptAsync
+            _authenticatedConnections.Complete(e); // propagate the error to callers of AcceptAsync
         }
     }
 
@@ -132,11 +132,11 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
         ITransportConnection oldest;
         lock (_lock)
         {
-            listNode = _unauthenticated.AddLast(connection);
-            if (_unauthenticated.Count <= MaxUnauthenticated)
+            listNode = _unauthenticatedConnections.AddLast(connection);
+            if (_unauthenticatedConnections.Count <= MaxUnauthenticatedConnections)
                 return listNode;
-            oldest = _unauthenticated.First!.Value; // the list is over its limit, so it is not empty
-            _unauthenticated.RemoveFirst();
+            oldest = _unauthenticatedConnections.First!.Value; // the list is over its limit, so it is not empty
+            _unauthenticatedConnections.RemoveFirst();
         }
 
         oldest.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
@@ -153,7 +153,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
         {
             if (await VerifyClientAsync(connection, deadline.Token).ConfigureAwait(false) is { } problem)
                 Refuse(connection, problem);
-            else if (!await _authenticated.PostAsync(OnAuthenticated(connection), deadline.Token).ConfigureAwait(false))
+            else if (!await _authenticatedConnections.PostAsync(OnAuthenticated(connection), deadline.Token).ConfigureAwait(false))
                 connection.Abort(CloseCode.None, "");
         }
         catch (Exception e) when (e is TransportException or OperationCanceledException)
@@ -168,7 +168,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
             lock (_lock)
             {
                 if (listNode.List is not null)
-                    _unauthenticated.Remove(listNode);
+                    _unauthenticatedConnections.Remove(listNode);
             }
         }
     }
@@ -178,15 +178,15 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     {
         var offer = new byte[NetworkKey.OfferLength];
         var stream = await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
-        if (!await FillAsync(stream, offer.AsMemory(..NetworkKey.MarkerLength), token).ConfigureAwait(false) || !NetworkKey.StartsWithMarker(offer))
-            return NoKey;
+        if (!await TryReadExactlyAsync(stream, offer.AsMemory(..NetworkKey.MarkerLength), token).ConfigureAwait(false) || !NetworkKey.StartsWithMarker(offer))
+            return NoKeyReason;
         if (!await ReadToEndAsync(stream, offer.AsMemory(NetworkKey.MarkerLength), token).ConfigureAwait(false)
-            || key.CreateAnswer(GetChannelBinding(connection), offer) is not { } answer)
+            || key.CreateResponse(GetChannelBinding(connection), offer) is not { } response)
         {
-            return DifferentKey;
+            return DifferentKeyReason;
         }
 
-        await stream.WriteAsync(answer, completeWrites: true, token).ConfigureAwait(false);
+        await stream.WriteAsync(response, completeWrites: true, token).ConfigureAwait(false);
         try
         {
             // The protocol handler may close immediately, which would discard an unacknowledged response.
@@ -202,11 +202,11 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
 
     private byte[] GetChannelBinding(ITransportConnection connection)
     {
-        Span<byte> exported = stackalloc byte[NetworkKey.ExportedLength];
-        connection.ExportKeyingMaterial(NetworkKey.Label, [], exported);
+        Span<byte> keyingMaterial = stackalloc byte[NetworkKey.KeyingMaterialLength];
+        connection.ExportKeyingMaterial(NetworkKey.ExporterLabel, [], keyingMaterial);
         return connection.IsDialler
-            ? NetworkKey.CreateBinding(exported, LocalId, connection.RemoteId)
-            : NetworkKey.CreateBinding(exported, connection.RemoteId, LocalId);
+            ? NetworkKey.CreateBinding(keyingMaterial, LocalId, connection.RemoteId)
+            : NetworkKey.CreateBinding(keyingMaterial, connection.RemoteId, LocalId);
     }
 
     /// <summary>
@@ -215,7 +215,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     /// </summary>
     private ITransportConnection OnAuthenticated(ITransportConnection connection)
     {
-        faults.Clear(fault => fault.IsKeyFault && (fault.Peer == connection.RemoteId || fault.Target == connection.RemoteAddress.ToString()));
+        faults.RemoveResolved(fault => fault.IsKeyFault && (fault.Peer == connection.RemoteId || fault.Target == connection.RemoteAddress.ToString()));
         return connection;
     }
 
@@ -230,9 +230,9 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     {
         connection.Abort(CloseCode.WrongKey, "the network has a key, and all its nodes need the same one");
         context.Metrics.OnRefused("wrong key");
-        var kind = !connection.IsDialler ? ContactFaultKind.CallerRefused : problem == NoKey ? ContactFaultKind.PeerHasNoKey : ContactFaultKind.DifferentKey;
+        var kind = !connection.IsDialler ? ContactFaultKind.CallerRefused : problem == NoKeyReason ? ContactFaultKind.PeerHasNoKey : ContactFaultKind.DifferentKey;
         faults.Report(new ContactFault(kind, connection.RemoteAddress.ToString()) { Peer = connection.RemoteId });
-        if (_limiter.TryPass(problem, out var suppressed))
+        if (_logLimiter.ShouldLog(problem, out var suppressed))
             LogRefused(context.Logger, connection.RemoteId, connection.RemoteAddress, problem, suppressed);
     }
 

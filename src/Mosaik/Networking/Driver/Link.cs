@@ -18,7 +18,7 @@ namespace Mosaik.Networking.Driver;
 /// </remarks>
 internal sealed class Link : IAsyncDisposable
 {
-    private static readonly TimeSpan AcknowledgementWait = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan AcknowledgementTimeout = TimeSpan.FromSeconds(1);
 
     private readonly LinkState _state;
     private readonly Task _extraStreamMonitor;
@@ -55,7 +55,7 @@ internal sealed class Link : IAsyncDisposable
         LinkContext context,
         WireProtocol protocol,
         ITransportConnection connection,
-        CancellationToken owner,
+        CancellationToken ownerToken,
         CancellationToken cancellationToken)
     {
         try
@@ -63,7 +63,7 @@ internal sealed class Link : IAsyncDisposable
             var stream = await connection
                 .OpenStreamAsync(TransportStreamDirection.Bidirectional, cancellationToken).ConfigureAwait(false);
             context.Metrics.OnOpened();
-            return new Link(new LinkState(context, protocol, connection, stream, owner), protocol.MaxInboundPayload);
+            return new Link(new LinkState(context, protocol, connection, stream, ownerToken), protocol.MaxInboundPayload);
         }
         catch (OperationCanceledException)
         {
@@ -82,7 +82,7 @@ internal sealed class Link : IAsyncDisposable
         WireProtocol protocol,
         ITransportConnection connection,
         Deadline deadline,
-        CancellationToken owner)
+        CancellationToken ownerToken)
     {
         if (!protocol.AcceptedAlpn.Contains(connection.Alpn, StringComparer.Ordinal))
         {
@@ -103,13 +103,13 @@ internal sealed class Link : IAsyncDisposable
         {
             var stream = await connection
                 .AcceptStreamAsync(TransportStreamDirection.Bidirectional, deadline.Token).ConfigureAwait(false);
-            var state = new LinkState(context, protocol, connection, stream, owner);
+            var state = new LinkState(context, protocol, connection, stream, ownerToken);
             context.Metrics.OnOpened();
             return new Link(state, protocol.MaxInboundPayload);
         }
         catch (OperationCanceledException e)
         {
-            var code = deadline.IsExpired ? deadline.Code ?? protocol.TimeoutCode : CloseCode.Cancelled;
+            var code = deadline.IsExpired ? deadline.TimeoutCloseCode ?? protocol.TimeoutCode : CloseCode.Cancelled;
             connection.Abort(code, code.Name);
             if (deadline.IsExpired)
                 throw deadline.ToException(e);
@@ -148,14 +148,14 @@ internal sealed class Link : IAsyncDisposable
     /// Waits until the peer has acknowledged everything written (at most 1 s), then closes with a code.
     /// </summary>
     /// <exception cref="LinkException">The link was already closed (<see cref="LinkErrorKind.AlreadyClosed"/>).</exception>
-    public ValueTask CloseAsync(CloseCode code) => CloseAsync(code, AcknowledgementWait);
+    public ValueTask CloseAsync(CloseCode code) => CloseAsync(code, AcknowledgementTimeout);
 
     /// <summary>Closes gracefully, with a custom timeout for the acknowledgement.</summary>
-    public async ValueTask CloseAsync(CloseCode code, TimeSpan acknowledgementWait)
+    public async ValueTask CloseAsync(CloseCode code, TimeSpan acknowledgementTimeout)
     {
         if (Connection.CloseInfo is { } info)
-            throw AlreadyClosed(info);
-        using (var deadline = new Deadline(_state.Context.TimeProvider, acknowledgementWait, "Closing", RemoteId))
+            throw CreateAlreadyClosedException(info);
+        using (var deadline = new Deadline(_state.Context.TimeProvider, acknowledgementTimeout, "Closing", RemoteId))
         {
             try
             {
@@ -171,10 +171,10 @@ internal sealed class Link : IAsyncDisposable
             }
         }
 
-        if (Connection.CloseInfo is { } ended)
-            throw AlreadyClosed(ended);
+        if (Connection.CloseInfo is { } closeInfo)
+            throw CreateAlreadyClosedException(closeInfo);
         if (!_state.TryStartClose(code))
-            throw AlreadyClosed(await Connection.WaitClosedAsync().ConfigureAwait(false));
+            throw CreateAlreadyClosedException(await Connection.WaitClosedAsync().ConfigureAwait(false));
         await Connection.CloseAsync(code, code.Name).ConfigureAwait(false);
         await _extraStreamMonitor.ConfigureAwait(false);
     }
@@ -189,7 +189,7 @@ internal sealed class Link : IAsyncDisposable
         }
         catch (TransportException e)
         {
-            throw _state.Translate(LinkPhase.Send, e, null, cancellationToken);
+            throw _state.TranslateException(LinkPhase.Send, e, null, cancellationToken);
         }
     }
 
@@ -238,7 +238,7 @@ internal sealed class Link : IAsyncDisposable
             (e.CloseInfo ?? connection.CloseInfo)?.RemoteCode,
             e);
 
-    private LinkException AlreadyClosed(TransportCloseInfo info) => new(
+    private LinkException CreateAlreadyClosedException(TransportCloseInfo info) => new(
         LinkPhase.Close,
         LinkErrorKind.AlreadyClosed,
         RemoteId,
@@ -259,6 +259,6 @@ internal sealed class Link : IAsyncDisposable
             // Expected: the connection closed.
         }
 
-        _state.ReleaseOwner();
+        _state.UnregisterOwnerToken();
     }
 }

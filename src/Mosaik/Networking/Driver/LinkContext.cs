@@ -8,14 +8,14 @@ namespace Mosaik.Networking.Driver;
 /// <summary>The services that all links of a node share: clock, scheduler, metrics, logger, memory budgets and termination token.</summary>
 internal sealed class LinkContext
 {
-    private const long SyncBudget = 128L * 1024 * 1024;
-    private const long LargeBudget = 512L * 1024 * 1024;
+    private const long SyncBudgetBytes = 128L * 1024 * 1024;
+    private const long LargeBudgetBytes = 512L * 1024 * 1024;
 
-    private readonly LogLimiter _limiter;
-    private readonly FrameBudget _sync;
-    private readonly FrameBudget _streams;
-    private readonly FrameBudget _groups;
-    private readonly FrameBudget _customProtocols;
+    private readonly LogLimiter _logLimiter;
+    private readonly FrameBudget _syncBudget;
+    private readonly FrameBudget _streamsBudget;
+    private readonly FrameBudget _groupsBudget;
+    private readonly FrameBudget _customProtocolsBudget;
 
     public LinkContext(
         TimeProvider timeProvider,
@@ -29,11 +29,11 @@ internal sealed class LinkContext
         Metrics = metrics;
         Logger = logger;
         Termination = termination;
-        _limiter = new LogLimiter(timeProvider);
-        _sync = new FrameBudget(SyncBudget, scheduler);
-        _streams = new FrameBudget(LargeBudget, scheduler);
-        _groups = new FrameBudget(LargeBudget, scheduler, perPeerShare: LargeBudget / 2); // pausing a group member's reads would make it appear to have failed
-        _customProtocols = new FrameBudget(LargeBudget, scheduler);
+        _logLimiter = new LogLimiter(timeProvider);
+        _syncBudget = new FrameBudget(SyncBudgetBytes, scheduler);
+        _streamsBudget = new FrameBudget(LargeBudgetBytes, scheduler);
+        _groupsBudget = new FrameBudget(LargeBudgetBytes, scheduler, perPeerShare: LargeBudgetBytes / 2); // pausing a group member's reads would make it appear to have failed
+        _customProtocolsBudget = new FrameBudget(LargeBudgetBytes, scheduler);
     }
 
     public TimeProvider TimeProvider { get; }
@@ -51,18 +51,18 @@ internal sealed class LinkContext
     public Action<PeerId, TimeSpan>? RttObserver { get; set; }
 
     /// <summary>Returns the protocol's budget for large frames, or null if the protocol has only small frames.</summary>
-    public FrameBudget? BudgetOf(WireProtocol protocol) =>
-        protocol == WireProtocol.Sync ? _sync
-        : protocol == WireProtocol.Streams ? _streams
-        : protocol == WireProtocol.Groups ? _groups
-        : protocol.IsCustom ? _customProtocols
+    public FrameBudget? GetFrameBudget(WireProtocol protocol) =>
+        protocol == WireProtocol.Sync ? _syncBudget
+        : protocol == WireProtocol.Streams ? _streamsBudget
+        : protocol == WireProtocol.Groups ? _groupsBudget
+        : protocol.IsCustom ? _customProtocolsBudget
         : null;
 
     /// <summary>Counts a connection that was refused or closed because of a limit or a violation, and logs it with rate limiting.</summary>
     public void OnRefused(string reason, PeerId peer, string alpn)
     {
         Metrics.OnRefused(reason);
-        if (_limiter.TryPass(reason, out var suppressed))
+        if (_logLimiter.ShouldLog(reason, out var suppressed))
             NetworkLog.ConnectionRefused(Logger, reason, peer, alpn, suppressed);
     }
 }

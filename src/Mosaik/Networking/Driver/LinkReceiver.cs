@@ -19,8 +19,8 @@ internal sealed class LinkReceiver : IDisposable
     private FrameBudget.Permit? _permit;
     private long _unreportedBytes;
     private long _lastReadAt;
-    private long _readBytes;
-    private int _busy;
+    private long _totalBytesRead;
+    private int _isReceiving;
 
     internal LinkReceiver(LinkState state, int maxPayload)
     {
@@ -40,16 +40,16 @@ internal sealed class LinkReceiver : IDisposable
     public Action<uint>? OversizedMessageSkipped { get; set; }
 
     /// <summary>Called after each read that leaves a message incomplete. Must not block or throw.</summary>
-    public Action? PartReceived { get; set; }
+    public Action? PartialMessageReceived { get; set; }
 
     /// <summary>The timestamp of the last read, including partial messages, on the node's clock. It is 0 before the first read.</summary>
     public long LastReadAt => Volatile.Read(ref _lastReadAt);
 
     /// <summary>The total number of bytes read, including partial messages.</summary>
-    public long ReadBytes => Volatile.Read(ref _readBytes);
+    public long TotalBytesRead => Volatile.Read(ref _totalBytesRead);
 
     /// <summary>The number of received bytes not yet consumed, including partial messages.</summary>
-    public int Buffered => _frames.Buffered;
+    public int BufferedBytes => _frames.BufferedBytes;
 
     /// <summary>Receives the next message without decoding it. The payload is valid until the next call.</summary>
     public ValueTask<ReadOnlyMemory<byte>> ReceiveAsync(CancellationToken cancellationToken = default) =>
@@ -61,22 +61,22 @@ internal sealed class LinkReceiver : IDisposable
     /// <summary>Waits for the first bytes of the next message or the end of the stream, without consuming them.</summary>
     public async ValueTask WaitForBytesAsync(CancellationToken cancellationToken)
     {
-        Enter();
+        BeginReceive();
         try
         {
-            if (_frames.Buffered > 0)
+            if (_frames.BufferedBytes > 0)
                 return;
-            var read = await State.Stream.ReadAsync(_frames.GetMemory()[..1], cancellationToken).ConfigureAwait(false);
-            _frames.Advance(read);
-            Volatile.Write(ref _readBytes, _readBytes + read);
+            var bytesRead = await State.Stream.ReadAsync(_frames.GetMemory()[..1], cancellationToken).ConfigureAwait(false);
+            _frames.Advance(bytesRead);
+            Volatile.Write(ref _totalBytesRead, _totalBytesRead + bytesRead);
         }
         catch (Exception e) when (e is not LinkException)
         {
-            throw State.Translate(LinkPhase.Receive, e, null, cancellationToken);
+            throw State.TranslateException(LinkPhase.Receive, e, null, cancellationToken);
         }
         finally
         {
-            Leave();
+            EndReceive();
         }
     }
 
@@ -85,7 +85,7 @@ internal sealed class LinkReceiver : IDisposable
     /// </summary>
     public bool TryReceive(out ReadOnlyMemory<byte> payload)
     {
-        Enter();
+        BeginReceive();
         try
         {
             ReleasePermit();
@@ -96,7 +96,7 @@ internal sealed class LinkReceiver : IDisposable
         }
         finally
         {
-            Leave();
+            EndReceive();
         }
     }
 
@@ -108,10 +108,10 @@ internal sealed class LinkReceiver : IDisposable
     {
         if (_permit is null)
             return;
-        Enter();
+        BeginReceive();
         ReleasePermit();
         _frames.Shrink();
-        Leave();
+        EndReceive();
     }
 
     /// <summary>Decodes a payload. On failure, closes the link for a protocol violation and throws.</summary>
@@ -138,7 +138,7 @@ internal sealed class LinkReceiver : IDisposable
 
         // If a read is pending, it still uses the buffer, so the buffer must not return to the pool. The read fails when the connection
         // closes, and the buffer is then garbage collected.
-        if (Interlocked.Exchange(ref _busy, 1) != 0)
+        if (Interlocked.Exchange(ref _isReceiving, 1) != 0)
             return;
         ReleasePermit();
         _frames.Dispose();
@@ -146,12 +146,12 @@ internal sealed class LinkReceiver : IDisposable
 
     private ValueTask<ReadOnlyMemory<byte>> ReceiveCore(Deadline? deadline, CancellationToken token)
     {
-        Enter();
+        BeginReceive();
         ReleasePermit();
         if (token.IsCancellationRequested || _frames.TryRead(MaxPayload, out var payload) != FrameStatus.Complete)
             return ReadAsync(deadline, token);
         _unreportedBytes += payload.Length;
-        Leave();
+        EndReceive();
         return new ValueTask<ReadOnlyMemory<byte>>(payload);
     }
 
@@ -187,12 +187,12 @@ internal sealed class LinkReceiver : IDisposable
 
                 var memory = _frames.GetMemory();
                 if (_permit is null && _frames.DeclaredLength is { } declaredLength and > FrameBudget.PermitThreshold
-                    && State.Context.BudgetOf(State.Protocol) is { } budget)
+                    && State.Context.GetFrameBudget(State.Protocol) is { } budget)
                 {
-                    var free = FrameBudget.PermitThreshold - _frames.Buffered;
-                    if (free > 0)
+                    var bytesBeforePermit = FrameBudget.PermitThreshold - _frames.BufferedBytes;
+                    if (bytesBeforePermit > 0)
                     {
-                        memory = memory[..Math.Min(free, memory.Length)];
+                        memory = memory[..Math.Min(bytesBeforePermit, memory.Length)];
                     }
                     else
                     {
@@ -206,27 +206,27 @@ internal sealed class LinkReceiver : IDisposable
                     }
                 }
 
-                var read = await State.Stream.ReadAsync(memory, token).ConfigureAwait(false);
-                ContinuationChain.QueueNext(); // hand off any continuation waiting for this thread: synchronous reads could starve it
-                if (read == 0)
+                var bytesRead = await State.Stream.ReadAsync(memory, token).ConfigureAwait(false);
+                ContinuationChain.QueueSuccessor(); // hand off any continuation waiting for this thread: synchronous reads could starve it
+                if (bytesRead == 0)
                     throw AbortUnexpectedFin();
-                _frames.Advance(read);
-                Volatile.Write(ref _readBytes, _readBytes + read);
+                _frames.Advance(bytesRead);
+                Volatile.Write(ref _totalBytesRead, _totalBytesRead + bytesRead);
                 Volatile.Write(ref _lastReadAt, State.Context.TimeProvider.GetTimestamp());
-                deadline?.OnProgress(read);
-                if (PartReceived is { } onPartReceived && _frames.DeclaredLength > _frames.Buffered - FrameBuffer.HeaderLength)
-                    onPartReceived();
+                deadline?.OnProgress(bytesRead);
+                if (PartialMessageReceived is { } onPartialMessage && _frames.DeclaredLength > _frames.BufferedBytes - FrameBuffer.HeaderLength)
+                    onPartialMessage();
             }
         }
         catch (Exception e) when (e is not LinkException)
         {
             FlushMetrics();
-            throw State.Translate(LinkPhase.Receive, e, deadline, token);
+            throw State.TranslateException(LinkPhase.Receive, e, deadline, token);
         }
         finally
         {
             largeFrameDeadline?.Dispose();
-            Leave();
+            EndReceive();
         }
     }
 
@@ -265,12 +265,12 @@ internal sealed class LinkReceiver : IDisposable
         _unreportedBytes = 0;
     }
 
-    private void Enter()
+    private void BeginReceive()
     {
-        if (Interlocked.Exchange(ref _busy, 1) != 0)
+        if (Interlocked.Exchange(ref _isReceiving, 1) != 0)
             throw new InvalidOperationException(
                 "A link allows only one receive at a time. Await the pending receive before starting another.");
     }
 
-    private void Leave() => Volatile.Write(ref _busy, 0);
+    private void EndReceive() => Volatile.Write(ref _isReceiving, 0);
 }

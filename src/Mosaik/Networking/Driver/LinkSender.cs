@@ -11,7 +11,7 @@ internal sealed class LinkSender : IDisposable
     private const int SliceBytes = 64 * 1024;
 
     private readonly FrameWriter _writer = new();
-    private int _busy;
+    private int _isSending;
 
     internal LinkSender(LinkState state, int maxPayload)
     {
@@ -43,12 +43,12 @@ internal sealed class LinkSender : IDisposable
 
     /// <summary>Writes data that is already framed, so that a batch can be encoded once and sent to many links without copying.</summary>
     /// <param name="frames">Headers and payloads; must not change until the task completes.</param>
-    /// <param name="count">The number of frames, or 0 for the leading part of a frame.</param>
+    /// <param name="frameCount">The number of frames, or 0 for the leading part of a frame.</param>
     /// <param name="cancellationToken">Cancels the write and closes the link with code 102.</param>
-    public ValueTask SendFramedAsync(ReadOnlyMemory<byte> frames, int count, CancellationToken cancellationToken = default)
+    public ValueTask SendFramedAsync(ReadOnlyMemory<byte> frames, int frameCount, CancellationToken cancellationToken = default)
     {
-        Enter();
-        return WriteAsync(frames, frames.Length - (count * FrameBuffer.HeaderLength), cancellationToken);
+        BeginSend();
+        return WriteAsync(frames, frames.Length - (frameCount * FrameBuffer.HeaderLength), cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -56,13 +56,13 @@ internal sealed class LinkSender : IDisposable
     {
         // If a write is pending, it still uses the buffer, so the buffer must not return to the pool. The write fails when the connection
         // closes, and the buffer is then garbage collected.
-        if (Interlocked.Exchange(ref _busy, 1) == 0)
+        if (Interlocked.Exchange(ref _isSending, 1) == 0)
             _writer.Dispose();
     }
 
     private ValueTask<int> SendCore<T>(T value, IFrameCodec<T> codec, Deadline? deadline, CancellationToken token)
     {
-        Enter();
+        BeginSend();
         int length;
         try
         {
@@ -70,7 +70,7 @@ internal sealed class LinkSender : IDisposable
         }
         catch
         {
-            Leave();
+            EndSend();
             throw;
         }
 
@@ -79,7 +79,7 @@ internal sealed class LinkSender : IDisposable
 
     private int Encode<T>(T value, IFrameCodec<T> codec)
     {
-        _writer.Begin();
+        _writer.BeginFrame();
         _writer.MaxValueBytes = MaxPayload;
         try
         {
@@ -93,10 +93,10 @@ internal sealed class LinkSender : IDisposable
         {
             _writer.Clear(); // no part of the batch has been sent yet
             throw new LinkException(
-                LinkPhase.Send, LinkErrorKind.Encode, State.RemoteId, $"Cannot encode {typeof(T).DisplayName()}: {e.Message}", null, e);
+                LinkPhase.Send, LinkErrorKind.Encode, State.RemoteId, $"Cannot encode {typeof(T).GetDisplayName()}: {e.Message}", null, e);
         }
 
-        return _writer.TryEnd(MaxPayload, out var length) ? length : throw DiscardTooLarge($"{length}");
+        return _writer.TryEndFrame(MaxPayload, out var length) ? length : throw DiscardTooLarge($"{length}");
     }
 
     private LinkException DiscardTooLarge(string length)
@@ -114,7 +114,7 @@ internal sealed class LinkSender : IDisposable
     {
         try
         {
-            var frames = _writer.Written;
+            var frames = _writer.WrittenMemory;
             if (deadline is null || frames.Length <= SliceBytes)
             {
                 await State.Stream.WriteAsync(frames, false, token).ConfigureAwait(false);
@@ -136,12 +136,12 @@ internal sealed class LinkSender : IDisposable
         }
         catch (Exception e)
         {
-            throw State.Translate(LinkPhase.Send, e, deadline, token);
+            throw State.TranslateException(LinkPhase.Send, e, deadline, token);
         }
         finally
         {
             _writer.Clear();
-            Leave();
+            EndSend();
         }
     }
 
@@ -156,19 +156,19 @@ internal sealed class LinkSender : IDisposable
         }
         catch (Exception e)
         {
-            throw State.Translate(LinkPhase.Send, e, null, token);
+            throw State.TranslateException(LinkPhase.Send, e, null, token);
         }
         finally
         {
-            Leave();
+            EndSend();
         }
     }
 
-    private void Enter()
+    private void BeginSend()
     {
-        if (Interlocked.Exchange(ref _busy, 1) != 0)
+        if (Interlocked.Exchange(ref _isSending, 1) != 0)
             throw new InvalidOperationException("A link allows only one send at a time. Await the pending send before starting another.");
     }
 
-    private void Leave() => Volatile.Write(ref _busy, 0);
+    private void EndSend() => Volatile.Write(ref _isSending, 0);
 }

@@ -10,10 +10,10 @@ internal sealed class LinkState
     private static readonly TimeSpan RttInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly Lock _lock = new();
-    private readonly CancellationToken _owner;
+    private readonly CancellationToken _ownerToken;
     private CancellationTokenRegistration _ownerRegistration;
-    private CloseCode? _closedWith;
-    private bool _ownerCancelled;
+    private CloseCode? _localCloseCode;
+    private bool _isOwnerCancelled;
     private long _rttSampledAt;
 
     public LinkState(
@@ -21,17 +21,17 @@ internal sealed class LinkState
         WireProtocol protocol,
         ITransportConnection connection,
         ITransportStream stream,
-        CancellationToken owner)
+        CancellationToken ownerToken)
     {
         Context = context;
         Protocol = protocol;
         Connection = connection;
         Stream = stream;
         ViolationCode = protocol.ViolationCode;
-        _owner = owner;
+        _ownerToken = ownerToken;
 
         // The callback runs immediately if the token is already cancelled.
-        var registration = owner.UnsafeRegister(static self => ((LinkState)self!).OnOwnerCancelled(), this);
+        var registration = ownerToken.UnsafeRegister(static self => ((LinkState)self!).OnOwnerCancelled(), this);
         lock (_lock)
             _ownerRegistration = registration;
     }
@@ -50,20 +50,20 @@ internal sealed class LinkState
     public CloseCode ViolationCode { get; set; }
 
     /// <summary>Whether the owner's token has cancelled the link.</summary>
-    public bool IsCancelled => Volatile.Read(ref _ownerCancelled);
+    public bool IsCancelled => Volatile.Read(ref _isOwnerCancelled);
 
     /// <summary>The code with which this side closed the link, or null.</summary>
-    public CloseCode? ClosedWith
+    public CloseCode? LocalCloseCode
     {
         get
         {
             lock (_lock)
-                return _closedWith;
+                return _localCloseCode;
         }
     }
 
     /// <summary>Unregisters from the owner's token after the link has closed.</summary>
-    public void ReleaseOwner()
+    public void UnregisterOwnerToken()
     {
         CancellationTokenRegistration registration;
         lock (_lock)
@@ -87,9 +87,9 @@ internal sealed class LinkState
     {
         lock (_lock)
         {
-            if (_closedWith is not null)
+            if (_localCloseCode is not null)
                 return false;
-            _closedWith = code;
+            _localCloseCode = code;
             return true;
         }
     }
@@ -107,10 +107,10 @@ internal sealed class LinkState
         if (Context.RttObserver is not { } observer)
             return;
         var now = Context.TimeProvider.GetTimestamp();
-        var last = Volatile.Read(ref _rttSampledAt);
-        if (last != 0 && Context.TimeProvider.GetElapsedTime(last, now) < RttInterval)
+        var lastSampledAt = Volatile.Read(ref _rttSampledAt);
+        if (lastSampledAt != 0 && Context.TimeProvider.GetElapsedTime(lastSampledAt, now) < RttInterval)
             return;
-        if (Interlocked.CompareExchange(ref _rttSampledAt, now == 0 ? 1 : now, last) == last
+        if (Interlocked.CompareExchange(ref _rttSampledAt, now == 0 ? 1 : now, lastSampledAt) == lastSampledAt
             && Connection.Rtt is { } rtt)
             observer(RemoteId, rtt);
     }
@@ -119,18 +119,18 @@ internal sealed class LinkState
     /// Converts an operation's failure into the exception for its caller. Closes the link with code 102 on cancellation, with the timeout
     /// code if the deadline expired, and with 103 if the peer aborted the stream.
     /// </summary>
-    public Exception Translate(LinkPhase phase, Exception error, Deadline? deadline, CancellationToken caller)
+    public Exception TranslateException(LinkPhase phase, Exception error, Deadline? deadline, CancellationToken callerToken)
     {
         if (error is OperationCanceledException)
         {
             if (deadline is { IsExpired: true })
             {
-                Abort(deadline.Code ?? Protocol.TimeoutCode);
+                Abort(deadline.TimeoutCloseCode ?? Protocol.TimeoutCode);
                 return deadline.ToException(error);
             }
 
             Abort(CloseCode.Cancelled);
-            var token = deadline?.Caller ?? caller;
+            var token = deadline?.CallerToken ?? callerToken;
             return new OperationCanceledException("The operation on the link was cancelled.", error, token);
         }
 
@@ -138,19 +138,19 @@ internal sealed class LinkState
         {
             return Context.Termination.IsCancellationRequested
                 ? new NetworkClosedException(error)
-                : new OperationCanceledException("The link was cancelled by the component that owns it.", error, _owner);
+                : new OperationCanceledException("The link was cancelled by the component that owns it.", error, _ownerToken);
         }
 
-        if (error is not TransportException transport)
+        if (error is not TransportException transportError)
             return new LinkException(phase, LinkErrorKind.Unknown, RemoteId, error.Message, null, error);
-        if (transport.Kind is TransportErrorKind.StreamReset or TransportErrorKind.StreamStopped)
+        if (transportError.Kind is TransportErrorKind.StreamReset or TransportErrorKind.StreamStopped)
         {
             Abort(CloseCode.UnexpectedClose);
             return new LinkException(
                 phase, LinkErrorKind.UnexpectedClose, RemoteId, $"{RemoteId:N} aborted its side of the link.", null, error);
         }
 
-        return CreateClosedException(phase, transport.CloseInfo ?? Connection.CloseInfo, error);
+        return CreateClosedException(phase, transportError.CloseInfo ?? Connection.CloseInfo, error);
     }
 
     public Exception CreateClosedException(LinkPhase phase, TransportCloseInfo? info, Exception? cause = null)
@@ -165,7 +165,7 @@ internal sealed class LinkState
     private void OnOwnerCancelled()
     {
         // Set the flag before closing, so that pending operations report their failure as a cancellation.
-        Volatile.Write(ref _ownerCancelled, true);
+        Volatile.Write(ref _isOwnerCancelled, true);
         Abort(CloseCode.Cancelled);
     }
 }

@@ -38,7 +38,7 @@ internal sealed class LiveConnections
     ];
 
     /// <summary>Returns the peers that have a matching connection, ordered by id.</summary>
-    public IReadOnlyList<PeerId> PeersWith(Predicate<ITransportConnection> predicate) =>
+    public IReadOnlyList<PeerId> FindPeers(Predicate<ITransportConnection> predicate) =>
         [.. _byPeer.Where(p => p.Value.Exists(predicate)).Select(static p => p.Key).Order()];
 
     public bool HasRelayedInbound(PeerId peer) =>
@@ -46,11 +46,11 @@ internal sealed class LiveConnections
         && connections.Exists(static c => !c.IsDialler && c.RemoteAddress is TransportAddress.Relay);
 
     /// <summary>Returns the remote address of the peer's newest connection, or null if there is none.</summary>
-    public TransportAddress? PathOf(PeerId peer) =>
+    public TransportAddress? GetPath(PeerId peer) =>
         _byPeer.TryGetValue(peer, out var connections) ? connections[^1].RemoteAddress : null;
 
     /// <summary>Returns the round-trip time of the newest connection that has an estimate, or null.</summary>
-    public TimeSpan? RttOf(PeerId peer) => _byPeer.TryGetValue(peer, out var connections)
+    public TimeSpan? GetRtt(PeerId peer) => _byPeer.TryGetValue(peer, out var connections)
         ? connections.Select(static c => c.Rtt).LastOrDefault(static rtt => rtt is not null)
         : null;
 }

@@ -8,23 +8,23 @@ internal sealed class LogLimiter(TimeProvider timeProvider, TimeSpan? interval =
 {
     private readonly TimeSpan _interval = interval ?? TimeSpan.FromSeconds(1);
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, (long At, int Suppressed)> _last = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (long At, int Suppressed)> _lastLogByReason = new(StringComparer.Ordinal);
 
     /// <summary>Returns whether a message may be logged and, if so, how many were suppressed since the previous one.</summary>
-    public bool TryPass(string reason, out int suppressed)
+    public bool ShouldLog(string reason, out int suppressedCount)
     {
         var now = timeProvider.GetTimestamp();
         lock (_lock)
         {
-            if (_last.TryGetValue(reason, out var last) && timeProvider.GetElapsedTime(last.At, now) < _interval)
+            if (_lastLogByReason.TryGetValue(reason, out var lastLog) && timeProvider.GetElapsedTime(lastLog.At, now) < _interval)
             {
-                _last[reason] = (last.At, last.Suppressed + 1);
-                suppressed = 0;
+                _lastLogByReason[reason] = (lastLog.At, lastLog.Suppressed + 1);
+                suppressedCount = 0;
                 return false;
             }
 
-            _last[reason] = (now, 0);
-            suppressed = last.Suppressed;
+            _lastLogByReason[reason] = (now, 0);
+            suppressedCount = lastLog.Suppressed;
             return true;
         }
     }

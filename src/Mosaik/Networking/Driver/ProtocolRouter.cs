@@ -19,38 +19,38 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly ITransport _transport;
     private readonly LinkContext _context;
-    private readonly Action<ITransportConnection, TransportAddress> _opened;
-    private readonly Action<ITransportConnection, TransportAddress> _closed;
-    private readonly Action<Exception> _failed;
-    private readonly CancellationTokenSource _accepting = new();
+    private readonly Action<ITransportConnection, TransportAddress> _onOpened;
+    private readonly Action<ITransportConnection, TransportAddress> _onClosed;
+    private readonly Action<Exception> _onFailed;
+    private readonly CancellationTokenSource _acceptCancellation = new();
     private readonly Dictionary<WireProtocol, IProtocolHandler> _handlers = [];
-    private readonly TaskSet _serving;
+    private readonly TaskSet _connectionTasks;
     private readonly List<string> _acceptedAlpn = []; // in the order passed to the transport
     private volatile FrozenDictionary<string, Route> _routes = FrozenDictionary<string, Route>.Empty;
-    private Task _loop = Task.CompletedTask;
+    private Task _acceptLoop = Task.CompletedTask;
 
     /// <summary>Creates the router of a node.</summary>
     /// <param name="transport">The transport to accept connections from.</param>
     /// <param name="context">The node's link context.</param>
-    /// <param name="opened">Called with each inbound connection and its remote address.</param>
-    /// <param name="closed">Called when a connection closes, with the remote address that it had when it opened.</param>
-    /// <param name="failed">Called if accepting fails, which is fatal for the node.</param>
+    /// <param name="onOpened">Called with each inbound connection and its remote address.</param>
+    /// <param name="onClosed">Called when a connection closes, with the remote address that it had when it opened.</param>
+    /// <param name="onFailed">Called if accepting fails, which is fatal for the node.</param>
     public ProtocolRouter(
         ITransport transport,
         LinkContext context,
-        Action<ITransportConnection, TransportAddress> opened,
-        Action<ITransportConnection, TransportAddress> closed,
-        Action<Exception> failed)
+        Action<ITransportConnection, TransportAddress> onOpened,
+        Action<ITransportConnection, TransportAddress> onClosed,
+        Action<Exception> onFailed)
     {
         _transport = transport;
         _context = context;
-        _opened = opened;
-        _closed = closed;
-        _failed = failed;
-        _serving = new TaskSet(context.Scheduler);
+        _onOpened = onOpened;
+        _onClosed = onClosed;
+        _onFailed = onFailed;
+        _connectionTasks = new TaskSet(context.Scheduler);
     }
 
-    public int ActiveConnections => _serving.Count;
+    public int ActiveConnectionCount => _connectionTasks.Count;
 
     /// <summary>Registers a protocol's handler. Must be called before <see cref="Start"/>.</summary>
     public void Register(WireProtocol protocol, IProtocolHandler handler)
@@ -72,7 +72,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
             .ToFrozenDictionary(StringComparer.Ordinal);
         _acceptedAlpn.AddRange(WireProtocol.All.Where(_handlers.ContainsKey).SelectMany(p => p.AcceptedAlpn));
         _transport.SetAcceptedAlpn([.. _acceptedAlpn]);
-        _loop = _context.Scheduler.Start(AcceptAsync);
+        _acceptLoop = _context.Scheduler.Start(RunAcceptLoopAsync);
     }
 
     /// <summary>Adds a protocol after <see cref="Start"/>. Its alternative names are preferred to its primary name.</summary>
@@ -114,27 +114,27 @@ internal sealed class ProtocolRouter : IAsyncDisposable
             _transport.SetAcceptedAlpn([]);
         }
 
-        _accepting.Cancel();
+        _acceptCancellation.Cancel();
     }
 
     /// <summary>Waits for all tasks to complete. The node's termination token must already be cancelled.</summary>
     public async ValueTask DisposeAsync()
     {
         StopAccepting();
-        await _loop.ConfigureAwait(false);
-        await _serving.WhenEmptyAsync().ConfigureAwait(false);
-        _accepting.Dispose();
+        await _acceptLoop.ConfigureAwait(false);
+        await _connectionTasks.WhenEmptyAsync().ConfigureAwait(false);
+        _acceptCancellation.Dispose();
     }
 
-    private async Task AcceptAsync()
+    private async Task RunAcceptLoopAsync()
     {
         try
         {
             while (true)
             {
-                var connection = await _transport.AcceptAsync(_accepting.Token).ConfigureAwait(false);
+                var connection = await _transport.AcceptAsync(_acceptCancellation.Token).ConfigureAwait(false);
                 var acceptedAt = _context.TimeProvider.GetTimestamp();
-                _serving.Start(() => ServeAsync(connection, acceptedAt));
+                _connectionTasks.Start(() => ServeAsync(connection, acceptedAt));
             }
         }
         catch (OperationCanceledException)
@@ -143,15 +143,15 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         }
         catch (Exception e)
         {
-            if (!_accepting.IsCancellationRequested && !_context.Termination.IsCancellationRequested)
-                _failed(e);
+            if (!_acceptCancellation.IsCancellationRequested && !_context.Termination.IsCancellationRequested)
+                _onFailed(e);
         }
     }
 
     private async Task ServeAsync(ITransportConnection connection, long acceptedAt)
     {
         var (peer, address) = (connection.RemoteId, connection.RemoteAddress);
-        _opened(connection, address);
+        _onOpened(connection, address);
         NetworkLog.Accepted(_context.Logger, peer, address, connection.Alpn);
         Route? admittedRoute = null;
         try
@@ -181,8 +181,8 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         }
         finally
         {
-            admittedRoute?.Slots.Leave(connection);
-            _closed(connection, address);
+            admittedRoute?.Slots.ReleaseSlot(connection);
+            _onClosed(connection, address);
         }
     }
 
@@ -192,7 +192,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         using var deadline = inbound.StartDeadline(_context.Termination);
         try
         {
-            if (await route.Slots.EnterAsync(connection, deadline.Token).ConfigureAwait(false))
+            if (await route.Slots.TryAcquireAsync(connection, deadline.Token).ConfigureAwait(false))
                 return true;
             Refuse(connection, "too many connections", route.Protocol.RefusalCode);
         }

@@ -23,9 +23,9 @@ internal sealed class ReverseDialer(ITransport transport, TimeProvider timeProvi
     /// <param name="peer">The peer.</param>
     /// <param name="isRelayed">Returns whether the peer has a relayed inbound connection.</param>
     /// <param name="addresses">Returns the peer's currently known addresses.</param>
-    /// <param name="stop">Stops the loop.</param>
+    /// <param name="cancellationToken">Stops the loop.</param>
     public async Task RunAsync(
-        PeerId peer, Func<bool> isRelayed, Func<IReadOnlyList<TransportAddress>> addresses, CancellationToken stop)
+        PeerId peer, Func<bool> isRelayed, Func<IReadOnlyList<TransportAddress>> addresses, CancellationToken cancellationToken)
     {
         lock (_lock)
         {
@@ -36,13 +36,13 @@ internal sealed class ReverseDialer(ITransport transport, TimeProvider timeProvi
         try
         {
             var delay = InitialDelay;
-            var wait = new Signal(scheduler, timeProvider);
+            var delaySignal = new Signal(scheduler, timeProvider);
             while (!TryFinish(peer, isRelayed))
             {
-                TransportAddress[] direct = [.. addresses().OfType<TransportAddress.Ip>()];
-                if (direct.Length > 0)
-                    await ConnectOnceAsync(peer, direct, stop).ConfigureAwait(false);
-                await wait.WaitAsync(delay, stop).ConfigureAwait(false);
+                TransportAddress[] directAddresses = [.. addresses().OfType<TransportAddress.Ip>()];
+                if (directAddresses.Length > 0)
+                    await ConnectOnceAsync(peer, directAddresses, cancellationToken).ConfigureAwait(false);
+                await delaySignal.WaitAsync(delay, cancellationToken).ConfigureAwait(false);
                 delay = 2 * delay < MaxDelay ? 2 * delay : MaxDelay;
             }
         }
@@ -59,16 +59,16 @@ internal sealed class ReverseDialer(ITransport transport, TimeProvider timeProvi
             return !isRelayed() && _activePeers.Remove(peer);
     }
 
-    private async ValueTask ConnectOnceAsync(PeerId peer, TransportAddress[] addresses, CancellationToken stop)
+    private async ValueTask ConnectOnceAsync(PeerId peer, TransportAddress[] addresses, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(ConnectTimeout, timeProvider);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         try
         {
             var connection = await transport.ConnectAsync(peer, addresses, WireProtocol.Ping.Alpn, linked.Token).ConfigureAwait(false);
             await connection.CloseAsync(CloseCode.None, "").ConfigureAwait(false); // the peer has now observed this node's address
         }
-        catch (Exception e) when (e is TransportException || (e is OperationCanceledException && !stop.IsCancellationRequested))
+        catch (Exception e) when (e is TransportException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
             // There is no direct path in this direction either, at least not yet.
         }

@@ -8,17 +8,17 @@ namespace Mosaik.Networking.Driver;
 internal sealed class TaskSet(TaskScheduler scheduler)
 {
     private readonly Lock _lock = new();
-    private Completion? _empty; // created by the first waiter
+    private Completion? _emptySignal; // created by the first waiter
     private Exception? _failure;
-    private int _running;
+    private int _runningCount;
 
-    public int Count => Volatile.Read(ref _running);
+    public int Count => Volatile.Read(ref _runningCount);
 
     /// <summary>Starts a task, which must handle its own exceptions.</summary>
     public void Start(Func<Task> body)
     {
         lock (_lock)
-            _running++;
+            _runningCount++;
         scheduler.Post(() => RunAsync(body));
     }
 
@@ -27,14 +27,14 @@ internal sealed class TaskSet(TaskScheduler scheduler)
     {
         while (true)
         {
-            Completion empty;
+            Completion emptySignal;
             lock (_lock)
             {
-                if (_running == 0)
+                if (_runningCount == 0)
                     break;
-                empty = _empty ??= new Completion(scheduler);
+                emptySignal = _emptySignal ??= new Completion(scheduler);
             }
-            await empty.WaitAsync().ConfigureAwait(false);
+            await emptySignal.WaitAsync().ConfigureAwait(false);
         }
         if (_failure is not null)
             ExceptionDispatchInfo.Throw(_failure);
@@ -50,12 +50,12 @@ internal sealed class TaskSet(TaskScheduler scheduler)
         {
             _failure = e; // rethrown by WhenEmptyAsync
         }
-        Completion? empty = null;
+        Completion? emptySignal = null;
         lock (_lock)
         {
-            if (--_running == 0)
-                (empty, _empty) = (_empty, null);
+            if (--_runningCount == 0)
+                (emptySignal, _emptySignal) = (_emptySignal, null);
         }
-        empty?.TrySetResult();
+        emptySignal?.TrySetResult();
     }
 }

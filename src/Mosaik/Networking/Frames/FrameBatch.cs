@@ -14,8 +14,8 @@ namespace Mosaik.Networking.Frames;
 internal sealed class FrameBatch
 {
     private readonly List<(ReadOnlyMemory<byte> Bytes, SharedFrame? Frame)> _parts = [];
-    private readonly List<SharedFrame> _unreferenced = [];
-    private byte[]? _joined;
+    private readonly List<SharedFrame> _framesToReturn = [];
+    private byte[]? _joinBuffer;
 
     public int Count { get; private set; }
 
@@ -34,11 +34,11 @@ internal sealed class FrameBatch
     }
 
     /// <summary>Adds framed bytes, which must not change until the batch is released.</summary>
-    public void Add(ReadOnlyMemory<byte> bytes, int frames = 1)
+    public void Add(ReadOnlyMemory<byte> bytes, int frameCount = 1)
     {
         _parts.Add((bytes, null));
         Length += bytes.Length;
-        Count += frames;
+        Count += frameCount;
     }
 
     /// <summary>Concatenates the frames in order. The result is valid until the batch is released.</summary>
@@ -46,34 +46,34 @@ internal sealed class FrameBatch
     {
         if (_parts.Count == 1)
             return _parts[0].Bytes; // avoid copying a single frame, which may be very large
-        _joined ??= ArrayPool<byte>.Shared.Rent(Length);
+        _joinBuffer ??= ArrayPool<byte>.Shared.Rent(Length);
         var offset = 0;
         foreach (var (bytes, _) in CollectionsMarshal.AsSpan(_parts))
         {
-            bytes.Span.CopyTo(_joined.AsSpan(offset));
+            bytes.Span.CopyTo(_joinBuffer.AsSpan(offset));
             offset += bytes.Length;
         }
 
-        return _joined.AsMemory(0, offset);
+        return _joinBuffer.AsMemory(0, offset);
     }
 
     /// <summary>Releases the frames and the buffer after the write, and resets the batch.</summary>
     public void Release()
     {
-        if (_joined is not null)
-            ArrayPool<byte>.Shared.Return(_joined);
-        _joined = null;
+        if (_joinBuffer is not null)
+            ArrayPool<byte>.Shared.Return(_joinBuffer);
+        _joinBuffer = null;
         foreach (var (_, frame) in CollectionsMarshal.AsSpan(_parts))
         {
-            if (_unreferenced is [var first, ..] && first.Pool != frame?.Pool)
+            if (_framesToReturn is [var first, ..] && first.Pool != frame?.Pool)
                 frame?.Release();
             else if (frame?.RemoveReference() == true)
-                _unreferenced.Add(frame);
+                _framesToReturn.Add(frame);
         }
 
-        if (_unreferenced.Count > 0)
-            _unreferenced[0].Pool.Return(CollectionsMarshal.AsSpan(_unreferenced));
-        _unreferenced.Clear();
+        if (_framesToReturn.Count > 0)
+            _framesToReturn[0].Pool.Return(CollectionsMarshal.AsSpan(_framesToReturn));
+        _framesToReturn.Clear();
         _parts.Clear();
         (Count, Length) = (0, 0);
     }

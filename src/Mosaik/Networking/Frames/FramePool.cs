@@ -14,13 +14,13 @@ internal sealed class FramePool
     private const int DefaultMaxFrames = 8192;
 
     /// <summary>The capacity of the per-thread cache used by <see cref="RentCached"/>.</summary>
-    private const int CachedFrames = 32;
+    private const int MaxCachedFrames = 32;
 
     [ThreadStatic]
     private static ThreadCache? Cache;
 
     private readonly Lock _lock = new();
-    private readonly List<SharedFrame> _free = [];
+    private readonly List<SharedFrame> _freeFrames = [];
     private readonly ArrayPool<byte> _largeBuffers;
     private readonly int _maxFrames;
 
@@ -40,8 +40,8 @@ internal sealed class FramePool
     public SharedFrame Rent()
     {
         SharedFrame frame = null!; // stays null if the pool is empty
-        Take(new Span<SharedFrame>(ref frame));
-        return Open(frame);
+        TakeFreeFrames(new Span<SharedFrame>(ref frame));
+        return PrepareFrame(frame);
     }
 
     /// <summary>Rents a frame from a cache of the calling thread, so that a busy producer takes the lock once per batch.</summary>
@@ -50,13 +50,13 @@ internal sealed class FramePool
         var cache = Cache ??= new ThreadCache();
         if (cache.Count == 0 || cache.Pool != this)
             Refill(cache);
-        return Open(cache.Count > 0 ? cache.Frames[--cache.Count] : null);
+        return PrepareFrame(cache.Count > 0 ? cache.Frames[--cache.Count] : null);
     }
 
     /// <summary>Returns an unreferenced frame, to the calling thread's cache if it has space.</summary>
     public void Return(SharedFrame frame)
     {
-        if (Cache is { Count: < CachedFrames } cache && cache.Pool == this)
+        if (Cache is { Count: < MaxCachedFrames } cache && cache.Pool == this)
             cache.Frames[cache.Count++] = frame;
         else
             Return([frame]);
@@ -65,13 +65,13 @@ internal sealed class FramePool
     public void Return(ReadOnlySpan<SharedFrame> frames)
     {
         lock (_lock)
-            _free.AddRange(frames[..Math.Min(frames.Length, _maxFrames - _free.Count)]);
+            _freeFrames.AddRange(frames[..Math.Min(frames.Length, _maxFrames - _freeFrames.Count)]);
     }
 
-    private SharedFrame Open(SharedFrame? frame)
+    private SharedFrame PrepareFrame(SharedFrame? frame)
     {
         frame ??= new SharedFrame(this, _largeBuffers);
-        frame.Open();
+        frame.Reset();
         return frame;
     }
 
@@ -79,23 +79,23 @@ internal sealed class FramePool
     {
         if (cache.Count > 0)
             cache.Pool?.Return(cache.Frames.AsSpan(0, cache.Count));
-        (cache.Pool, cache.Count) = (this, Take(cache.Frames));
+        (cache.Pool, cache.Count) = (this, TakeFreeFrames(cache.Frames));
     }
 
-    private int Take(Span<SharedFrame> frames)
+    private int TakeFreeFrames(Span<SharedFrame> frames)
     {
         lock (_lock)
         {
-            var count = Math.Min(frames.Length, _free.Count);
-            CollectionsMarshal.AsSpan(_free)[^count..].CopyTo(frames);
-            CollectionsMarshal.SetCount(_free, _free.Count - count);
+            var count = Math.Min(frames.Length, _freeFrames.Count);
+            CollectionsMarshal.AsSpan(_freeFrames)[^count..].CopyTo(frames);
+            CollectionsMarshal.SetCount(_freeFrames, _freeFrames.Count - count);
             return count;
         }
     }
 
     private sealed class ThreadCache
     {
-        public SharedFrame[] Frames { get; } = new SharedFrame[CachedFrames];
+        public SharedFrame[] Frames { get; } = new SharedFrame[MaxCachedFrames];
 
         public FramePool? Pool { get; set; }
 

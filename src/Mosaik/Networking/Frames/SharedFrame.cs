@@ -18,20 +18,20 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
 {
     public const int HeaderLength = 4;
 
-    private const int SmallBuffer = 512;
+    private const int SmallBufferSize = 512;
 
     private readonly ArrayPool<byte> _largeBuffers;
-    private readonly byte[] _small = new byte[SmallBuffer];
+    private readonly byte[] _smallBuffer = new byte[SmallBufferSize];
     private byte[] _buffer;
     private int _length;
-    private int _references;
+    private int _referenceCount;
 
     /// <summary>Creates an unopened frame that rents from <paramref name="largeBuffers"/> when it needs to grow.</summary>
     public SharedFrame(FramePool pool, ArrayPool<byte> largeBuffers)
     {
         Pool = pool;
         _largeBuffers = largeBuffers;
-        _buffer = _small;
+        _buffer = _smallBuffer;
     }
 
     public FramePool Pool { get; }
@@ -68,24 +68,24 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     }
 
     /// <summary>Resets the frame to an empty message with a reference count of one.</summary>
-    public void Open()
+    public void Reset()
     {
         _length = HeaderLength;
-        _references = 1;
+        _referenceCount = 1;
     }
 
     /// <summary>Writes the length in front of the payload. No byte may be added afterwards.</summary>
     public void Seal() => BinaryPrimitives.WriteUInt32BigEndian(_buffer, (uint)PayloadLength);
 
     /// <summary>Commits the bytes written to <see cref="FreeSpan"/>, and seals the frame.</summary>
-    /// <param name="written">The number of bytes written.</param>
-    public void Seal(int written)
+    /// <param name="bytesWritten">The number of bytes written.</param>
+    public void Seal(int bytesWritten)
     {
-        Advance(written);
+        Advance(bytesWritten);
         Seal();
     }
 
-    public void AddReference() => Interlocked.Increment(ref _references);
+    public void AddReference() => Interlocked.Increment(ref _referenceCount);
 
     /// <summary>Releases one reference. Releasing the last reference returns the frame to the pool.</summary>
     public void Release()
@@ -97,12 +97,12 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// <summary>Releases one reference. Returns true if it was the last, in which case the caller must return the frame to its pool.</summary>
     public bool RemoveReference()
     {
-        if (Interlocked.Decrement(ref _references) != 0)
+        if (Interlocked.Decrement(ref _referenceCount) != 0)
             return false;
-        if (_buffer != _small)
+        if (_buffer != _smallBuffer)
         {
             _largeBuffers.Return(_buffer);
-            _buffer = _small;
+            _buffer = _smallBuffer;
         }
 
         return true;
@@ -135,14 +135,14 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
         if (_buffer.Length - _length >= size)
             return;
         if (PayloadLength > MaxPayload)
-            throw DatumTooLargeException.AtLeast(PayloadLength, MaxPayload);
+            throw DatumTooLargeException.FromMinimumSize(PayloadLength, MaxPayload);
         if ((long)_length + size > Array.MaxLength)
             throw new InvalidOperationException($"A message must be at most {Array.MaxLength - HeaderLength} bytes.");
         var newSize = Math.Max((long)_buffer.Length * 2, (long)_length + size);
-        var larger = _largeBuffers.Rent((int)Math.Min(newSize, Array.MaxLength));
-        _buffer.AsSpan(0, _length).CopyTo(larger);
-        if (_buffer != _small)
+        var newBuffer = _largeBuffers.Rent((int)Math.Min(newSize, Array.MaxLength));
+        _buffer.AsSpan(0, _length).CopyTo(newBuffer);
+        if (_buffer != _smallBuffer)
             _largeBuffers.Return(_buffer);
-        _buffer = larger;
+        _buffer = newBuffer;
     }
 }

@@ -16,7 +16,7 @@ namespace Mosaik.Networking.Protocol;
 /// evicted first.</para> <para>Addresses in the peer catalog are looked up on demand, because copies of them would take up most of the
 /// book's memory.</para> <para><see cref="Resolve"/> returns current or recent paths first, and then the other addresses ordered by source.
 /// Expired addresses are never returned. They are removed when their peer is updated, or by a sweep of all peers. An update triggers a
-/// sweep if 30 s or <see cref="SweepEvery"/> updates have passed since the last sweep.</para>
+/// sweep if 30 s or <see cref="MaxChangesBetweenSweeps"/> updates have passed since the last sweep.</para>
 /// </remarks>
 internal sealed class AddressBook
 {
@@ -26,12 +26,12 @@ internal sealed class AddressBook
     /// <summary>The limit on UDP addresses per peer for each source that is not a hint. More addresses would never be tried.</summary>
     internal const int MaxAddresses = 32;
 
-    internal const int MaxResolved = 32;
+    internal const int MaxResolvedAddresses = 32;
 
     /// <summary>The limit on peers known only from hints and past connections.</summary>
     internal const int MaxHintPeers = 10_000;
 
-    internal const int SweepEvery = 4096;
+    internal const int MaxChangesBetweenSweeps = 4096;
 
     private const int OutboundPathSource = -1;
 
@@ -44,13 +44,13 @@ internal sealed class AddressBook
     private static readonly TimeSpan MaxMdnsLifetime = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan DhtLifetime = TimeSpan.FromSeconds(600);
 
-    private readonly Dictionary<PeerId, Peer> _peers = [];
+    private readonly Dictionary<PeerId, PeerAddressList> _peers = [];
     private readonly LinkedList<PeerId> _evictionOrder = [];
     private TimeSpan _sweptAt;
-    private int _changes;
+    private int _changesSinceSweep;
 
     /// <summary>Returns the addresses in a peer's catalog entry, or an empty array if it has no entry.</summary>
-    public Func<PeerId, ImmutableArray<TransportAddress>> Catalog { get; set; } = static _ => [];
+    public Func<PeerId, ImmutableArray<TransportAddress>> CatalogLookup { get; set; } = static _ => [];
 
     /// <summary>The number of peers with a stored address, including expired addresses not yet swept. Catalog addresses do not count.</summary>
     public int Count => _peers.Count;
@@ -63,25 +63,25 @@ internal sealed class AddressBook
     /// <param name="source">Any source except <see cref="AddressSource.Signed"/> and <see cref="AddressSource.Inbound"/>.</param>
     /// <param name="addresses">The addresses.</param>
     /// <param name="now">The monotonic time.</param>
-    /// <param name="announced">For mDNS: the lifetime that was announced.</param>
+    /// <param name="announcedLifetime">For mDNS: the lifetime that was announced.</param>
     public void Add(
         PeerId peer,
         AddressSource source,
         IEnumerable<TransportAddress> addresses,
         TimeSpan now,
-        TimeSpan? announced = null)
+        TimeSpan? announcedLifetime = null)
     {
-        var expiry = source switch
+        var expiresAt = source switch
         {
             AddressSource.Explicit => Never,
-            AddressSource.Mdns => now + Min(announced ?? MaxMdnsLifetime, MaxMdnsLifetime),
+            AddressSource.Mdns => now + Min(announcedLifetime ?? MaxMdnsLifetime, MaxMdnsLifetime),
             AddressSource.Gossip => now + GossipLifetime,
             AddressSource.Dht => now + DhtLifetime,
             _ => throw new ArgumentOutOfRangeException(nameof(source)),
         };
-        if (source == AddressSource.Mdns && _peers.TryGetValue(peer, out var known))
-            known.Items.RemoveAll(static i => i.Source == (int)AddressSource.Mdns);
-        Merge(peer, (int)source, addresses, expiry, now);
+        if (source == AddressSource.Mdns && _peers.TryGetValue(peer, out var existingEntry))
+            existingEntry.Items.RemoveAll(static i => i.Source == (int)AddressSource.Mdns);
+        Merge(peer, (int)source, addresses, expiresAt, now);
     }
 
     /// <summary>
@@ -95,8 +95,8 @@ internal sealed class AddressBook
     public void OnConnected(PeerId peer, TransportAddress address, bool isDialler, TimeSpan now)
     {
         var entry = GetOrAdd(peer);
-        var item = Put(entry, SourceOf(isDialler), address, now + LifetimeOf(address, isDialler), now);
-        item.OpenConnections++;
+        var item = AddOrRefresh(entry, GetPathSource(isDialler), address, now + GetPathLifetime(address, isDialler), now);
+        item.OpenConnectionCount++;
         OnChanged(peer, entry, now);
     }
 
@@ -105,43 +105,43 @@ internal sealed class AddressBook
     {
         if (!_peers.TryGetValue(peer, out var entry))
             return;
-        var item = entry.Items.Find(i => i.Source == SourceOf(isDialler) && i.Address == address);
-        if (item is null || item.OpenConnections == 0)
+        var item = entry.Items.Find(i => i.Source == GetPathSource(isDialler) && i.Address == address);
+        if (item is null || item.OpenConnectionCount == 0)
             return;
-        item.OpenConnections--;
-        item.Expiry = now + LifetimeOf(address, isDialler);
+        item.OpenConnectionCount--;
+        item.ExpiresAt = now + GetPathLifetime(address, isDialler);
         OnChanged(peer, entry, now);
     }
 
     /// <summary>Returns the most recent unexpired path to the peer, preferring open connections.</summary>
-    public TransportAddress? LastPath(PeerId peer, TimeSpan now) => !_peers.TryGetValue(peer, out var entry) ? null : entry.Items
-        .Where(i => i.Source is OutboundPathSource or (int)AddressSource.Inbound && i.IsAlive(now))
-        .OrderByDescending(static i => i.OpenConnections > 0).ThenByDescending(static i => i.Updated)
+    public TransportAddress? GetLastPath(PeerId peer, TimeSpan now) => !_peers.TryGetValue(peer, out var entry) ? null : entry.Items
+        .Where(i => i.Source is OutboundPathSource or (int)AddressSource.Inbound && i.IsUnexpired(now))
+        .OrderByDescending(static i => i.OpenConnectionCount > 0).ThenByDescending(static i => i.Updated)
         .FirstOrDefault()?.Address;
 
-    /// <summary>Returns at most <see cref="MaxResolved"/> addresses of the peer, best first.</summary>
+    /// <summary>Returns at most <see cref="MaxResolvedAddresses"/> addresses of the peer, best first.</summary>
     public IReadOnlyList<TransportAddress> Resolve(PeerId peer, TimeSpan now)
     {
-        var fromCatalog = Catalog(peer).Where(IsUsable).Select(static a => (Source: (int)AddressSource.Signed, Updated: Never, Address: a));
-        var stored = !_peers.TryGetValue(peer, out var entry) ? [] : entry.Items
-            .Where(i => i.IsAlive(now))
-            .Select(static i => (Source: i.Source == OutboundPathSource || i.OpenConnections > 0 ? OutboundPathSource : i.Source, i.Updated, i.Address));
-        return [.. fromCatalog.Concat(stored)
+        var catalogAddresses = CatalogLookup(peer).Where(IsUsable).Select(static a => (Source: (int)AddressSource.Signed, Updated: Never, Address: a));
+        var storedAddresses = !_peers.TryGetValue(peer, out var entry) ? [] : entry.Items
+            .Where(i => i.IsUnexpired(now))
+            .Select(static i => (Source: i.Source == OutboundPathSource || i.OpenConnectionCount > 0 ? OutboundPathSource : i.Source, i.Updated, i.Address));
+        return [.. catalogAddresses.Concat(storedAddresses)
             .OrderBy(static i => i.Source)
             .ThenByDescending(static i => i.Updated)
             .Select(static i => i.Address)
             .Distinct()
-            .Take(MaxResolved)];
+            .Take(MaxResolvedAddresses)];
     }
 
     /// <summary>
     /// Returns how long a connection's path is remembered. An inbound relayed path expires sooner, because a peer stays connected only to
     /// its home relay, and disconnects from other relays after a minute.
     /// </summary>
-    private static TimeSpan LifetimeOf(TransportAddress address, bool isDialler) =>
+    private static TimeSpan GetPathLifetime(TransportAddress address, bool isDialler) =>
         address is TransportAddress.Relay && !isDialler ? RelayedPathLifetime : PathLifetime;
 
-    private static int SourceOf(bool isDialler) => isDialler ? OutboundPathSource : (int)AddressSource.Inbound;
+    private static int GetPathSource(bool isDialler) => isDialler ? OutboundPathSource : (int)AddressSource.Inbound;
 
     private static bool IsHint(int source) =>
         source is (int)AddressSource.Mdns or (int)AddressSource.Gossip or (int)AddressSource.Dht;
@@ -153,38 +153,38 @@ internal sealed class AddressBook
         _ => false,
     };
 
-    private static Item Put(Peer entry, int source, TransportAddress address, TimeSpan expiry, TimeSpan now)
+    private static StoredAddress AddOrRefresh(PeerAddressList entry, int source, TransportAddress address, TimeSpan expiresAt, TimeSpan now)
     {
         var item = entry.Items.Find(i => i.Source == source && i.Address == address);
         if (item is null)
         {
-            item = new Item(source, address);
+            item = new StoredAddress(source, address);
             entry.Items.Add(item);
-            Trim(entry, source, address is TransportAddress.Relay);
+            EvictExcessAddresses(entry, source, address is TransportAddress.Relay);
         }
 
-        item.Expiry = expiry;
+        item.ExpiresAt = expiresAt;
         item.Updated = now;
         return item;
     }
 
     /// <summary>Evicts the oldest addresses of a source that exceeds its limit. A hint source keeps only its newest relay.</summary>
-    private static void Trim(Peer entry, int source, bool relays)
+    private static void EvictExcessAddresses(PeerAddressList entry, int source, bool isRelay)
     {
-        var limit = relays ? 1 : IsHint(source) ? MaxHintAddresses : MaxAddresses;
-        if (relays && !IsHint(source))
+        var limit = isRelay ? 1 : IsHint(source) ? MaxHintAddresses : MaxAddresses;
+        if (isRelay && !IsHint(source))
             limit = MaxAddresses;
         while (true)
         {
-            Item? oldest = null;
+            StoredAddress? oldest = null;
             var count = 0;
             for (var i = 0; i < entry.Items.Count - 1; i++) // skip the last item, which was just added
             {
                 var item = entry.Items[i];
-                if (item.Source != source || item.Address is TransportAddress.Relay != relays)
+                if (item.Source != source || item.Address is TransportAddress.Relay != isRelay)
                     continue;
                 count++;
-                if (item.OpenConnections == 0 && (oldest is null || item.Updated < oldest.Updated))
+                if (item.OpenConnectionCount == 0 && (oldest is null || item.Updated < oldest.Updated))
                     oldest = item;
             }
 
@@ -194,30 +194,30 @@ internal sealed class AddressBook
         }
     }
 
-    private void Merge(PeerId peer, int source, IEnumerable<TransportAddress> addresses, TimeSpan expiry, TimeSpan now)
+    private void Merge(PeerId peer, int source, IEnumerable<TransportAddress> addresses, TimeSpan expiresAt, TimeSpan now)
     {
-        Peer? entry = null;
+        PeerAddressList? entry = null;
         foreach (var address in addresses)
         {
             if (!IsUsable(address))
                 continue;
             entry ??= GetOrAdd(peer);
-            Put(entry, source, address, expiry, now);
+            AddOrRefresh(entry, source, address, expiresAt, now);
         }
 
         if (entry is not null)
             OnChanged(peer, entry, now);
     }
 
-    private Peer GetOrAdd(PeerId peer)
+    private PeerAddressList GetOrAdd(PeerId peer)
     {
         if (_peers.TryGetValue(peer, out var entry))
             return entry;
-        return _peers[peer] = new Peer();
+        return _peers[peer] = new PeerAddressList();
     }
 
     /// <summary>Updates the eviction order, evicts peers above the limit, and sweeps expired addresses if a sweep is due.</summary>
-    private void OnChanged(PeerId peer, Peer entry, TimeSpan now)
+    private void OnChanged(PeerId peer, PeerAddressList entry, TimeSpan now)
     {
         if (!Prune(peer, entry, now))
             return;
@@ -229,25 +229,25 @@ internal sealed class AddressBook
 
         while (_evictionOrder.Count > MaxHintPeers)
             Remove(_evictionOrder.First!.Value); // the list is not empty
-        if (++_changes < SweepEvery && now - _sweptAt < SweepInterval)
+        if (++_changesSinceSweep < MaxChangesBetweenSweeps && now - _sweptAt < SweepInterval)
             return;
-        _changes = 0;
+        _changesSinceSweep = 0;
         _sweptAt = now;
         foreach (var (other, otherEntry) in _peers.ToArray())
             Prune(other, otherEntry, now);
     }
 
     /// <summary>Removes the peer's expired addresses and updates whether it is evictable. Returns false if the peer was removed.</summary>
-    private bool Prune(PeerId peer, Peer entry, TimeSpan now)
+    private bool Prune(PeerId peer, PeerAddressList entry, TimeSpan now)
     {
-        entry.Items.RemoveAll(i => !i.IsAlive(now));
+        entry.Items.RemoveAll(i => !i.IsUnexpired(now));
         if (entry.Items.Count == 0)
         {
             Remove(peer);
             return false;
         }
 
-        var isEvictable = entry.Items.TrueForAll(static i => i.OpenConnections == 0 && i.Expiry != Never);
+        var isEvictable = entry.Items.TrueForAll(static i => i.OpenConnectionCount == 0 && i.ExpiresAt != Never);
         if (isEvictable && entry.EvictionNode is null)
             entry.EvictionNode = _evictionOrder.AddLast(peer);
         else if (!isEvictable && entry.EvictionNode is not null)
@@ -265,26 +265,26 @@ internal sealed class AddressBook
             _evictionOrder.Remove(entry.EvictionNode);
     }
 
-    private sealed class Peer
+    private sealed class PeerAddressList
     {
-        public List<Item> Items { get; } = [];
+        public List<StoredAddress> Items { get; } = [];
 
         /// <summary>The peer's node in the eviction list, or null if the peer cannot be evicted.</summary>
         public LinkedListNode<PeerId>? EvictionNode { get; set; }
     }
 
-    private sealed class Item(int source, TransportAddress address)
+    private sealed class StoredAddress(int source, TransportAddress address)
     {
         public int Source { get; } = source;
 
         public TransportAddress Address { get; } = address;
 
-        public TimeSpan Expiry { get; set; }
+        public TimeSpan ExpiresAt { get; set; }
 
         public TimeSpan Updated { get; set; }
 
-        public int OpenConnections { get; set; }
+        public int OpenConnectionCount { get; set; }
 
-        public bool IsAlive(TimeSpan now) => OpenConnections > 0 || now < Expiry;
+        public bool IsUnexpired(TimeSpan now) => OpenConnectionCount > 0 || now < ExpiresAt;
     }
 }

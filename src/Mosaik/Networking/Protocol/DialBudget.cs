@@ -14,11 +14,11 @@ namespace Mosaik.Networking.Protocol;
 /// </remarks>
 internal sealed class DialBudget
 {
-    internal const double Rate = 50;
+    internal const double AttemptsPerSecond = 50;
 
-    internal const double Burst = 200;
+    internal const double GlobalBurstSize = 200;
 
-    internal const int PeerBurst = 15;
+    internal const int PeerBurstSize = 15;
 
     private const int SweepThreshold = 4096;
 
@@ -28,13 +28,13 @@ internal sealed class DialBudget
     private static readonly TimeSpan MinResetInterval = TimeSpan.FromMinutes(1);
 
     private readonly Dictionary<PeerId, PeerLimit> _peerLimits = [];
-    private double _tokens = Burst;
+    private double _tokens = GlobalBurstSize;
     private TimeSpan _refilledAt;
 
     /// <summary>Returns the time until the next attempt to a peer is allowed, or zero if it is allowed now.</summary>
     public TimeSpan GetPeerDelay(PeerId peer, TimeSpan now)
     {
-        var delay = GetTimeUntilRestored(peer, now) - (PeerInterval * (PeerBurst - 1));
+        var delay = GetTimeUntilRestored(peer, now) - (PeerInterval * (PeerBurstSize - 1));
         return delay > TimeSpan.Zero ? delay : TimeSpan.Zero;
     }
 
@@ -44,7 +44,7 @@ internal sealed class DialBudget
     {
         Refill(now);
         Consume(peer, now);
-        return _tokens >= 0 ? TimeSpan.Zero : TimeSpan.FromSeconds(-_tokens / Rate);
+        return _tokens >= 0 ? TimeSpan.Zero : TimeSpan.FromSeconds(-_tokens / AttemptsPerSecond);
     }
 
     /// <summary>
@@ -54,7 +54,7 @@ internal sealed class DialBudget
     public bool TryReserveAdditional(PeerId peer, TimeSpan now)
     {
         Refill(now);
-        if (GetPeerDelay(peer, now) > TimeSpan.Zero || _tokens <= Burst / 2)
+        if (GetPeerDelay(peer, now) > TimeSpan.Zero || _tokens <= GlobalBurstSize / 2)
             return false;
         Consume(peer, now);
         return true;
@@ -86,7 +86,7 @@ internal sealed class DialBudget
 
     private void Refill(TimeSpan now)
     {
-        _tokens = Math.Min(Burst, _tokens + ((now - _refilledAt).TotalSeconds * Rate));
+        _tokens = Math.Min(GlobalBurstSize, _tokens + ((now - _refilledAt).TotalSeconds * AttemptsPerSecond));
         _refilledAt = now;
     }
 

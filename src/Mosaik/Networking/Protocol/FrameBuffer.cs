@@ -42,27 +42,27 @@ internal sealed class FrameBuffer : IDisposable
     }
 
     /// <summary>The number of bytes received but not yet consumed.</summary>
-    public int Buffered => _end - _start;
+    public int BufferedBytes => _end - _start;
 
     public int Capacity => _buffer.Length;
 
     /// <summary>The payload length in the next frame's header, or null if the header is incomplete.</summary>
-    public uint? DeclaredLength => Buffered < HeaderLength
+    public uint? DeclaredLength => BufferedBytes < HeaderLength
         ? null
         : BinaryPrimitives.ReadUInt32BigEndian(_buffer.AsSpan(_start));
 
     /// <summary>Consumes the next frame if it is complete.</summary>
-    /// <param name="limit">The maximum payload length.</param>
+    /// <param name="maxLength">The maximum payload length.</param>
     /// <param name="payload">Valid until the next <see cref="GetMemory"/>.</param>
-    public FrameStatus TryRead(int limit, out ReadOnlyMemory<byte> payload)
+    public FrameStatus TryRead(int maxLength, out ReadOnlyMemory<byte> payload)
     {
         payload = default;
         if (DeclaredLength is not { } declaredLength)
             return FrameStatus.Incomplete;
-        if (declaredLength > (uint)limit)
+        if (declaredLength > (uint)maxLength)
             return FrameStatus.TooLarge;
         var length = (int)declaredLength;
-        if (length > Buffered - HeaderLength)
+        if (length > BufferedBytes - HeaderLength)
             return FrameStatus.Incomplete;
         payload = _buffer.AsMemory(_start + HeaderLength, length);
         _start += HeaderLength + length;
@@ -72,24 +72,24 @@ internal sealed class FrameBuffer : IDisposable
     /// <summary>Discards up to <paramref name="count"/> bytes of a skipped frame, and returns the number discarded.</summary>
     public int Discard(long count)
     {
-        var discarded = (int)Math.Min(count, Buffered);
-        _start += discarded;
-        return discarded;
+        var discardedCount = (int)Math.Min(count, BufferedBytes);
+        _start += discardedCount;
+        return discardedCount;
     }
 
     /// <summary>Shrinks the buffer after a large frame was read. Invalidates earlier payloads.</summary>
     public void Shrink()
     {
-        var needed = Math.Max(_maxRetainedCapacity, Buffered);
-        if (_buffer.Length / 2 >= needed)
-            Resize(needed);
+        var requiredCapacity = Math.Max(_maxRetainedCapacity, BufferedBytes);
+        if (_buffer.Length / 2 >= requiredCapacity)
+            Resize(requiredCapacity);
     }
 
     /// <summary>Returns space for at least one more byte. Invalidates earlier payloads.</summary>
     public Memory<byte> GetMemory()
     {
-        var pending = Buffered;
-        if (pending == 0)
+        var pendingBytes = BufferedBytes;
+        if (pendingBytes == 0)
         {
             _start = _end = 0;
             if (_buffer.Length > _maxRetainedCapacity)
@@ -100,7 +100,7 @@ internal sealed class FrameBuffer : IDisposable
                 Resize(2 * _buffer.Length); // the last read filled the buffer, so allow larger reads
             _wasFilled = false;
         }
-        else if (_buffer.Length - _end < _buffer.Length / 4 && pending <= _buffer.Length / 2)
+        else if (_buffer.Length - _end < _buffer.Length / 4 && pendingBytes <= _buffer.Length / 2)
         {
             Compact(); // reuse the space of consumed frames
         }
@@ -132,19 +132,19 @@ internal sealed class FrameBuffer : IDisposable
 
     private void Compact()
     {
-        _buffer.AsSpan(_start, Buffered).CopyTo(_buffer);
-        _end = Buffered;
+        _buffer.AsSpan(_start, BufferedBytes).CopyTo(_buffer);
+        _end = BufferedBytes;
         _start = 0;
     }
 
     private void Resize(int capacity)
     {
-        var resized = _pool.Rent(capacity);
-        _buffer.AsSpan(_start, Buffered).CopyTo(resized);
-        _end = Buffered;
+        var newBuffer = _pool.Rent(capacity);
+        _buffer.AsSpan(_start, BufferedBytes).CopyTo(newBuffer);
+        _end = BufferedBytes;
         _start = 0;
         if (_buffer.Length > 0)
             _pool.Return(_buffer);
-        _buffer = resized;
+        _buffer = newBuffer;
     }
 }

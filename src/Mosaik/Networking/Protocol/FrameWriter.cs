@@ -6,7 +6,7 @@ namespace Mosaik.Networking.Protocol;
 
 /// <summary>Collects frames for one write. Each payload is encoded in place, after a reserved header.</summary>
 /// <remarks>
-/// For each frame, call <see cref="Begin"/>, encode into the writer, and call <see cref="TryEnd"/>. Then pass <see cref="Written"/> to the
+/// For each frame, call <see cref="BeginFrame"/>, encode into the writer, and call <see cref="TryEndFrame"/>. Then pass <see cref="WrittenMemory"/> to the
 /// stream and call <see cref="Clear"/>. A cancelled or oversized frame is removed completely.
 /// </remarks>
 internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDisposable
@@ -25,12 +25,12 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     public FrameWriter(ArrayPool<byte>? pool = null) => _pool = pool ?? ArrayPool<byte>.Shared;
 
     /// <summary>The complete frames.</summary>
-    public ReadOnlyMemory<byte> Written => _buffer.AsMemory(0, _end);
+    public ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _end);
 
     /// <inheritdoc/>
     public int MaxValueBytes { get; set; } = int.MaxValue;
 
-    public void Begin()
+    public void BeginFrame()
     {
         _frameStart = _end;
         Reserve(FrameBuffer.HeaderLength);
@@ -38,14 +38,14 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     }
 
     /// <summary>Completes the current frame, or removes it if it exceeds the limit.</summary>
-    /// <param name="limit">The maximum payload length.</param>
+    /// <param name="maxLength">The maximum payload length.</param>
     /// <param name="length">The payload length, even if it exceeds the limit.</param>
-    public bool TryEnd(int limit, out int length)
+    public bool TryEndFrame(int maxLength, out int length)
     {
         length = _end - _frameStart - FrameBuffer.HeaderLength;
-        if (length > limit)
+        if (length > maxLength)
         {
-            Cancel();
+            CancelFrame();
             return false;
         }
 
@@ -54,7 +54,7 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     }
 
     /// <summary>Removes the current frame.</summary>
-    public void Cancel() => _end = _frameStart;
+    public void CancelFrame() => _end = _frameStart;
 
     /// <summary>Discards all frames, and returns a large buffer to the pool.</summary>
     public void Clear()
@@ -95,11 +95,11 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     {
         if (count <= _buffer.Length - _end)
             return;
-        var larger = _pool.Rent((int)Math.Min(
+        var newBuffer = _pool.Rent((int)Math.Min(
             Array.MaxLength, Math.Max(Math.Max(MinCapacity, checked((long)_end + count)), 2L * _buffer.Length)));
-        _buffer.AsSpan(0, _end).CopyTo(larger);
+        _buffer.AsSpan(0, _end).CopyTo(newBuffer);
         if (_buffer.Length > 0)
             _pool.Return(_buffer);
-        _buffer = larger;
+        _buffer = newBuffer;
     }
 }

@@ -17,15 +17,15 @@ internal sealed class HomeRelays
     private readonly Relay[] _relays;
     private Relay? _primary;
     private Relay? _standby;
-    private Relay? _published;
+    private Relay? _publishedRelay;
 
     public HomeRelays(IEnumerable<string> urls) => _relays = [.. urls.Distinct(StringComparer.Ordinal).Select(static u => new Relay(u))];
 
     /// <summary>The relays to stay connected to: the primary, then the standby, if they exist.</summary>
-    public IReadOnlyList<string> Chosen => [.. new[] { _primary, _standby }.OfType<Relay>().Select(static r => r.Url)];
+    public IReadOnlyList<string> SelectedUrls => [.. new[] { _primary, _standby }.OfType<Relay>().Select(static r => r.Url)];
 
     /// <summary>The relay that the node publishes to peers, or null.</summary>
-    public string? Published => _published?.Url;
+    public string? PublishedUrl => _publishedRelay?.Url;
 
     /// <summary>Records the result of a probe.</summary>
     /// <param name="url">The relay.</param>
@@ -45,26 +45,26 @@ internal sealed class HomeRelays
     /// <summary>Re-evaluates the selection after all relays have been probed.</summary>
     public void OnRoundEnded()
     {
-        var primary = SelectRelay(_primary, except: null);
+        var primary = SelectRelay(_primary, excludedRelay: null);
         if (primary != _primary)
             (_primary, _standby) = (primary, _primary);
-        _standby = SelectRelay(_standby == _primary ? null : _standby, except: _primary);
-        Publish();
+        _standby = SelectRelay(_standby == _primary ? null : _standby, excludedRelay: _primary);
+        UpdatePublishedRelay();
     }
 
-    public void OnConnection(string url, bool isConnected)
+    public void OnConnectionChanged(string url, bool isConnected)
     {
         if (Array.Find(_relays, r => r.Url == url) is not { } relay)
             return; // a peer's relay, used only to reach that peer
         relay.IsConnected = isConnected;
-        Publish();
+        UpdatePublishedRelay();
     }
 
     /// <summary>Returns the current relay, unless it has failed or another relay is much faster.</summary>
-    private Relay? SelectRelay(Relay? current, Relay? except)
+    private Relay? SelectRelay(Relay? current, Relay? excludedRelay)
     {
-        var best = _relays.Where(r => r != except && r.Failures == 0 && r.Latency is not null).MinBy(static r => r.Latency);
-        if (current?.Latency is not { } latency || current.Failures >= MaxFailures)
+        var best = _relays.Where(r => r != excludedRelay && r.ConsecutiveFailures == 0 && r.Latency is not null).MinBy(static r => r.Latency);
+        if (current?.Latency is not { } latency || current.ConsecutiveFailures >= MaxFailures)
             return best;
         return best?.Latency * 3 < latency * 2 ? best : current;
     }
@@ -73,14 +73,14 @@ internal sealed class HomeRelays
     /// Updates the published relay. The standby is promoted if it is connected and the primary is not. If neither is connected, the
     /// published relay is kept until it has failed <see cref="MaxFailures"/> probes, because it may only be restarting.
     /// </summary>
-    private void Publish()
+    private void UpdatePublishedRelay()
     {
         if (_primary is not { IsConnected: true } && _standby is { IsConnected: true })
             (_primary, _standby) = (_standby, _primary);
         if (_primary is { IsConnected: true })
-            _published = _primary;
-        else if (_published is { Failures: >= MaxFailures })
-            _published = null;
+            _publishedRelay = _primary;
+        else if (_publishedRelay is { ConsecutiveFailures: >= MaxFailures })
+            _publishedRelay = null;
     }
 
     private Relay Find(string url) => Array.Find(_relays, r => r.Url == url) ?? throw new ArgumentException(
@@ -88,7 +88,7 @@ internal sealed class HomeRelays
 
     private sealed class Relay(string url)
     {
-        private const int Window = 3;
+        private const int MaxLatencySamples = 3;
 
         private readonly Queue<TimeSpan> _latencies = new();
 
@@ -96,18 +96,18 @@ internal sealed class HomeRelays
 
         public bool IsConnected { get; set; }
 
-        public int Failures { get; private set; }
+        public int ConsecutiveFailures { get; private set; }
 
         /// <summary>The median latency of the recent successful probes, or null if there are none.</summary>
         public TimeSpan? Latency => _latencies.Count == 0 ? null : _latencies.Order().ElementAt((_latencies.Count - 1) / 2);
 
         public void OnProbed(TimeSpan? latency)
         {
-            Failures = latency is null ? Failures + 1 : 0;
+            ConsecutiveFailures = latency is null ? ConsecutiveFailures + 1 : 0;
             if (latency is not { } sample)
                 return;
             _latencies.Enqueue(sample);
-            if (_latencies.Count > Window)
+            if (_latencies.Count > MaxLatencySamples)
                 _latencies.Dequeue();
         }
     }

@@ -25,32 +25,32 @@ internal sealed class MigrationSchedule
     internal static readonly TimeSpan MaxDelay = TimeSpan.FromMinutes(1);
 
     /// <summary>The maximum delay while the current path is unresponsive.</summary>
-    internal static readonly TimeSpan MaxDelayWhenSilent = TimeSpan.FromSeconds(1);
+    internal static readonly TimeSpan MaxDelayWhenUnresponsive = TimeSpan.FromSeconds(1);
 
-    private readonly Queue<IPEndPoint> _round = new();
+    private readonly Queue<IPEndPoint> _remainingCandidates = new();
     private IReadOnlyList<IPEndPoint> _candidates = [];
-    private bool _isSilent;
-    private int _rounds;
+    private bool _isUnresponsive;
+    private int _roundCount;
     private TimeSpan _nextRoundAt;
 
     /// <summary>Updates the candidates and the path's state, and restarts the schedule if either changed.</summary>
     /// <param name="now">The time.</param>
     /// <param name="candidates">The addresses that are preferable to the current path, best first.</param>
-    /// <param name="isSilent">Whether the current path is unresponsive.</param>
-    public void Update(TimeSpan now, IReadOnlyList<IPEndPoint> candidates, bool isSilent)
+    /// <param name="isUnresponsive">Whether the current path is unresponsive.</param>
+    public void Update(TimeSpan now, IReadOnlyList<IPEndPoint> candidates, bool isUnresponsive)
     {
-        if (isSilent == _isSilent && candidates.Count == _candidates.Count && candidates.All(_candidates.Contains))
+        if (isUnresponsive == _isUnresponsive && candidates.Count == _candidates.Count && candidates.All(_candidates.Contains))
             return;
         _candidates = candidates;
-        _isSilent = isSilent;
+        _isUnresponsive = isUnresponsive;
         Restart(now);
     }
 
     /// <summary>Restarts the schedule, for example after the local addresses changed.</summary>
     public void Restart(TimeSpan now)
     {
-        _rounds = 0;
-        _round.Clear();
+        _roundCount = 0;
+        _remainingCandidates.Clear();
         _nextRoundAt = now;
     }
 
@@ -58,27 +58,27 @@ internal sealed class MigrationSchedule
     /// <param name="now">The time.</param>
     /// <param name="address">The address.</param>
     /// <param name="timeout">The timeout for the attempt.</param>
-    public bool TryNext(TimeSpan now, out IPEndPoint? address, out TimeSpan timeout)
+    public bool TryGetNextAttempt(TimeSpan now, out IPEndPoint? address, out TimeSpan timeout)
     {
-        if (_round.Count == 0 && _candidates.Count > 0 && now >= _nextRoundAt)
+        if (_remainingCandidates.Count == 0 && _candidates.Count > 0 && now >= _nextRoundAt)
         {
             foreach (var candidate in _candidates)
-                _round.Enqueue(candidate);
-            _rounds++;
+                _remainingCandidates.Enqueue(candidate);
+            _roundCount++;
         }
 
         timeout = GetBackoff(InitialTimeout, MaxTimeout);
-        if (!_round.TryDequeue(out address))
+        if (!_remainingCandidates.TryDequeue(out address))
             return false;
         // The delay starts after the last attempt's timeout.
-        _nextRoundAt = now + timeout + GetBackoff(InitialDelay, _isSilent ? MaxDelayWhenSilent : MaxDelay);
+        _nextRoundAt = now + timeout + GetBackoff(InitialDelay, _isUnresponsive ? MaxDelayWhenUnresponsive : MaxDelay);
         return true;
     }
 
     private TimeSpan GetBackoff(TimeSpan initial, TimeSpan max)
     {
         const int maxDoublings = 10; // enough to reach every limit
-        var backoff = initial * (1 << Math.Clamp(_rounds - 1, 0, maxDoublings));
+        var backoff = initial * (1 << Math.Clamp(_roundCount - 1, 0, maxDoublings));
         return backoff < max ? backoff : max;
     }
 }

@@ -21,55 +21,55 @@ internal sealed class NetworkKey
     public const int ProofLength = HMACSHA256.HashSizeInBytes;
 
     /// <summary>The length in bytes of the client's offer.</summary>
-    public const int OfferLength = MarkerLength + (KeySlots * ProofLength);
+    public const int OfferLength = MarkerLength + (KeySlotCount * ProofLength);
 
     /// <summary>The number of bytes obtained from the connection's TLS exporter.</summary>
-    public const int ExportedLength = 32;
+    public const int KeyingMaterialLength = 32;
 
     // A node without a key reads the marker as an oversized frame length, and rejects the connection immediately.
     private const uint Marker = uint.MaxValue;
-    private const int KeySlots = 2;
+    private const int KeySlotCount = 2;
 
     private readonly byte[][] _keys;
 
     /// <exception cref="FormatException">A key is invalid.</exception>
-    public NetworkKey(string key, string? previous) => _keys = [Derive(key), Derive(previous ?? key)];
+    public NetworkKey(string key, string? previousKey) => _keys = [DeriveKey(key), DeriveKey(previousKey ?? key)];
 
-    public static ReadOnlySpan<byte> Label => "mosaik.net/key/1"u8;
+    public static ReadOnlySpan<byte> ExporterLabel => "mosaik.net/key/1"u8;
 
     /// <summary>Normalizes and validates a configured key.</summary>
     /// <exception cref="FormatException">The key is malformed or too short. The message does not contain the key.</exception>
-    public static string Read(string text) => SettingText.Read(text) is { Length: >= MinLength } key
+    public static string Parse(string text) => SettingText.Read(text) is { Length: >= MinLength } key
         ? key
         : throw new FormatException(
             $"A network key must have at least {MinLength} characters and be hard to guess. Generate one with "
             + "'openssl rand -hex 32'.");
 
-    public static bool StartsWithMarker(ReadOnlySpan<byte> first) => BinaryPrimitives.ReadUInt32BigEndian(first) == Marker;
+    public static bool StartsWithMarker(ReadOnlySpan<byte> prefix) => BinaryPrimitives.ReadUInt32BigEndian(prefix) == Marker;
 
     /// <summary>Builds the channel binding, which makes proofs valid only for one connection between these two nodes.</summary>
-    public static byte[] CreateBinding(ReadOnlySpan<byte> exported, PeerId dialler, PeerId acceptor) =>
-        [.. exported, .. dialler.AsSpan(), .. acceptor.AsSpan()];
+    public static byte[] CreateBinding(ReadOnlySpan<byte> keyingMaterial, PeerId client, PeerId server) =>
+        [.. keyingMaterial, .. client.AsSpan(), .. server.AsSpan()];
 
     public byte[] CreateOffer(ReadOnlySpan<byte> binding)
     {
         var offer = new byte[OfferLength];
         BinaryPrimitives.WriteUInt32BigEndian(offer, Marker);
-        for (var slot = 0; slot < KeySlots; slot++)
+        for (var slot = 0; slot < KeySlotCount; slot++)
             ComputeProof(_keys[slot], (byte)slot, binding).CopyTo(offer, MarkerLength + (slot * ProofLength));
         return offer;
     }
 
     /// <summary>Creates the server's response, or returns null if the offer matches none of the keys.</summary>
-    public byte[]? CreateAnswer(ReadOnlySpan<byte> binding, ReadOnlySpan<byte> offer)
+    public byte[]? CreateResponse(ReadOnlySpan<byte> binding, ReadOnlySpan<byte> offer)
     {
         foreach (var key in _keys)
         {
-            for (var slot = 0; slot < KeySlots; slot++)
+            for (var slot = 0; slot < KeySlotCount; slot++)
             {
-                var offered = offer.Slice(MarkerLength + (slot * ProofLength), ProofLength);
-                if (CryptographicOperations.FixedTimeEquals(offered, ComputeProof(key, (byte)slot, binding)))
-                    return ComputeProof(key, KeySlots, binding);
+                var offeredProof = offer.Slice(MarkerLength + (slot * ProofLength), ProofLength);
+                if (CryptographicOperations.FixedTimeEquals(offeredProof, ComputeProof(key, (byte)slot, binding)))
+                    return ComputeProof(key, KeySlotCount, binding);
             }
         }
 
@@ -77,11 +77,11 @@ internal sealed class NetworkKey
     }
 
     /// <summary>Returns whether the server's response matches one of the keys.</summary>
-    public bool VerifyAnswer(ReadOnlySpan<byte> binding, ReadOnlySpan<byte> answer) =>
-        CryptographicOperations.FixedTimeEquals(answer, ComputeProof(_keys[0], KeySlots, binding))
-        || CryptographicOperations.FixedTimeEquals(answer, ComputeProof(_keys[1], KeySlots, binding));
+    public bool VerifyResponse(ReadOnlySpan<byte> binding, ReadOnlySpan<byte> response) =>
+        CryptographicOperations.FixedTimeEquals(response, ComputeProof(_keys[0], KeySlotCount, binding))
+        || CryptographicOperations.FixedTimeEquals(response, ComputeProof(_keys[1], KeySlotCount, binding));
 
-    private static byte[] Derive(string text) => HMACSHA256.HashData(Label, Encoding.UTF8.GetBytes(Read(text)));
+    private static byte[] DeriveKey(string text) => HMACSHA256.HashData(ExporterLabel, Encoding.UTF8.GetBytes(Parse(text)));
 
     // Each proof includes a distinct slot number, which prevents reflection attacks.
     private static byte[] ComputeProof(byte[] key, byte slot, ReadOnlySpan<byte> binding) => HMACSHA256.HashData(key, (byte[])[slot, .. binding]);

@@ -8,15 +8,15 @@ namespace Mosaik.Networking.Protocol;
 /// <remarks>Outbound connections use only the primary name. Inbound connections may use any accepted name, and get the same handler.</remarks>
 internal sealed class WireProtocol
 {
-    private WireProtocol(string name, string alpn, params ImmutableArray<string> alsoAccepted)
+    private WireProtocol(string name, string alpn, params ImmutableArray<string> alternativeAlpn)
     {
         Name = name;
         Alpn = alpn;
-        AcceptedAlpn = [alpn, .. alsoAccepted];
+        AcceptedAlpn = [alpn, .. alternativeAlpn];
     }
 
     /// <summary>The policy for an inbound connection that exceeds a connection limit.</summary>
-    internal enum Overflow
+    internal enum OverflowPolicy
     {
         /// <summary>The connection is closed immediately.</summary>
         Refuse,
@@ -33,8 +33,8 @@ internal sealed class WireProtocol
         new("announce", "/mosaik/discovery/announce/1.0", "/mosaik/announce")
         {
             MaxInboundPayload = 4096,
-            ConnectionsPerPeer = 4,
-            WhenFull = Overflow.ReplaceOldest,
+            MaxConnectionsPerPeer = 4,
+            ConnectionOverflowPolicy = OverflowPolicy.ReplaceOldest,
             RefusalCode = CloseCode.None,
         };
 
@@ -43,10 +43,10 @@ internal sealed class WireProtocol
         new("sync", "/mosaik/discovery/sync/1.0", "/mosaik/catalog-sync")
         {
             MaxInboundPayload = 64 * MiB,
-            FirstMessageDeadline = TimeSpan.FromSeconds(10),
-            ConnectionsPerPeer = 2,
-            ConnectionsInTotal = 16,
-            WhenFull = Overflow.Wait,
+            FirstMessageTimeout = TimeSpan.FromSeconds(10),
+            MaxConnectionsPerPeer = 2,
+            MaxTotalConnections = 16,
+            ConnectionOverflowPolicy = OverflowPolicy.Wait,
         };
 
     /// <summary>Checks that a peer is alive and fetches its current peer entry.</summary>
@@ -54,9 +54,9 @@ internal sealed class WireProtocol
         new("ping", "/mosaik/discovery/ping/1.0")
         {
             MaxInboundPayload = 256 * 1024,
-            ConnectionsPerPeer = 2,
-            ConnectionsInTotal = 64,
-            WhenFull = Overflow.Wait,
+            MaxConnectionsPerPeer = 2,
+            MaxTotalConnections = 64,
+            ConnectionOverflowPolicy = OverflowPolicy.Wait,
         };
 
     /// <summary>Data streams. The payload limit applies to the handshake; each stream sets its own limit for messages.</summary>
@@ -64,7 +64,7 @@ internal sealed class WireProtocol
         new("streams", "/mosaik/streams/1.0")
         {
             MaxInboundPayload = 4096,
-            ConnectionsPerPeer = 256,
+            MaxConnectionsPerPeer = 256,
             RefusalCode = CloseCode.NoCapacity,
         };
 
@@ -78,15 +78,15 @@ internal sealed class WireProtocol
             MaxInboundPayload = 4 * MiB,
             ViolationCode = CloseCode.InvalidHandshake,
             TimeoutCode = CloseCode.Timeout,
-            FirstMessageDeadline = TimeSpan.FromSeconds(2),
-            ConnectionsPerPeer = 256,
+            FirstMessageTimeout = TimeSpan.FromSeconds(2),
+            MaxConnectionsPerPeer = 256,
         };
 
     /// <summary>Multiplexes <see cref="Groups"/> links over one connection. Rust nodes do not support it.</summary>
     public static WireProtocol SharedGroups { get; } =
         new("shared groups", "/mosaik/groups/shared/1")
         {
-            ConnectionsPerPeer = 16,
+            MaxConnectionsPerPeer = 16,
         };
 
     /// <summary>Status reports for monitoring tools. Rust nodes do not support it.</summary>
@@ -94,8 +94,8 @@ internal sealed class WireProtocol
         new("figures", "/mosaik/figures/1")
         {
             MaxInboundPayload = 256 * 1024,
-            ConnectionsPerPeer = 4,
-            ConnectionsInTotal = 512, // during monitoring, every active peer also queries this node
+            MaxConnectionsPerPeer = 4,
+            MaxTotalConnections = 512, // during monitoring, every active peer also queries this node
         };
 
     /// <summary>An operator's requests to recover or export groups. Rust nodes do not support it.</summary>
@@ -103,9 +103,9 @@ internal sealed class WireProtocol
         new("cluster", "/mosaik/cluster/1")
         {
             MaxInboundPayload = 64 * MiB, // a response may hold the largest item of a collection; the handler has its own request limit
-            ConnectionsPerPeer = 4,
-            ConnectionsInTotal = 16,
-            WhenFull = Overflow.Wait,
+            MaxConnectionsPerPeer = 4,
+            MaxTotalConnections = 16,
+            ConnectionOverflowPolicy = OverflowPolicy.Wait,
         };
 
     /// <summary>Propagates the trace context of group commands. Rust nodes do not support it.</summary>
@@ -113,9 +113,9 @@ internal sealed class WireProtocol
         new("traces", "/mosaik/traces/1")
         {
             MaxInboundPayload = 64 * 1024,
-            ConnectionsPerPeer = 2,
-            ConnectionsInTotal = 256,
-            WhenFull = Overflow.ReplaceOldest,
+            MaxConnectionsPerPeer = 2,
+            MaxTotalConnections = 256,
+            ConnectionOverflowPolicy = OverflowPolicy.ReplaceOldest,
         };
 
     /// <summary>
@@ -125,8 +125,8 @@ internal sealed class WireProtocol
     public static WireProtocol Address { get; } =
         new("address", "/mosaik/address/1")
         {
-            ConnectionsPerPeer = 2,
-            ConnectionsInTotal = 64,
+            MaxConnectionsPerPeer = 2,
+            MaxTotalConnections = 64,
         };
 
     /// <summary>All built-in protocols, in order of preference for ALPN negotiation.</summary>
@@ -147,15 +147,15 @@ internal sealed class WireProtocol
     public int MaxInboundPayload { get; private init; }
 
     /// <summary>How long the acceptor waits for the stream and the first message.</summary>
-    public TimeSpan FirstMessageDeadline { get; private init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan FirstMessageTimeout { get; private init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The limit on inbound connections from one peer.</summary>
-    public int ConnectionsPerPeer { get; private init; }
+    public int MaxConnectionsPerPeer { get; private init; }
 
     /// <summary>The limit on inbound connections from all peers.</summary>
-    public int ConnectionsInTotal { get; private init; } = int.MaxValue;
+    public int MaxTotalConnections { get; private init; } = int.MaxValue;
 
-    public Overflow WhenFull { get; private init; }
+    public OverflowPolicy ConnectionOverflowPolicy { get; private init; }
 
     /// <summary>The close code for an invalid frame or an undecodable message.</summary>
     public CloseCode ViolationCode { get; private init; } = CloseCode.ProtocolViolation;
@@ -168,14 +168,14 @@ internal sealed class WireProtocol
 
     public bool IsCustom { get; private init; }
 
-    public static WireProtocol Custom(
-        string alpn, int maxPayload, int connectionsPerPeer = 0, int connectionsInTotal = 0, params ImmutableArray<string> alsoAccepted) =>
-        new(alpn, alpn, alsoAccepted)
+    public static WireProtocol CreateCustom(
+        string alpn, int maxPayload, int maxConnectionsPerPeer = 0, int maxTotalConnections = 0, params ImmutableArray<string> alternativeAlpn) =>
+        new(alpn, alpn, alternativeAlpn)
         {
             IsCustom = true,
             MaxInboundPayload = maxPayload,
-            ConnectionsPerPeer = connectionsPerPeer,
-            ConnectionsInTotal = connectionsInTotal,
+            MaxConnectionsPerPeer = maxConnectionsPerPeer,
+            MaxTotalConnections = maxTotalConnections,
             RefusalCode = CloseCode.NoCapacity,
         };
 

@@ -12,18 +12,18 @@ namespace Mosaik.Networking.Transport;
 /// </summary>
 internal sealed class AddressRace
 {
-    internal static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+    internal static readonly TimeSpan AttemptInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The number of direct addresses tried before the first relay, which gives direct paths a head start.</summary>
-    private const int DirectHeadStart = 2;
+    private const int DirectAttemptsBeforeRelay = 2;
 
     private readonly Lock _lock = new();
     private readonly Func<IPEndPoint, CancellationToken, ValueTask<QuicConnection>> _connect;
     private readonly TimeProvider _timeProvider;
-    private readonly Signal _changed;
+    private readonly Signal _attemptCompleted;
     private QuicConnection? _winner;
-    private Exception? _error;
-    private int _running;
+    private Exception? _lastError;
+    private int _runningCount;
     private bool _isFinished;
 
     public AddressRace(
@@ -33,22 +33,22 @@ internal sealed class AddressRace
     {
         _connect = connect;
         _timeProvider = timeProvider;
-        _changed = new Signal(scheduler, timeProvider);
+        _attemptCompleted = new Signal(scheduler, timeProvider);
     }
 
     /// <summary>
     /// Orders the attempts. Relays are interleaved with the direct addresses, so that a long list of direct addresses does not delay the
     /// relays.
     /// </summary>
-    public static IReadOnlyList<IPEndPoint> Merge(IReadOnlyList<IPEndPoint> direct, IReadOnlyList<IPEndPoint> relays)
+    public static IReadOnlyList<IPEndPoint> OrderCandidates(IReadOnlyList<IPEndPoint> directAddresses, IReadOnlyList<IPEndPoint> relays)
     {
         if (relays.Count == 0)
-            return direct;
-        var order = new List<IPEndPoint>(direct.Take(DirectHeadStart));
-        for (var i = 0; i < Math.Max(relays.Count, direct.Count - DirectHeadStart); i++)
+            return directAddresses;
+        var order = new List<IPEndPoint>(directAddresses.Take(DirectAttemptsBeforeRelay));
+        for (var i = 0; i < Math.Max(relays.Count, directAddresses.Count - DirectAttemptsBeforeRelay); i++)
         {
             order.AddRange(relays.Skip(i).Take(1));
-            order.AddRange(direct.Skip(DirectHeadStart + i).Take(1));
+            order.AddRange(directAddresses.Skip(DirectAttemptsBeforeRelay + i).Take(1));
         }
 
         return order;
@@ -64,29 +64,29 @@ internal sealed class AddressRace
             var startedAt = _timeProvider.GetTimestamp();
             while (true)
             {
-                var (winner, running, error) = ReadState();
+                var (winner, runningCount, error) = ReadState();
                 if (winner is not null)
                     return winner;
-                var next = attempts.Count;
-                if (next == addresses.Count && running == 0)
+                var nextIndex = attempts.Count;
+                if (nextIndex == addresses.Count && runningCount == 0)
                     throw error!; // the last attempt has failed
-                var wait = Timeout.InfiniteTimeSpan;
-                if (next < addresses.Count)
+                var delay = Timeout.InfiniteTimeSpan;
+                if (nextIndex < addresses.Count)
                 {
-                    wait = next == 0 || running == 0
+                    delay = nextIndex == 0 || runningCount == 0
                         ? TimeSpan.Zero
-                        : IntervalBefore(addresses, next) - _timeProvider.GetElapsedTime(startedAt);
-                    if (wait <= TimeSpan.Zero)
+                        : GetAttemptDelay(addresses, nextIndex) - _timeProvider.GetElapsedTime(startedAt);
+                    if (delay <= TimeSpan.Zero)
                     {
                         startedAt = _timeProvider.GetTimestamp();
                         lock (_lock)
-                            _running++;
-                        attempts.Add(AttemptAsync(addresses[next], stop.Token));
+                            _runningCount++;
+                        attempts.Add(AttemptAsync(addresses[nextIndex], stop.Token));
                         continue;
                     }
                 }
 
-                await _changed.WaitAsync(wait, cancellationToken).ConfigureAwait(false);
+                await _attemptCompleted.WaitAsync(delay, cancellationToken).ConfigureAwait(false);
             }
         }
         finally
@@ -99,15 +99,15 @@ internal sealed class AddressRace
     }
 
     /// <summary>Returns the delay before an attempt. The first relay waits two intervals even if there is only one direct address.</summary>
-    private static TimeSpan IntervalBefore(IReadOnlyList<IPEndPoint> addresses, int next) =>
-        addresses[next] is RelayEndPoint && addresses[next - 1] is not RelayEndPoint && next < DirectHeadStart
-            ? DirectHeadStart * Interval
-            : Interval;
+    private static TimeSpan GetAttemptDelay(IReadOnlyList<IPEndPoint> addresses, int nextIndex) =>
+        addresses[nextIndex] is RelayEndPoint && addresses[nextIndex - 1] is not RelayEndPoint && nextIndex < DirectAttemptsBeforeRelay
+            ? DirectAttemptsBeforeRelay * AttemptInterval
+            : AttemptInterval;
 
     private (QuicConnection? Winner, int Running, Exception? Error) ReadState()
     {
         lock (_lock)
-            return (_winner, _running, _error);
+            return (_winner, _runningCount, _lastError);
     }
 
     private async Task AttemptAsync(IPEndPoint address, CancellationToken cancellationToken)
@@ -125,14 +125,14 @@ internal sealed class AddressRace
 
         lock (_lock)
         {
-            _running--;
+            _runningCount--;
             if (error is not null)
-                _error = error;
+                _lastError = error;
             else if (_winner is null && !_isFinished)
                 (_winner, connection) = (connection, null);
         }
 
-        _changed.Set();
+        _attemptCompleted.Set();
         if (connection is not null)
             await connection.DisposeAsync().ConfigureAwait(false); // another attempt won
     }

@@ -11,19 +11,19 @@ internal static class DialOrder
 {
     /// <summary>Sorts the candidates, omitting address families that this node cannot reach.</summary>
     /// <param name="candidates">The peer's addresses in order of preference.</param>
-    /// <param name="local">The node's own addresses with their prefix lengths.</param>
+    /// <param name="localNetworks">The node's own addresses with their prefix lengths.</param>
     /// <param name="hasIpv4">Whether this node has a socket that can send to IPv4 addresses.</param>
     /// <param name="hasIpv6">Whether this node has a socket that can send to IPv6 addresses.</param>
     public static IPEndPoint[] Sort(
         IEnumerable<IPEndPoint> candidates,
-        IReadOnlyList<(IPAddress Address, int PrefixLength)> local,
+        IReadOnlyList<(IPAddress Address, int PrefixLength)> localNetworks,
         bool hasIpv4,
         bool hasIpv6) =>
         [.. candidates
             .Select(static e => e.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(e.Address.MapToIPv4(), e.Port) : e)
             .Where(e => e.AddressFamily == AddressFamily.InterNetwork ? hasIpv4 : hasIpv6)
             .Distinct()
-            .OrderBy(e => Rank(e.Address, local))];
+            .OrderBy(e => GetRank(e.Address, localNetworks))];
 
     /// <summary>Returns whether the address is not publicly routable.</summary>
     public static bool IsPrivate(IPAddress address)
@@ -32,22 +32,22 @@ internal static class DialOrder
             return true;
         if (address.AddressFamily != AddressFamily.InterNetwork)
             return false;
-        Span<byte> o = stackalloc byte[4];
-        address.TryWriteBytes(o, out _);
-        return o[0] == 10
-            || (o[0] == 172 && o[1] is >= 16 and < 32)
-            || (o[0] == 192 && o[1] == 168)
-            || (o[0] == 169 && o[1] == 254)
-            || (o[0] == 100 && o[1] is >= 64 and < 128);
+        Span<byte> octets = stackalloc byte[4];
+        address.TryWriteBytes(octets, out _);
+        return octets[0] == 10
+            || (octets[0] == 172 && octets[1] is >= 16 and < 32)
+            || (octets[0] == 192 && octets[1] == 168)
+            || (octets[0] == 169 && octets[1] == 254)
+            || (octets[0] == 100 && octets[1] is >= 64 and < 128);
     }
 
-    private static int Rank(IPAddress address, IReadOnlyList<(IPAddress Address, int PrefixLength)> local)
+    private static int GetRank(IPAddress address, IReadOnlyList<(IPAddress Address, int PrefixLength)> localNetworks)
     {
         if (!IsPrivate(address))
             return address.AddressFamily == AddressFamily.InterNetworkV6 ? 1 : 2;
         if (IPAddress.IsLoopback(address))
             return 0; // a peer publishes loopback only if it has no other address, so it is on this host
-        foreach (var (localAddress, prefixLength) in local)
+        foreach (var (localAddress, prefixLength) in localNetworks)
         {
             if (SharesPrefix(address, localAddress, prefixLength))
                 return 0;
@@ -56,16 +56,16 @@ internal static class DialOrder
         return 3;
     }
 
-    private static bool SharesPrefix(IPAddress x, IPAddress y, int bits)
+    private static bool SharesPrefix(IPAddress x, IPAddress y, int prefixLength)
     {
-        Span<byte> a = stackalloc byte[16], b = stackalloc byte[16];
-        if (!x.TryWriteBytes(a, out var length) || !y.TryWriteBytes(b, out var other) || length != other)
+        Span<byte> xBytes = stackalloc byte[16], yBytes = stackalloc byte[16];
+        if (!x.TryWriteBytes(xBytes, out var length) || !y.TryWriteBytes(yBytes, out var otherLength) || length != otherLength)
             return false;
-        bits = Math.Min(bits, 8 * length);
-        var wholeBytes = bits / 8;
-        if (!a[..wholeBytes].SequenceEqual(b[..wholeBytes]))
+        prefixLength = Math.Min(prefixLength, 8 * length);
+        var wholeBytes = prefixLength / 8;
+        if (!xBytes[..wholeBytes].SequenceEqual(yBytes[..wholeBytes]))
             return false;
-        var remainingBits = bits % 8;
-        return remainingBits == 0 || (a[wholeBytes] ^ b[wholeBytes]) >> (8 - remainingBits) == 0;
+        var remainingBits = prefixLength % 8;
+        return remainingBits == 0 || (xBytes[wholeBytes] ^ yBytes[wholeBytes]) >> (8 - remainingBits) == 0;
     }
 }

@@ -13,9 +13,9 @@ internal static class LocalInterfaces
     /// interfaces come last, because they lead to local containers and virtual machines. The first address of each interface comes before
     /// additional addresses, and ties go to interfaces that have a gateway.
     /// </summary>
-    public static IReadOnlyList<(IPAddress Address, int PrefixLength)> Read()
+    public static IReadOnlyList<(IPAddress Address, int PrefixLength)> GetAddresses()
     {
-        var found = new List<(bool IsBridge, int Index, bool HasNoGateway, IPAddress Address, int PrefixLength)>();
+        var addresses = new List<(bool IsBridge, int Index, bool HasNoGateway, IPAddress Address, int PrefixLength)>();
         try
         {
             foreach (var nic in NetworkInterface.GetAllNetworkInterfaces())
@@ -29,7 +29,7 @@ internal static class LocalInterfaces
                 {
                     var index = 0;
                     foreach (var unicast in family)
-                        found.Add((isBridge, index++, !hasGateway, unicast.Address, unicast.PrefixLength));
+                        addresses.Add((isBridge, index++, !hasGateway, unicast.Address, unicast.PrefixLength));
                 }
             }
         }
@@ -40,13 +40,13 @@ internal static class LocalInterfaces
 
         return
         [
-            .. found.OrderBy(static f => f.IsBridge).ThenBy(static f => f.Index).ThenBy(static f => f.HasNoGateway)
+            .. addresses.OrderBy(static f => f.IsBridge).ThenBy(static f => f.Index).ThenBy(static f => f.HasNoGateway)
                 .Select(static f => (f.Address, f.PrefixLength)),
         ];
     }
 
     /// <summary>Returns the names of all interfaces, including inactive ones. The list is empty if a sandbox hides them.</summary>
-    public static IReadOnlyList<string> Names()
+    public static IReadOnlyList<string> GetNames()
     {
         try
         {
@@ -64,7 +64,7 @@ internal static class LocalInterfaces
     /// </summary>
     public static (IPAddress Own, IPAddress Gateway)? FindRouteTo(IPAddress remote)
     {
-        if (UdpSocketDriver.FindSource(new IPEndPoint(remote, IPEndPoint.MaxPort)) is not { } source)
+        if (UdpSocketDriver.FindSourceAddress(new IPEndPoint(remote, IPEndPoint.MaxPort)) is not { } source)
             return null;
         try
         {

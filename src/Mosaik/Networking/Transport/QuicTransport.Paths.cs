@@ -18,20 +18,20 @@ public sealed partial class QuicTransport
     private readonly TaskSet _migrationTasks;
     private readonly AddressProbe _addressProbe;
     private readonly Lock _advertiseLock = new();
-    private readonly NatTraverser? _traversal;     // null unless the node has both relays and a UDP socket
-    private IReadOnlyList<IPEndPoint>? _advertised;
+    private readonly NatTraverser? _natTraverser;     // null unless the node has both relays and a UDP socket
+    private IReadOnlyList<IPEndPoint>? _advertisedAddresses;
 
     /// <summary>Returns a peer's currently known addresses, as candidates for path migration.</summary>
-    internal Func<PeerId, IReadOnlyList<TransportAddress>> KnownAddresses { get; set; } = static _ => [];
+    internal Func<PeerId, IReadOnlyList<TransportAddress>> KnownAddressProvider { get; set; } = static _ => [];
 
     /// <summary>Called on any thread when a connection migrates to another address. Must not block or throw.</summary>
     internal Action<PeerId, TransportAddress>? PathMigrated { get; set; }
 
     /// <summary>Returns the directly connected peers, which can report this node's observed address.</summary>
-    internal Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> DirectPeers { get; set; } = static () => [];
+    internal Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> DirectPeerProvider { get; set; } = static () => [];
 
     /// <summary>
-    /// The transport used to query <see cref="DirectPeers"/>. It is the wrapper that verifies the network key if the node has a key, and
+    /// The transport used to query <see cref="DirectPeerProvider"/>. It is the wrapper that verifies the network key if the node has a key, and
     /// otherwise this instance.
     /// </summary>
     internal ITransport AuthenticatedTransport
@@ -44,20 +44,20 @@ public sealed partial class QuicTransport
     internal Func<PeerId, bool> IsAdmitted { get; set; } = static _ => true;
 
     /// <summary>This node's external (NAT) addresses. <see cref="LocalAddressesChanged"/> is raised when they change.</summary>
-    internal IReadOnlyList<IPEndPoint> ExternalAddresses => _traversal?.Addresses ?? [];
+    internal IReadOnlyList<IPEndPoint> ExternalAddresses => _natTraverser?.Addresses ?? [];
 
     /// <summary>Queries the relays for this node's observed address.</summary>
-    /// <param name="stop">Cancels the queries.</param>
+    /// <param name="cancellationToken">Cancels the queries.</param>
     /// <returns>One address for each relay that responded.</returns>
-    internal async Task<IReadOnlyList<IPEndPoint>> QueryRelaysAsync(CancellationToken stop)
+    internal async Task<IReadOnlyList<IPEndPoint>> QueryRelaysAsync(CancellationToken cancellationToken)
     {
         if (_relays is null || _options.RelayOnly)
             return [];
-        var answers = await Task.WhenAll(
+        var responses = await Task.WhenAll(
             _relays.AddressServers.Select(s => s.IsQuic
-                ? _addressProbe.QueryQuicAsync(_endpoint, s.Host, s.Port, Logger, stop)
-                : _addressProbe.QueryStunAsync(_endpoint, s.Host, s.Port, stop))).ConfigureAwait(false);
-        return [.. answers.OfType<IPEndPoint>()];
+                ? _addressProbe.QueryQuicAsync(_endpoint, s.Host, s.Port, Logger, cancellationToken)
+                : _addressProbe.QueryStunAsync(_endpoint, s.Host, s.Port, cancellationToken))).ConfigureAwait(false);
+        return [.. responses.OfType<IPEndPoint>()];
     }
 
     private void OnExternalAddressesChanged()
@@ -66,10 +66,10 @@ public sealed partial class QuicTransport
         LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
     }
 
-    private void OnForeignDatagram(IPEndPoint from, ReadOnlyMemory<byte> datagram)
+    private void OnNonQuicDatagram(IPEndPoint sender, ReadOnlyMemory<byte> datagram)
     {
-        _addressProbe.OnReceived(from, datagram);
-        _traversal?.Guesser?.OnReceived(from, datagram.Span);
+        _addressProbe.OnReceived(sender, datagram);
+        _natTraverser?.Guesser?.OnReceived(sender, datagram.Span);
     }
 
     /// <summary>
@@ -81,23 +81,23 @@ public sealed partial class QuicTransport
             return;
         lock (_advertiseLock)
         {
-            var local = LocalAddresses;
-            var isLoopbackOnly = local.All(static e => IPAddress.IsLoopback(e.Address));
-            IPEndPoint[] all =
+            var localAddresses = LocalAddresses;
+            var isLoopbackOnly = localAddresses.All(static e => IPAddress.IsLoopback(e.Address));
+            IPEndPoint[] directAddresses =
             [
                 .. ExternalAddresses,
-                .. local.Where(e => !e.Address.IsIPv6LinkLocal && (isLoopbackOnly || !IPAddress.IsLoopback(e.Address)))
+                .. localAddresses.Where(e => !e.Address.IsIPv6LinkLocal && (isLoopbackOnly || !IPAddress.IsLoopback(e.Address)))
                     .OrderBy(static e => DialOrder.IsPrivate(e.Address)),
             ];
             // Do not set an unchanged list again, because that would restart path probing on relayed connections.
-            if (_advertised is null || !all.SequenceEqual(_advertised))
-                _endpoint.SetDirectAddresses(_advertised = all);
+            if (_advertisedAddresses is null || !directAddresses.SequenceEqual(_advertisedAddresses))
+                _endpoint.SetDirectAddresses(_advertisedAddresses = directAddresses);
         }
     }
 
-    private ILogger Logger => LoggerOf(_options);
+    private ILogger Logger => CreateLogger(_options);
 
-    private static ILogger LoggerOf(TransportOptions options) =>
+    private static ILogger CreateLogger(TransportOptions options) =>
         (ILogger?)options.LoggerFactory?.CreateLogger("Mosaik.Networking") ?? NullLogger.Instance;
 
     private (IReadOnlyList<IPEndPoint> Direct, IReadOnlyList<IPEndPoint> Relayed) GetPathsTo(
@@ -110,12 +110,12 @@ public sealed partial class QuicTransport
         var hasIpv4 = LocalEndPoints.Any(static e => e.AddressFamily == AddressFamily.InterNetwork)
             || LocalEndPoints.Any(static e => e.Address.Equals(IPAddress.IPv6Any));
         var direct = DialOrder.Sort(
-            addresses.OfType<TransportAddress.Ip>().Take(MaxAttempts).Select(static a => a.ToEndPoint()),
+            addresses.OfType<TransportAddress.Ip>().Take(MaxDirectAddresses).Select(static a => a.ToEndPoint()),
             networks,
             hasIpv4,
             hasIpv6);
-        var relayed = _relays?.PathsTo(peer, addresses.OfType<TransportAddress.Relay>().Select(static a => a.Url)) ?? [];
-        return (_traversal?.Guesser?.PathTo(peer) is { } guessed ? [guessed, .. direct.Except([guessed])] : direct, relayed);
+        var relayed = _relays?.GetPaths(peer, addresses.OfType<TransportAddress.Relay>().Select(static a => a.Url)) ?? [];
+        return (_natTraverser?.Guesser?.GetPath(peer) is { } guessedPath ? [guessedPath, .. direct.Except([guessedPath])] : direct, relayed);
     }
 
     /// <summary>Starts migrating a connection to the best available path, for as long as it is open.</summary>
@@ -125,10 +125,10 @@ public sealed partial class QuicTransport
         if (_options.AllowKeyLogFromEnvironment && Environment.GetEnvironmentVariable("SSLKEYLOGFILE") is { Length: > 0 })
             return;
         var migrator = new PathMigrator(
-            connection, peer, () => GetPathsTo(peer, [.. KnownAddresses(peer).Union(addresses)]), _options, Logger)
+            connection, peer, () => GetPathsTo(peer, [.. KnownAddressProvider(peer).Union(addresses)]), _options, Logger)
         {
-            Migrated = () => PathMigrated?.Invoke(peer, QuicTransportConnection.AddressOf(connection.RemoteEndPoint)),
-            StillRelayed = _traversal?.Guesser is { } guesser ? guesser.OnStillRelayed : null,
+            Migrated = () => PathMigrated?.Invoke(peer, QuicTransportConnection.ToTransportAddress(connection.RemoteEndPoint)),
+            StillRelayed = _natTraverser?.Guesser is { } guesser ? guesser.OnStillRelayed : null,
         };
         lock (_lock)
             _migrators.Add(migrator);

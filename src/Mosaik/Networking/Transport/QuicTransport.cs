@@ -11,19 +11,19 @@ namespace Mosaik.Networking.Transport;
 /// <summary>The default transport: QUIC over UDP, with mutual authentication by raw public keys.</summary>
 public sealed partial class QuicTransport : ITransport
 {
-    private const int MaxAttempts = 32;
-    private const int HostPrefix = 24;
+    private const int MaxDirectAddresses = 32;
+    private const int DefaultPrefixLength = 24;
 
     private readonly TransportOptions _options;
     private readonly QuicEndpoint _endpoint;
-    private readonly RelayPaths? _relays;
-    private readonly bool _hasInterfaces;
-    private readonly IDisposable? _watch;
+    private readonly RelayManager? _relays;
+    private readonly bool _usesHostInterfaces;
+    private readonly IDisposable? _networkWatcher;
     private readonly Lock _lock = new();
     private IReadOnlyList<(IPAddress Address, int PrefixLength)> _networks = [];
     private IReadOnlyList<IPEndPoint> _addresses = [];
 
-    private QuicTransport(TransportOptions options, QuicEndpoint endpoint, RelayPaths? relays)
+    private QuicTransport(TransportOptions options, QuicEndpoint endpoint, RelayManager? relays)
     {
         _options = options;
         _addressProbe = new AddressProbe(options);
@@ -31,24 +31,24 @@ public sealed partial class QuicTransport : ITransport
         _migrationTasks = new TaskSet(options.Scheduler);
         _relays = relays;
         LocalEndPoints = [.. endpoint.LocalEndPoints.Where(static e => e is not RelayEndPoint)];
-        _hasInterfaces = options.SocketFactory is null && !options.RelayOnly;
+        _usesHostInterfaces = options.SocketFactory is null && !options.RelayOnly;
         if (relays is not null && !options.RelayOnly)
-            _traversal = new NatTraverser(this, endpoint, options, OnExternalAddressesChanged, peer => RestartMigrators(peer), Logger);
-        ReadAddresses();
+            _natTraverser = new NatTraverser(this, endpoint, options, OnExternalAddressesChanged, peer => RestartMigrators(peer), Logger);
+        RefreshLocalAddresses();
         if (relays is not null)
         {
             relays.HomeChanged = () =>
             {
-                _traversal?.OnRelayFound();
+                _natTraverser?.OnRelayFound();
                 LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
             };
             relays.Connected = endpoint.NotifyNetworkChanged; // immediately retransmit data lost while disconnected
             relays.Start();
-            _traversal?.Start();
+            _natTraverser?.Start();
         }
 
         if (options.SocketFactory is null) // network changes also affect relay-only nodes
-            _watch = options.WatchNetwork(OnNetworkChanged);
+            _networkWatcher = options.WatchNetwork(OnNetworkChanged);
     }
 
     /// <inheritdoc/>
@@ -61,7 +61,7 @@ public sealed partial class QuicTransport : ITransport
     public IReadOnlyList<IPEndPoint> LocalEndPoints { get; }
 
     /// <inheritdoc/>
-    public TransportAddress.Relay? HomeRelay => _relays?.Home is { } url ? new TransportAddress.Relay(url) : null;
+    public TransportAddress.Relay? HomeRelay => _relays?.HomeUrl is { } url ? new TransportAddress.Relay(url) : null;
 
     /// <inheritdoc/>
     public IReadOnlyList<IPEndPoint> LocalAddresses
@@ -97,7 +97,7 @@ public sealed partial class QuicTransport : ITransport
 
     /// <inheritdoc/>
     public void SetAcceptedAlpn(IReadOnlyList<string> protocols) =>
-        _endpoint.SetAcceptedAlpn(protocols is { Count: > 0 } && _traversal?.Guesser is not null ? [.. protocols, PortGuesser.Alpn] : protocols);
+        _endpoint.SetAcceptedAlpn(protocols is { Count: > 0 } && _natTraverser?.Guesser is not null ? [.. protocols, PortGuesser.Alpn] : protocols);
 
     /// <inheritdoc/>
     public ValueTask<ITransportConnection> ConnectAsync(
@@ -115,7 +115,7 @@ public sealed partial class QuicTransport : ITransport
     {
         ArgumentNullException.ThrowIfNull(addresses);
         var (direct, relayed) = GetPathsTo(peer, addresses);
-        var candidates = AddressRace.Merge(direct, relayed);
+        var candidates = AddressRace.OrderCandidates(direct, relayed);
         if (candidates.Count == 0)
             throw new TransportException(TransportErrorKind.ConnectFailed, $"No usable address is known for {peer:S}.");
         var key = peer.ToByteArray();
@@ -160,7 +160,7 @@ public sealed partial class QuicTransport : ITransport
             while (true)
             {
                 var connection = await _endpoint.AcceptAsync(cancellationToken).ConfigureAwait(false);
-                if (connection.Alpn != PortGuesser.Alpn || _traversal?.Guesser is not { } guesser)
+                if (connection.Alpn != PortGuesser.Alpn || _natTraverser?.Guesser is not { } guesser)
                     return new QuicTransportConnection(connection);
                 guesser.Serve(connection, IsAdmitted);
             }
@@ -174,9 +174,9 @@ public sealed partial class QuicTransport : ITransport
     /// <inheritdoc/>
     public void Abort()
     {
-        _watch?.Dispose();
+        _networkWatcher?.Dispose();
         _stop.Cancel();
-        _traversal?.Abort();
+        _natTraverser?.Abort();
         _endpoint.Abort();
         _relays?.Abort();
     }
@@ -184,25 +184,25 @@ public sealed partial class QuicTransport : ITransport
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        _watch?.Dispose();
+        _networkWatcher?.Dispose();
         _stop.Cancel();
-        _traversal?.Stop();
+        _natTraverser?.Stop();
         await _migrationTasks.WhenEmptyAsync().ConfigureAwait(false);
         await _endpoint.DisposeAsync().ConfigureAwait(false);
         if (_relays is not null)
             await _relays.DisposeAsync().ConfigureAwait(false); // after the connections have sent their close frames
-        if (_traversal is not null)
-            await _traversal.DisposeAsync().ConfigureAwait(false); // last, because a router may respond slowly
+        if (_natTraverser is not null)
+            await _natTraverser.DisposeAsync().ConfigureAwait(false); // last, because a router may respond slowly
     }
 
     private static QuicTransport Bind(TransportOptions options, IReadOnlyList<IPEndPoint> endPoints)
     {
-        var relays = RelaysFor(options);
+        var relays = CreateRelayManager(options);
         QuicTransport? transport = null; // no query has been sent before the assignment, so earlier datagrams can be dropped
-        var quic = OptionsFor(options, endPoints, relays) with { ForeignDatagramReceived = (from, datagram) => transport?.OnForeignDatagram(from, datagram) };
+        var quicOptions = CreateQuicOptions(options, endPoints, relays) with { ForeignDatagramReceived = (from, datagram) => transport?.OnNonQuicDatagram(from, datagram) };
         try
         {
-            return transport = new QuicTransport(options, QuicEndpoint.Bind(quic), relays);
+            return transport = new QuicTransport(options, QuicEndpoint.Bind(quicOptions), relays);
         }
         catch (SocketException e)
         {
@@ -210,11 +210,11 @@ public sealed partial class QuicTransport : ITransport
         }
     }
 
-    private static RelayPaths? RelaysFor(TransportOptions options)
+    private static RelayManager? CreateRelayManager(TransportOptions options)
     {
         if (options.Relay.Urls is not { Count: > 0 } urls)
             return null;
-        return new RelayPaths(options, options.RelayNetwork ?? new RelayNetwork(options), urls, LoggerOf(options));
+        return new RelayManager(options, options.RelayNetwork ?? new RelayNetwork(options), urls, CreateLogger(options));
     }
 
     /// <summary>Finds the address that cannot be bound, by binding each one separately.</summary>
@@ -224,7 +224,7 @@ public sealed partial class QuicTransport : ITransport
         {
             try
             {
-                QuicEndpoint.Bind(OptionsFor(options, [endPoint], relays: null)).Abort();
+                QuicEndpoint.Bind(CreateQuicOptions(options, [endPoint], relays: null)).Abort();
             }
             catch (SocketException)
             {
@@ -235,8 +235,8 @@ public sealed partial class QuicTransport : ITransport
         return endPoints[0];
     }
 
-    private static QuicOptions OptionsFor(
-        TransportOptions options, IReadOnlyList<IPEndPoint> endPoints, RelayPaths? relays) => new()
+    private static QuicOptions CreateQuicOptions(
+        TransportOptions options, IReadOnlyList<IPEndPoint> endPoints, RelayManager? relays) => new()
         {
             IdentitySeed = options.SecretKey.Seed,
             BindEndPoints = relays is null ? endPoints : [.. endPoints, RelayEndPoint.Local],
@@ -255,22 +255,22 @@ public sealed partial class QuicTransport : ITransport
     private void OnNetworkChanged()
     {
         lock (_advertiseLock)
-            _advertised = null; // the same addresses may now belong to another network
-        ReadAddresses();
+            _advertisedAddresses = null; // the same addresses may now belong to another network
+        RefreshLocalAddresses();
         _endpoint.NotifyNetworkChanged();
         _relays?.OnNetworkChanged();
         RestartMigrators(peer: null);
-        _traversal?.OnNetworkChanged();
+        _natTraverser?.OnNetworkChanged();
         LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
     }
 
-    private void ReadAddresses()
+    private void RefreshLocalAddresses()
     {
-        var bound = LocalEndPoints;
-        var networks = _hasInterfaces
-            ? LocalInterfaces.Read()
-            : [.. bound.Select(static e => (e.Address, HostPrefix))];
-        var addresses = ExpandWildcards(bound, [.. networks.Select(static n => n.Address)]);
+        var boundEndPoints = LocalEndPoints;
+        var networks = _usesHostInterfaces
+            ? LocalInterfaces.GetAddresses()
+            : [.. boundEndPoints.Select(static e => (e.Address, DefaultPrefixLength))];
+        var addresses = ExpandWildcards(boundEndPoints, [.. networks.Select(static n => n.Address)]);
         lock (_lock)
         {
             _networks = networks;
@@ -283,12 +283,12 @@ public sealed partial class QuicTransport : ITransport
     /// <summary>
     /// Expands wildcard endpoints to the host's addresses. An IPv6 socket also covers IPv4, unless there is a separate IPv4 socket.
     /// </summary>
-    internal static IPEndPoint[] ExpandWildcards(IReadOnlyList<IPEndPoint> bound, IReadOnlyList<IPAddress> addresses)
+    internal static IPEndPoint[] ExpandWildcards(IReadOnlyList<IPEndPoint> boundEndPoints, IReadOnlyList<IPAddress> addresses)
     {
-        var isDualStack = bound.All(static e => e.AddressFamily != AddressFamily.InterNetwork);
+        var isDualStack = boundEndPoints.All(static e => e.AddressFamily != AddressFamily.InterNetwork);
         return
         [
-            .. bound.SelectMany(e => IsWildcard(e)
+            .. boundEndPoints.SelectMany(e => IsWildcard(e)
                 ? addresses.Where(a => isDualStack || a.AddressFamily == e.AddressFamily).Select(a => new IPEndPoint(a, e.Port))
                 : [e]).Distinct(),
         ];

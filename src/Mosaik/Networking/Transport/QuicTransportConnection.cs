@@ -18,7 +18,7 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
 
     public IPEndPoint RemoteEndPoint => connection.RemoteEndPoint;
 
-    public TransportAddress RemoteAddress => AddressOf(connection.RemoteEndPoint);
+    public TransportAddress RemoteAddress => ToTransportAddress(connection.RemoteEndPoint);
 
     public TimeSpan? Rtt => connection.SmoothedRtt;
 
@@ -26,7 +26,7 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
         connection.CloseInfo is { } info ? QuicErrors.Translate(info) : null;
 
     /// <summary>Sets the handler for reports that the peer's port is closed. The handler must not block.</summary>
-    public void WatchPort(Action onClosed) => connection.PortClosed = onClosed;
+    public void SetPortClosedHandler(Action onClosed) => connection.PortUnreachableCallback = onClosed;
 
     public async ValueTask<ITransportStream> OpenStreamAsync(
         TransportStreamDirection direction, CancellationToken cancellationToken = default)
@@ -34,7 +34,7 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
         try
         {
             return new QuicTransportStream(
-                await connection.OpenStreamAsync(Translate(direction), cancellationToken).ConfigureAwait(false));
+                await connection.OpenStreamAsync(ToQuicDirection(direction), cancellationToken).ConfigureAwait(false));
         }
         catch (QuicException e)
         {
@@ -48,7 +48,7 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
         try
         {
             return new QuicTransportStream(
-                await connection.AcceptStreamAsync(Translate(direction), cancellationToken).ConfigureAwait(false));
+                await connection.AcceptStreamAsync(ToQuicDirection(direction), cancellationToken).ConfigureAwait(false));
         }
         catch (QuicException e)
         {
@@ -56,7 +56,7 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
         }
     }
 
-    public void AllowStreams(TransportStreamDirection direction, int count) => connection.AllowStreams(Translate(direction), count);
+    public void AllowStreams(TransportStreamDirection direction, int count) => connection.AllowStreams(ToQuicDirection(direction), count);
 
     public ValueTask CloseAsync(CloseCode code, string reason) => connection.CloseAsync(code.Value, reason);
 
@@ -68,10 +68,10 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
         connection.ExportKeyingMaterial(label, context, output);
 
-    public static TransportAddress AddressOf(IPEndPoint remote) =>
+    public static TransportAddress ToTransportAddress(IPEndPoint remote) =>
         remote is RelayEndPoint relayed ? new TransportAddress.Relay(relayed.Url) : new TransportAddress.Ip(remote);
 
-    private static QuicStreamDirection Translate(TransportStreamDirection direction) =>
+    private static QuicStreamDirection ToQuicDirection(TransportStreamDirection direction) =>
         direction == TransportStreamDirection.Bidirectional
             ? QuicStreamDirection.Bidirectional
             : QuicStreamDirection.Unidirectional;

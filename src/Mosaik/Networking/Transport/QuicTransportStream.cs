@@ -19,14 +19,14 @@ internal sealed class QuicTransportStream(QuicStream stream) : ITransportStream
     public ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default)
     {
         var read = stream.ReadAsync(destination, cancellationToken);
-        return read.IsCompletedSuccessfully ? read : Translate(read);
+        return read.IsCompletedSuccessfully ? read : TranslateErrorsAsync(read);
     }
 
     public ValueTask WriteAsync(
         ReadOnlyMemory<byte> data, bool completeWrites = false, CancellationToken cancellationToken = default)
     {
         var write = stream.WriteAsync(data, completeWrites, cancellationToken);
-        return write.IsCompletedSuccessfully ? write : Translate(write);
+        return write.IsCompletedSuccessfully ? write : TranslateErrorsAsync(write);
     }
 
     public void CompleteWrites() => stream.CompleteWrites();
@@ -38,11 +38,11 @@ internal sealed class QuicTransportStream(QuicStream stream) : ITransportStream
     public ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken = default)
     {
         var wait = stream.WaitAllAcknowledgedAsync(cancellationToken);
-        return wait.IsCompletedSuccessfully ? wait : Translate(wait);
+        return wait.IsCompletedSuccessfully ? wait : TranslateErrorsAsync(wait);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private static async ValueTask<int> Translate(ValueTask<int> read)
+    private static async ValueTask<int> TranslateErrorsAsync(ValueTask<int> read)
     {
         try
         {
@@ -55,7 +55,7 @@ internal sealed class QuicTransportStream(QuicStream stream) : ITransportStream
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private static async ValueTask Translate(ValueTask operation)
+    private static async ValueTask TranslateErrorsAsync(ValueTask operation)
     {
         try
         {

@@ -18,11 +18,11 @@ public sealed record TransportCloseInfo(TransportCloseKind Kind, bool IsRemote, 
     /// <returns>The string.</returns>
     public override string ToString()
     {
-        var by = IsRemote ? "by the peer" : "locally";
+        var initiator = IsRemote ? "by the peer" : "locally";
         var text = Kind switch
         {
-            TransportCloseKind.Application => $"closed {by} with {Code}",
-            TransportCloseKind.Protocol => $"closed {by} with transport error 0x{Code.Value:x}",
+            TransportCloseKind.Application => $"closed {initiator} with {Code}",
+            TransportCloseKind.Protocol => $"closed {initiator} with transport error 0x{Code.Value:x}",
             TransportCloseKind.TimedOut => "timed out",
             TransportCloseKind.Reset => "reset by the peer",
             _ => "closed because the local transport stopped",

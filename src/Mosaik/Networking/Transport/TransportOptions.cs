@@ -71,7 +71,7 @@ public sealed record TransportOptions
     internal IRelayNetwork? RelayNetwork { get; init; }
 
     /// <summary>Starts monitoring the host's network for changes, until the result is disposed.</summary>
-    internal Func<Action, IDisposable> WatchNetwork { get; init; } = static changed => new NetworkWatch(changed);
+    internal Func<Action, IDisposable> WatchNetwork { get; init; } = static changed => new NetworkChangeWatcher(changed);
 
     /// <summary>
     /// A function that opens datagram sockets. Null (the default) uses the operating system's UDP sockets.

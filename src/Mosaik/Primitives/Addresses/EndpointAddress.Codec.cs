@@ -14,7 +14,7 @@ public sealed partial class EndpointAddress
     {
         var writer = new PostcardWriter(stackalloc byte[512]);
         Write(ref writer);
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
     /// <summary>Decodes an address from the postcard binary format. Trailing bytes are ignored.</summary>
@@ -61,10 +61,10 @@ public sealed partial class EndpointAddress
     }
 
     /// <summary>
-    /// Reads the address list into <paramref name="collected"/>. If that is null, only validates the list, without allocating address
+    /// Reads the address list into <paramref name="destination"/>. If that is null, only validates the list, without allocating address
     /// objects. If the reader requires canonical form, the addresses must be in strictly ascending order and relay URLs must be canonical.
     /// </summary>
-    internal static bool TryReadAddresses(scoped ref PostcardReader reader, List<TransportAddress>? collected)
+    internal static bool TryReadAddresses(scoped ref PostcardReader reader, List<TransportAddress>? destination)
     {
         if (!reader.TryReadCount(RawTransportAddress.MinimumSize, out var count))
             return false;
@@ -76,11 +76,11 @@ public sealed partial class EndpointAddress
                 return false;
             if (reader.IsCanonical && ((i > 0 && previous.Compare(address) >= 0) || !address.IsCanonical))
                 return reader.Fail(PostcardError.NotCanonical, start);
-            if (collected is not null)
+            if (destination is not null)
             {
-                if (address.ToAddress() is not { } created)
+                if (address.ToAddress() is not { } transportAddress)
                     return reader.Fail(PostcardError.InvalidValue, start);
-                collected.Add(created);
+                destination.Add(transportAddress);
             }
             previous = address;
         }
@@ -90,11 +90,11 @@ public sealed partial class EndpointAddress
     private bool IsSameOnWireAsPrevious(int index) =>
         index > 0
         && Addresses[index] is TransportAddress.Ip ip
-        && Addresses[index - 1] is TransportAddress.Ip before
-        && ip.Port == before.Port
-        && WithoutScope(ip.Address).Equals(WithoutScope(before.Address));
+        && Addresses[index - 1] is TransportAddress.Ip previous
+        && ip.Port == previous.Port
+        && RemoveScopeId(ip.Address).Equals(RemoveScopeId(previous.Address));
 
-    private static IPAddress WithoutScope(IPAddress address) =>
+    private static IPAddress RemoveScopeId(IPAddress address) =>
         address.AddressFamily == System.Net.Sockets.AddressFamily.InterNetworkV6 && address.ScopeId != 0
             ? new IPAddress(address.GetAddressBytes())
             : address;

@@ -22,15 +22,15 @@ public sealed partial class EndpointAddress
     public static async ValueTask<EndpointAddress> ResolveAsync(string text, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(text);
-        if (!TrySplit(text, out var id, out var addresses, out var hosts, out var problem))
+        if (!TryParseWithHosts(text, out var id, out var addresses, out var hosts, out var problem))
             throw new FormatException(problem);
         foreach (var host in hosts)
         {
             try
             {
-                var found = await Dns.GetHostAddressesAsync(host.Host, cancellationToken)
+                var resolvedAddresses = await Dns.GetHostAddressesAsync(host.Host, cancellationToken)
                     .WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
-                addresses.AddRange(found.Select(address => new TransportAddress.Ip(address, host.Port)));
+                addresses.AddRange(resolvedAddresses.Select(address => new TransportAddress.Ip(address, host.Port)));
             }
             catch (SocketException error)
             {
@@ -51,16 +51,16 @@ public sealed partial class EndpointAddress
     public static bool IsResolvable(string text, [NotNullWhen(false)] out string? problem)
     {
         ArgumentNullException.ThrowIfNull(text);
-        return TrySplit(text, out _, out _, out _, out problem);
+        return TryParseWithHosts(text, out _, out _, out _, out problem);
     }
 
     /// <summary>Parses a string into the addresses that need no DNS lookup and the hosts that do.</summary>
-    internal static (EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts) Split(string text) =>
-        TrySplit(text, out var id, out var addresses, out var hosts, out var problem)
+    internal static (EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts) ParseWithHosts(string text) =>
+        TryParseWithHosts(text, out var id, out var addresses, out var hosts, out var problem)
             ? (new EndpointAddress(id, addresses), hosts)
             : throw new FormatException(problem);
 
-    private static bool TrySplit(
+    private static bool TryParseWithHosts(
         string text,
         out PeerId id,
         out List<TransportAddress> addresses,
@@ -72,7 +72,7 @@ public sealed partial class EndpointAddress
             return false;
         foreach (var part in parts)
         {
-            if (ParsePart(part) is { } address)
+            if (ParseTransportAddress(part) is { } address)
             {
                 addresses.Add(address);
             }

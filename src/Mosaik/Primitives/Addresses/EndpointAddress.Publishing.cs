@@ -16,28 +16,28 @@ public sealed partial class EndpointAddress
     /// <param name="candidates">The node's relay and its local addresses.</param>
     /// <param name="keepLoopback">Whether the node is bound only to loopback.</param>
     /// <returns>The address to publish.</returns>
-    internal static EndpointAddress Publishable(PeerId id, IEnumerable<TransportAddress> candidates, bool keepLoopback)
+    internal static EndpointAddress CreatePublishable(PeerId id, IEnumerable<TransportAddress> candidates, bool keepLoopback)
     {
         TransportAddress? relay = null;
-        var usable = new List<TransportAddress.Ip>();
+        var usableAddresses = new List<TransportAddress.Ip>();
         foreach (var candidate in candidates)
         {
             if (candidate is TransportAddress.Relay { Url: var url } && relay is null && RelayUrl.IsCanonical(url))
                 relay = candidate;
-            else if (candidate is TransportAddress.Ip ip && Sanitize(ip) is { } clean)
-                usable.Add(clean);
+            else if (candidate is TransportAddress.Ip ip && Sanitize(ip) is { } sanitizedAddress)
+                usableAddresses.Add(sanitizedAddress);
         }
-        if (!keepLoopback && usable.Exists(static a => !IPAddress.IsLoopback(a.Address)))
-            usable.RemoveAll(static a => IPAddress.IsLoopback(a.Address));
-        var chosen = Choose([.. usable.Distinct()]);
-        return new EndpointAddress(id, relay is null ? chosen : chosen.Append(relay));
+        if (!keepLoopback && usableAddresses.Exists(static a => !IPAddress.IsLoopback(a.Address)))
+            usableAddresses.RemoveAll(static a => IPAddress.IsLoopback(a.Address));
+        var selectedAddresses = SelectAddresses([.. usableAddresses.Distinct()]);
+        return new EndpointAddress(id, relay is null ? selectedAddresses : selectedAddresses.Append(relay));
     }
 
     /// <summary>
     /// Selects the addresses to publish. Public and private addresses are each guaranteed half of the limit, because a peer on the same LAN
     /// may be able to reach only a private address.
     /// </summary>
-    private static IEnumerable<TransportAddress> Choose(TransportAddress.Ip[] addresses)
+    private static IEnumerable<TransportAddress> SelectAddresses(TransportAddress.Ip[] addresses)
     {
         TransportAddress.Ip[] publicAddresses = [.. addresses.Where(static a => !IsPrivate(a.Address))];
         TransportAddress.Ip[] privateAddresses = [.. addresses.Where(static a => IsPrivate(a.Address))];
@@ -60,14 +60,14 @@ public sealed partial class EndpointAddress
     {
         if (IPAddress.IsLoopback(address))
             return true;
-        Span<byte> o = stackalloc byte[16];
-        address.TryWriteBytes(o, out var length);
+        Span<byte> octets = stackalloc byte[16];
+        address.TryWriteBytes(octets, out var length);
         if (length == 16)
             return address.IsIPv6UniqueLocal;
-        return o[0] == 10
-            || (o[0] == 172 && o[1] is >= 16 and < 32)
-            || (o[0] == 192 && o[1] == 168)
-            || (o[0] == 169 && o[1] == 254)
-            || (o[0] == 100 && o[1] is >= 64 and < 128);
+        return octets[0] == 10
+            || (octets[0] == 172 && octets[1] is >= 16 and < 32)
+            || (octets[0] == 192 && octets[1] == 168)
+            || (octets[0] == 169 && octets[1] == 254)
+            || (octets[0] == 100 && octets[1] is >= 64 and < 128);
     }
 }

@@ -43,7 +43,7 @@ public sealed partial class EndpointAddress
         var addresses = new List<TransportAddress>();
         foreach (var part in parts)
         {
-            if (ParsePart(part) is not { } transport)
+            if (ParseTransportAddress(part) is not { } transport)
             {
                 problem = $"'{SettingText.Visible(part)}' is not IP:PORT";
                 return false;
@@ -59,13 +59,13 @@ public sealed partial class EndpointAddress
     /// <summary>Parses the id, and splits the rest of the string into trimmed addresses.</summary>
     private static bool TrySplitId(string text, out PeerId id, out string[] parts, [NotNullWhen(false)] out string? problem)
     {
-        var at = text.IndexOf('@', StringComparison.Ordinal);
-        var name = SettingText.Trim(at < 0 ? text : text[..at]);
-        parts = at < 0 ? [] : [.. text[(at + 1)..].Split(',').Select(SettingText.Trim)];
+        var atSignIndex = text.IndexOf('@', StringComparison.Ordinal);
+        var idText = SettingText.Trim(atSignIndex < 0 ? text : text[..atSignIndex]);
+        parts = atSignIndex < 0 ? [] : [.. text[(atSignIndex + 1)..].Split(',').Select(SettingText.Trim)];
         if (parts is [_, .., ""])
             parts = parts[..^1];
-        if (!PeerId.TryParse(name.ToLowerInvariant(), null, out id))
-            problem = $"'{SettingText.Visible(name)}' is not a peer id, which must be the 64 hexadecimal digits of an Ed25519 public key";
+        if (!PeerId.TryParse(idText.ToLowerInvariant(), null, out id))
+            problem = $"'{SettingText.Visible(idText)}' is not a peer id, which must be the 64 hexadecimal digits of an Ed25519 public key";
         else if (parts.Length > 0 && Array.TrueForAll(parts, IsWildcard))
             problem = $"'{parts[0]}' is a wildcard address, which can be bound but not connected to. Use the IP "
                 + "address or name of the peer's host";
@@ -74,9 +74,9 @@ public sealed partial class EndpointAddress
         return problem is null;
     }
 
-    private static TransportAddress? ParsePart(string part) =>
+    private static TransportAddress? ParseTransportAddress(string part) =>
         TransportAddress.TryParse(RelayUrl.Canonicalize(part) ?? part, out var address) ? address : null;
 
     private static bool IsWildcard(string part) =>
-        ParsePart(part) is TransportAddress.Ip { Address: var ip } && (ip.Equals(IPAddress.Any) || ip.Equals(IPAddress.IPv6Any));
+        ParseTransportAddress(part) is TransportAddress.Ip { Address: var ip } && (ip.Equals(IPAddress.Any) || ip.Equals(IPAddress.IPv6Any));
 }

@@ -14,9 +14,9 @@ namespace Mosaik.Primitives;
 /// </remarks>
 internal static class ForeignRelayUrl
 {
-    private const char Replacement = 'a';
-    private const string OnlyInHosts = "!$&'()*+,;=`{}~\"";
-    private const string OnlyInPaths = "|[]^";
+    private const char Placeholder = 'a';
+    private const string ExtraHostCharacters = "!$&'()*+,;=`{}~\"";
+    private const string ExtraPathCharacters = "|[]^";
     private static readonly SearchValues<char> UserCharacters = SearchValues.Create(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~!$&'()*+,%");
 
@@ -25,47 +25,47 @@ internal static class ForeignRelayUrl
     {
         if (RelayUrl.IsCanonical(url))
             return true;
-        var scheme = url.IndexOf("://", StringComparison.Ordinal) + 3;
-        var path = scheme < 3 ? -1 : url.IndexOf('/', scheme);
-        if (path < 0 || !TryRemoveSuffix(ref url, '#', "\"<>`", path) || !TryRemoveSuffix(ref url, '?', "\"<>'#", path))
+        var authorityStart = url.IndexOf("://", StringComparison.Ordinal) + 3;
+        var pathStart = authorityStart < 3 ? -1 : url.IndexOf('/', authorityStart);
+        if (pathStart < 0 || !TryRemoveSuffix(ref url, '#', "\"<>`", pathStart) || !TryRemoveSuffix(ref url, '?', "\"<>'#", pathStart))
             return false;
-        var host = url[scheme..path];
-        var at = host.LastIndexOf('@');
-        if (at >= 0 && !IsUserInfo(host.AsSpan(0, at)))
+        var host = url[authorityStart..pathStart];
+        var atSignIndex = host.LastIndexOf('@');
+        if (atSignIndex >= 0 && !IsCanonicalUserInfo(host.AsSpan(0, atSignIndex)))
             return false;
-        host = Replace(host[(at + 1)..], OnlyInHosts).Replace("xn--", "aaaa", StringComparison.Ordinal);
-        return RelayUrl.IsCanonical(url[..scheme] + host + Replace(url[path..], OnlyInPaths));
+        host = ReplaceWithPlaceholder(host[(atSignIndex + 1)..], ExtraHostCharacters).Replace("xn--", "aaaa", StringComparison.Ordinal);
+        return RelayUrl.IsCanonical(url[..authorityStart] + host + ReplaceWithPlaceholder(url[pathStart..], ExtraPathCharacters));
     }
 
     /// <summary>
     /// Removes the query or fragment that starts at <paramref name="delimiter"/>. Returns false if it has characters that must be escaped.
     /// </summary>
-    private static bool TryRemoveSuffix(ref string url, char delimiter, string escaped, int from)
+    private static bool TryRemoveSuffix(ref string url, char delimiter, string forbiddenCharacters, int startIndex)
     {
-        var start = url.IndexOf(delimiter, from);
+        var start = url.IndexOf(delimiter, startIndex);
         if (start < 0)
             return true;
         var part = url.AsSpan(start + 1);
         url = url[..start];
-        return !part.ContainsAnyExceptInRange('!', '~') && !part.ContainsAny(escaped);
+        return !part.ContainsAnyExceptInRange('!', '~') && !part.ContainsAny(forbiddenCharacters);
     }
 
     /// <summary>
     /// Whether the user info is canonical: a name, a password or both. A WHATWG serializer never writes an empty password or empty user
     /// info.
     /// </summary>
-    private static bool IsUserInfo(ReadOnlySpan<char> user)
+    private static bool IsCanonicalUserInfo(ReadOnlySpan<char> userInfo)
     {
-        var colon = user.IndexOf(':');
-        ReadOnlySpan<char> name = colon < 0 ? user : user[..colon], password = colon < 0 ? default : user[(colon + 1)..];
+        var colon = userInfo.IndexOf(':');
+        ReadOnlySpan<char> name = colon < 0 ? userInfo : userInfo[..colon], password = colon < 0 ? default : userInfo[(colon + 1)..];
         return (colon < 0 ? !name.IsEmpty : !password.IsEmpty)
             && !name.ContainsAnyExcept(UserCharacters) && !password.ContainsAnyExcept(UserCharacters);
     }
 
-    private static string Replace(string text, string characters) =>
+    private static string ReplaceWithPlaceholder(string text, string characters) =>
         string.Create(text.Length, (text, characters), static (span, state) =>
         {
             for (var i = 0; i < span.Length; i++)
-                span[i] = state.characters.Contains(state.text[i], StringComparison.Ordinal) ? Replacement : state.text[i];
+                span[i] = state.characters.Contains(state.text[i], StringComparison.Ordinal) ? Placeholder : state.text[i];
         });
 }

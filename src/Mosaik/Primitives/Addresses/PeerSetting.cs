@@ -8,28 +8,28 @@ namespace Mosaik.Primitives;
 /// </summary>
 internal static class PeerSetting
 {
-    private const string Prefix = "dns:";
+    private const string DnsPrefix = "dns:";
 
     /// <summary>
     /// Whether the string has the <c>dns:</c> prefix. Returns false for a string such as <c>dns:7001</c>, which is a host named "dns"
     /// followed by a port.
     /// </summary>
-    public static bool HasPrefix(string text) => SettingText.Trim(text) is var trimmed
-        && trimmed.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase) && trimmed.AsSpan(Prefix.Length).ContainsAnyExceptInRange('0', '9');
+    public static bool HasDnsPrefix(string text) => SettingText.Trim(text) is var trimmed
+        && trimmed.StartsWith(DnsPrefix, StringComparison.OrdinalIgnoreCase) && trimmed.AsSpan(DnsPrefix.Length).ContainsAnyExceptInRange('0', '9');
 
     /// <summary>Parses <c>dns:HOST:PORT</c>, where the host may be an IP address. Returns null for any other string.</summary>
-    public static DnsEndPoint? HostOf(string text) => HasPrefix(text) ? ParseHost(SettingText.Trim(text)[Prefix.Length..]) : null;
+    public static DnsEndPoint? ParseDnsHost(string text) => HasDnsPrefix(text) ? ParseHost(SettingText.Trim(text)[DnsPrefix.Length..]) : null;
 
     /// <summary>Returns an error message, or null if the string is valid.</summary>
     public static string? Validate(string text)
     {
-        if (HasPrefix(text))
-            return HostOf(text) is null ? $"'{SettingText.Visible(text)}' is not dns:HOST:PORT" : null;
+        if (HasDnsPrefix(text))
+            return ParseDnsHost(text) is null ? $"'{SettingText.Visible(text)}' is not dns:HOST:PORT" : null;
         if (EndpointAddress.IsResolvable(text, out var problem))
             return null;
         var hosts = Array.ConvertAll(text.Split(','), SettingText.Trim);
         return Array.Exists(hosts, host => ParseHost(host) is null) ? problem
-            : $"{problem}. To connect to any node at that address without knowing its id, write {Prefix}{string.Join($",{Prefix}", hosts)}";
+            : $"{problem}. To connect to any node at that address without knowing its id, write {DnsPrefix}{string.Join($",{DnsPrefix}", hosts)}";
     }
 
     private static DnsEndPoint? ParseHost(string text) => IPEndPoint.TryParse(text, out var endPoint)

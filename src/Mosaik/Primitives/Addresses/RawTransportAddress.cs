@@ -14,40 +14,40 @@ internal ref struct RawTransportAddress
     /// <summary>The minimum encoded size, which is that of a relay with an empty URL.</summary>
     public const int MinimumSize = 2;
 
-    private const int Relay = 0, Ip = 1, Custom = 2, Kinds = 3;
-    private const int Families = 2, Forms = 2;
+    private const int RelayKind = 0, IpKind = 1, CustomKind = 2, KindCount = 3;
+    private const int AddressFamilyCount = 2, CustomEncodingCount = 2;
 
     private uint _kind;
-    private uint _form; // the address family of an IP address; for a custom address, 0 if inline and 1 if length-prefixed
-    private ulong _transport;
-    private int _number; // the port of an IP address, or the data length of an inline custom address
+    private uint _subVariant; // the address family of an IP address; for a custom address, 0 if inline and 1 if length-prefixed
+    private ulong _transportId;
+    private int _portOrLength; // the port of an IP address, or the data length of an inline custom address
     private ReadOnlySpan<byte> _bytes;
 
     /// <summary>Reads one address, validating only its lengths and variant tags.</summary>
     public static bool TryRead(scoped ref PostcardReader reader, out RawTransportAddress address)
     {
         address = default;
-        if (!reader.TryReadVariant(Kinds, out address._kind))
+        if (!reader.TryReadVariant(KindCount, out address._kind))
             return false;
         switch (address._kind)
         {
-            case Relay:
+            case RelayKind:
                 return reader.TryReadBytes(out address._bytes);
-            case Ip:
-                if (!reader.TryReadVariant(Families, out address._form)
-                    || !reader.TryReadRaw(address._form == 0 ? 4 : 16, out address._bytes)
+            case IpKind:
+                if (!reader.TryReadVariant(AddressFamilyCount, out address._subVariant)
+                    || !reader.TryReadRaw(address._subVariant == 0 ? 4 : 16, out address._bytes)
                     || !reader.TryReadUInt16(out var port))
                 {
                     return false;
                 }
-                address._number = port;
+                address._portOrLength = port;
                 return true;
             default:
-                if (!reader.TryReadUInt64(out address._transport) || !reader.TryReadVariant(Forms, out address._form))
+                if (!reader.TryReadUInt64(out address._transportId) || !reader.TryReadVariant(CustomEncodingCount, out address._subVariant))
                     return false;
-                return address._form == 1
+                return address._subVariant == 1
                     ? reader.TryReadBytes(out address._bytes)
-                    : TryReadInline(ref reader, out address._number, out address._bytes);
+                    : TryReadInline(ref reader, out address._portOrLength, out address._bytes);
         }
     }
 
@@ -56,15 +56,15 @@ internal ref struct RawTransportAddress
     {
         if (_kind != other._kind)
             return _kind.CompareTo(other._kind);
-        var order = _transport.CompareTo(other._transport);
+        var order = _transportId.CompareTo(other._transportId);
         if (order == 0)
-            order = _form.CompareTo(other._form);
+            order = _subVariant.CompareTo(other._subVariant);
         if (order != 0)
             return order;
-        var byBytes = _bytes.SequenceCompareTo(other._bytes);
-        var byNumber = _number.CompareTo(other._number);
+        var bytesOrder = _bytes.SequenceCompareTo(other._bytes);
+        var numberOrder = _portOrLength.CompareTo(other._portOrLength);
         // IP addresses sort by bytes and then port, inline custom addresses by length and then bytes.
-        return _kind == Custom ? (byNumber != 0 ? byNumber : byBytes) : byBytes != 0 ? byBytes : byNumber;
+        return _kind == CustomKind ? (numberOrder != 0 ? numberOrder : bytesOrder) : bytesOrder != 0 ? bytesOrder : numberOrder;
     }
 
     /// <summary>Whether the address is canonical. Only a relay URL can be non-canonical.</summary>
@@ -72,7 +72,7 @@ internal ref struct RawTransportAddress
     {
         get
         {
-            if (_kind != Relay)
+            if (_kind != RelayKind)
                 return true;
             // A canonical URL is ASCII, so it can be decoded as Latin-1.
             return Ascii.IsValid(_bytes) && ForeignRelayUrl.IsCanonical(Encoding.Latin1.GetString(_bytes));
@@ -82,23 +82,23 @@ internal ref struct RawTransportAddress
     /// <summary>Creates the address object. Returns null for an invalid relay URL.</summary>
     public readonly TransportAddress? ToAddress() => _kind switch
     {
-        Relay => Utf8.IsValid(_bytes) && ToUrl(Encoding.UTF8.GetString(_bytes)) is { } url
+        RelayKind => Utf8.IsValid(_bytes) && ValidateUrl(Encoding.UTF8.GetString(_bytes)) is { } url
             ? new TransportAddress.Relay(url)
             : null,
-        Ip => new TransportAddress.Ip(new IPAddress(_bytes), _number),
-        _ => new TransportAddress.Custom(_transport, _form == 0, _bytes, _form == 0 ? _number : _bytes.Length),
+        IpKind => new TransportAddress.Ip(new IPAddress(_bytes), _portOrLength),
+        _ => new TransportAddress.Custom(_transportId, _subVariant == 0, _bytes, _subVariant == 0 ? _portOrLength : _bytes.Length),
     };
 
-    private static string? ToUrl(string text) =>
+    private static string? ValidateUrl(string text) =>
         ForeignRelayUrl.IsCanonical(text) || Uri.TryCreate(text, UriKind.Absolute, out _) ? text : null;
 
     private static bool TryReadInline(scoped ref PostcardReader reader, out int size, out ReadOnlySpan<byte> bytes)
     {
         var start = reader.Position;
-        var read = reader.TryReadByte(out var raw);
+        var hasSize = reader.TryReadByte(out var raw);
         size = raw;
         bytes = default;
-        return read
+        return hasSize
             && (size <= TransportAddress.Custom.InlineCapacity || reader.Fail(PostcardError.InvalidValue, start))
             && reader.TryReadRaw(TransportAddress.Custom.InlineCapacity, out bytes);
     }

@@ -26,12 +26,12 @@ internal static class RelayUrl
 
     public static bool IsCanonical(ReadOnlySpan<char> url)
     {
-        var secure = url.StartsWith("https://");
-        if (!secure && !url.StartsWith("http://"))
+        var isHttps = url.StartsWith("https://");
+        if (!isHttps && !url.StartsWith("http://"))
             return false;
-        url = url[(secure ? 8 : 7)..];
+        url = url[(isHttps ? 8 : 7)..];
         var slash = url.IndexOf('/');
-        return slash > 0 && IsAuthority(url[..slash], secure ? 443 : 80) && IsPath(url[slash..]);
+        return slash > 0 && IsCanonicalAuthority(url[..slash], isHttps ? 443 : 80) && IsCanonicalPath(url[slash..]);
     }
 
     /// <summary>Normalizes a URL, for example by adding its trailing slash. Returns null if it has no canonical form.</summary>
@@ -40,18 +40,18 @@ internal static class RelayUrl
         : Uri.TryCreate(url, UriKind.Absolute, out var parsed) && IsCanonical(parsed.AbsoluteUri) ? parsed.AbsoluteUri
         : null;
 
-    private static bool IsAuthority(ReadOnlySpan<char> authority, int defaultPort)
+    private static bool IsCanonicalAuthority(ReadOnlySpan<char> authority, int defaultPort)
     {
         var hostEnd = authority[0] == '[' ? authority.IndexOf(']') + 1 : authority.IndexOf(':');
         if (hostEnd == 0)
             return false; // an unclosed bracket or an empty host
-        if (hostEnd > 0 && hostEnd < authority.Length && !IsPort(authority[hostEnd..], defaultPort))
+        if (hostEnd > 0 && hostEnd < authority.Length && !IsCanonicalPort(authority[hostEnd..], defaultPort))
             return false;
         var host = hostEnd < 0 ? authority : authority[..hostEnd];
-        return host[0] == '[' ? IsIPv6(host[1..^1]) : IsName(host);
+        return host[0] == '[' ? IsCanonicalIPv6(host[1..^1]) : IsCanonicalHostName(host);
     }
 
-    private static bool IsPort(ReadOnlySpan<char> portWithColon, int defaultPort) =>
+    private static bool IsCanonicalPort(ReadOnlySpan<char> portWithColon, int defaultPort) =>
         portWithColon[0] == ':'
         && portWithColon.Length is >= 2 and <= 6
         && portWithColon[1] is >= '1' and <= '9'
@@ -59,20 +59,20 @@ internal static class RelayUrl
         && port <= ushort.MaxValue
         && port != defaultPort;
 
-    private static bool IsName(ReadOnlySpan<char> host)
+    private static bool IsCanonicalHostName(ReadOnlySpan<char> host)
     {
-        var trailingDot = host[^1] == '.';
-        var labels = trailingDot ? host[..^1] : host;
-        ReadOnlySpan<char> last = default;
+        var hasTrailingDot = host[^1] == '.';
+        var labels = hasTrailingDot ? host[..^1] : host;
+        ReadOnlySpan<char> lastLabel = default;
         foreach (var range in labels.Split('.'))
         {
-            last = labels[range];
-            if (last.IsEmpty || last.ContainsAnyExcept(HostCharacters) || (last.StartsWith("xn--") && !SurvivesIdna(last)))
+            lastLabel = labels[range];
+            if (lastLabel.IsEmpty || lastLabel.ContainsAnyExcept(HostCharacters) || (lastLabel.StartsWith("xn--") && !IsCanonicalPunycode(lastLabel)))
                 return false;
         }
-        if (last.IsEmpty)
+        if (lastLabel.IsEmpty)
             return false;
-        return !IsNumeric(last) || (!trailingDot && IsIPv4(host));
+        return !IsNumeric(lastLabel) || (!hasTrailingDot && IsCanonicalIPv4(host));
     }
 
     /// <summary>
@@ -83,12 +83,12 @@ internal static class RelayUrl
         !label.ContainsAnyExceptInRange('0', '9')
         || (label.StartsWith("0x") && !label[2..].ContainsAnyExcept(HexDigits));
 
-    private static bool IsIPv4(ReadOnlySpan<char> host) =>
+    private static bool IsCanonicalIPv4(ReadOnlySpan<char> host) =>
         IPAddress.TryParse(host, out var address)
         && address.AddressFamily == AddressFamily.InterNetwork
         && host.SequenceEqual(address.ToString());
 
-    private static bool IsIPv6(ReadOnlySpan<char> host)
+    private static bool IsCanonicalIPv6(ReadOnlySpan<char> host)
     {
         // The character check also rejects embedded IPv4 notation ('.') and scope ids ('%').
         if (host.IsEmpty || host.ContainsAnyExcept(IPv6Characters) || !IPAddress.TryParse(host, out var address))
@@ -100,7 +100,7 @@ internal static class RelayUrl
     /// Whether IDNA normalization leaves a Punycode label unchanged. The label must round-trip, and may contain only lowercase or caseless
     /// letters, marks, digits and hyphens. This rule is stricter than UTS 46, because .NET does not include the UTS 46 tables.
     /// </summary>
-    private static bool SurvivesIdna(ReadOnlySpan<char> label)
+    private static bool IsCanonicalPunycode(ReadOnlySpan<char> label)
     {
         var text = label.ToString();
         try
@@ -110,7 +110,7 @@ internal static class RelayUrl
                 return false;
             foreach (var rune in unicode.EnumerateRunes())
             {
-                if (!IsPlain(rune))
+                if (!IsAllowedInLabel(rune))
                     return false;
             }
             return true;
@@ -121,7 +121,7 @@ internal static class RelayUrl
         }
     }
 
-    private static bool IsPlain(Rune rune) => Rune.GetUnicodeCategory(rune) switch
+    private static bool IsAllowedInLabel(Rune rune) => Rune.GetUnicodeCategory(rune) switch
     {
         UnicodeCategory.LowercaseLetter or UnicodeCategory.OtherLetter => true,
         UnicodeCategory.NonSpacingMark or UnicodeCategory.SpacingCombiningMark => true,
@@ -129,7 +129,7 @@ internal static class RelayUrl
         _ => rune.Value == '-',
     };
 
-    private static bool IsPath(ReadOnlySpan<char> path)
+    private static bool IsCanonicalPath(ReadOnlySpan<char> path)
     {
         if (path.ContainsAnyExcept(PathCharacters))
             return false;
@@ -143,14 +143,14 @@ internal static class RelayUrl
 
     private static bool IsDotSegment(ReadOnlySpan<char> segment)
     {
-        var dots = 0;
+        var dotCount = 0;
         while (!segment.IsEmpty)
         {
             var length = segment[0] == '.' ? 1 : segment.StartsWith("%2e", StringComparison.OrdinalIgnoreCase) ? 3 : 0;
-            if (length == 0 || ++dots > 2)
+            if (length == 0 || ++dotCount > 2)
                 return false;
             segment = segment[length..];
         }
-        return dots > 0;
+        return dotCount > 0;
     }
 }

@@ -17,7 +17,7 @@ internal static class Rfc5952
         Span<int> groups = stackalloc int[8];
         for (var i = 0; i < groups.Length; i++)
             groups[i] = (octets[2 * i] << 8) | octets[(2 * i) + 1];
-        (var start, var length) = LongestZeroRun(groups);
+        (var start, var length) = FindLongestZeroRun(groups);
         var text = new StringBuilder(39);
         for (var i = 0; i < groups.Length; i++)
         {
@@ -35,16 +35,16 @@ internal static class Rfc5952
     }
 
     /// <summary>Finds the longest run of two or more zero groups, preferring the first. Start is −1 if there is none.</summary>
-    private static (int Start, int Length) LongestZeroRun(ReadOnlySpan<int> groups)
+    private static (int Start, int Length) FindLongestZeroRun(ReadOnlySpan<int> groups)
     {
         (var bestStart, var bestLength) = (-1, 1);
         for (var i = 0; i < groups.Length; i++)
         {
-            var run = groups[i..].IndexOfAnyExcept(0);
-            run = run < 0 ? groups.Length - i : run;
-            if (run > bestLength)
-                (bestStart, bestLength) = (i, run);
-            i += run;
+            var runLength = groups[i..].IndexOfAnyExcept(0);
+            runLength = runLength < 0 ? groups.Length - i : runLength;
+            if (runLength > bestLength)
+                (bestStart, bestLength) = (i, runLength);
+            i += runLength;
         }
         return (bestStart, bestLength);
     }

@@ -91,17 +91,17 @@ public abstract record TransportAddress
         private protected override int CompareToSameKind(TransportAddress other)
         {
             var ip = (Ip)other;
-            var v4 = Address.AddressFamily == AddressFamily.InterNetwork;
-            var otherV4 = ip.Address.AddressFamily == AddressFamily.InterNetwork;
-            if (v4 != otherV4)
-                return v4 ? -1 : 1;
+            var isIPv4 = Address.AddressFamily == AddressFamily.InterNetwork;
+            var isOtherIPv4 = ip.Address.AddressFamily == AddressFamily.InterNetwork;
+            if (isIPv4 != isOtherIPv4)
+                return isIPv4 ? -1 : 1;
             Span<byte> x = stackalloc byte[16], y = stackalloc byte[16];
             Address.TryWriteBytes(x, out var length);
             ip.Address.TryWriteBytes(y, out _);
             var order = x[..length].SequenceCompareTo(y[..length]);
             if (order == 0)
                 order = Port.CompareTo(ip.Port);
-            return order != 0 || v4 ? order : Address.ScopeId.CompareTo(ip.Address.ScopeId);
+            return order != 0 || isIPv4 ? order : Address.ScopeId.CompareTo(ip.Address.ScopeId);
         }
 
         /// <inheritdoc/>

@@ -6,7 +6,7 @@ using System.Text.Json.Serialization.Metadata;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Selects the properties and fields that <see cref="RoundTrip"/> compares between an object and its deserialized copy, in order to detect
+/// Selects the properties and fields that <see cref="RoundTripVerifier"/> compares between an object and its deserialized copy, in order to detect
 /// data loss. Serialized and public members that store a value are compared, unless the application has marked them as ignored.
 /// </summary>
 internal sealed class ComparedMembers
@@ -18,72 +18,72 @@ internal sealed class ComparedMembers
     /// <param name="contract">The type's System.Text.Json metadata, or null if another serializer is used.</param>
     public ComparedMembers(Type type, JsonTypeInfo? contract)
     {
-        var (isFramework, isCollection) = (MemberStorage.IsFramework(type), type.IsAssignableTo(typeof(IEnumerable)));
+        var (isFramework, isCollection) = (MemberStorage.IsFrameworkType(type), type.IsAssignableTo(typeof(IEnumerable)));
         IsOpaque = type.IsEnum || type == typeof(string) || (isFramework && !type.IsGenericType && !isCollection);
-        var all = IsOpaque ? [] : MemberStorage.MembersOf(type).Where(member => !isCollection || !MemberStorage.IsFramework(member.DeclaringType)).ToArray();
-        var publicMembers = Array.FindAll(all, static member => member is FieldInfo { IsPublic: true } or PropertyInfo { GetMethod.IsPublic: true });
-        var stored = publicMembers.Where(static member => !MemberStorage.IsIgnored(member) && MemberStorage.IsStored(member));
+        var allMembers = IsOpaque ? [] : MemberStorage.GetMembers(type).Where(member => !isCollection || !MemberStorage.IsFrameworkType(member.DeclaringType)).ToArray();
+        var publicMembers = Array.FindAll(allMembers, static member => member is FieldInfo { IsPublic: true } or PropertyInfo { GetMethod.IsPublic: true });
+        var storedMembers = publicMembers.Where(static member => !MemberStorage.IsIgnored(member) && MemberStorage.IsStored(member));
         if (isCollection)
         {
             // For a collection, compare only fields and auto-properties. Other properties, such as Capacity, are implementation details.
-            Stored = [.. stored.Where(static member => member is not PropertyInfo property || MemberStorage.IsAutomatic(property))
-                .Select(static member => Of(member, $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {IgnoreAdvice}"))];
+            StoredMembers = [.. storedMembers.Where(static member => member is not PropertyInfo property || MemberStorage.IsAutoProperty(property))
+                .Select(static member => CreateMember(member, $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {IgnoreAdvice}"))];
             return;
         }
 
         var properties = contract?.Properties ?? [];
-        var coveredFields = publicMembers.Concat(all.Where(MemberStorage.IsIgnored)).Concat(properties.Select(static property => property.AttributeProvider as MemberInfo))
-            .Select(MemberStorage.FieldOf).OfType<FieldInfo>().Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
-        Hidden = [.. all.OfType<FieldInfo>()
+        var coveredFields = publicMembers.Concat(allMembers.Where(MemberStorage.IsIgnored)).Concat(properties.Select(static property => property.AttributeProvider as MemberInfo))
+            .Select(MemberStorage.FindBackingField).OfType<FieldInfo>().Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
+        PrivateFields = [.. allMembers.OfType<FieldInfo>()
             .Where(field => !isFramework && !coveredFields.Contains((field.DeclaringType, field.Name)) && !field.FieldType.IsAssignableTo(typeof(Delegate)))
-            .Select(static field => Of(field, $"Expose the field as a property, mark it with [JsonInclude], {IgnoreAdvice}"))];
+            .Select(static field => CreateMember(field, $"Expose the field as a property, mark it with [JsonInclude], {IgnoreAdvice}"))];
         if (contract is null)
         {
             // Compare computed properties only if they are scalars. An object-valued property could return a new object on every call,
             // which would make the comparison recurse indefinitely.
             var scalars = publicMembers.Where(static member => member is PropertyInfo property && Type.GetTypeCode(property.PropertyType) != TypeCode.Object && !MemberStorage.IsIgnored(member));
-            Stored = [.. stored.Where(static member => member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FieldOf(member) ?? member))
-                .Select(static member => Of(member, IncludeAdvice))];
-            Computed = Hidden.Length == 0 ? [] : [.. scalars.Except(stored).Where(member => !ReadsIgnoredMember(member)).Select(static member => Of(member, IncludeAdvice))];
+            StoredMembers = [.. storedMembers.Where(static member => member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FindBackingField(member) ?? member))
+                .Select(static member => CreateMember(member, IncludeAdvice))];
+            ComputedProperties = PrivateFields.Length == 0 ? [] : [.. scalars.Except(storedMembers).Where(member => !ReadsIgnoredMember(member)).Select(static member => CreateMember(member, IncludeAdvice))];
             return;
         }
 
-        var written = properties.Where(property => !contract.Ignores(property) && !property.IsExtensionData)
-            .ToLookup(property => contract.Reads(property) || MemberStorage.IsStored(property.AttributeProvider as MemberInfo));
-        var omitted = stored.Where(member => member is FieldInfo && !contract.Options.IncludeFields && !properties.Any(property => NameOf(property) == member.Name));
-        Stored =
+        var propertiesByIsStored = properties.Where(property => !contract.IsIgnored(property) && !property.IsExtensionData)
+            .ToLookup(property => contract.IsDeserialized(property) || MemberStorage.IsStored(property.AttributeProvider as MemberInfo));
+        var omittedFields = storedMembers.Where(member => member is FieldInfo && !contract.Options.IncludeFields && !properties.Any(property => GetMemberName(property) == member.Name));
+        StoredMembers =
         [
-            .. written[true].Select(property => Of(property, contract.Reads(property))),
-            .. omitted.Select(static field => Of(field, $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {IgnoreAdvice}")),
+            .. propertiesByIsStored[true].Select(property => CreateMember(property, contract.IsDeserialized(property))),
+            .. omittedFields.Select(static field => CreateMember(field, $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {IgnoreAdvice}")),
         ];
 
         // Compare computed properties if they may expose a private field. Under Native AOT, private fields cannot be inspected, so assume
         // that they exist. The exception is a type with ignored members, because its computed properties may depend on those members and
         // differ legitimately.
-        if (Hidden.Length > 0 || (!RuntimeFeature.IsDynamicCodeSupported && !properties.Any(contract.Ignores)))
-            Computed = [.. written[false].Where(property => !ReadsIgnoredMember(property.AttributeProvider)).Select(static property => Of(property, isRead: false))];
+        if (PrivateFields.Length > 0 || (!RuntimeFeature.IsDynamicCodeSupported && !properties.Any(contract.IsIgnored)))
+            ComputedProperties = [.. propertiesByIsStored[false].Where(property => !ReadsIgnoredMember(property.AttributeProvider)).Select(static property => CreateMember(property, isDeserialized: false))];
 
         // A property that reads an ignored member is expected to differ in the copy.
-        bool ReadsIgnoredMember(ICustomAttributeProvider? member) => Array.Exists(all, other =>
-            MemberStorage.IsIgnored(other) && MemberStorage.IsStored(other) && MemberStorage.Uses((member as PropertyInfo)?.GetMethod, other));
+        bool ReadsIgnoredMember(ICustomAttributeProvider? member) => Array.Exists(allMembers, other =>
+            MemberStorage.IsIgnored(other) && MemberStorage.IsStored(other) && MemberStorage.ReferencesMember((member as PropertyInfo)?.GetMethod, other));
     }
 
     /// <summary>Whether values of the type are compared as a unit instead of member by member.</summary>
     public bool IsOpaque { get; }
 
-    public Member[] Stored { get; }
+    public Member[] StoredMembers { get; }
 
     /// <summary>
     /// The private fields that no property exposes directly. Such a field may be a cache, so a difference alone does not prove data loss.
     /// </summary>
-    public Member[] Hidden { get; } = [];
+    public Member[] PrivateFields { get; } = [];
 
     /// <summary>The computed properties that may depend on private fields.</summary>
-    public Member[] Computed { get; } = [];
+    public Member[] ComputedProperties { get; } = [];
 
-    private static string NameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
+    private static string GetMemberName(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
 
-    private static Member Of(MemberInfo member, string fix) => new(member.Name, owner =>
+    private static Member CreateMember(MemberInfo member, string fix) => new(member.Name, owner =>
     {
         try
         {
@@ -95,29 +95,29 @@ internal sealed class ComparedMembers
         }
     }, null, fix);
 
-    private static Member Of(JsonPropertyInfo property, bool isRead)
+    private static Member CreateMember(JsonPropertyInfo property, bool isDeserialized)
     {
-        var get = property.Get!; // a property without a getter is ignored
-        if (!isRead)
+        var getter = property.Get!; // a property without a getter is ignored
+        if (!isDeserialized)
         {
-            return new(NameOf(property), owner => Evaluate(get, owner), property.Contract(),
+            return new(GetMemberName(property), owner => InvokeGetter(getter, owner), property.GetValueContract(),
                 $"Give the member a public set or init accessor and a type that can be deserialized, {IgnoreAdvice}");
         }
 
         // If the property has a custom converter or a ShouldSerialize filter, the application omits data on purpose. Do not report that as
         // a loss.
-        return new(NameOf(property), property.CustomConverter is null ? get : static _ => null, property.Contract(),
+        return new(GetMemberName(property), property.CustomConverter is null ? getter : static _ => null, property.GetValueContract(),
             $"Make the constructor and the setter keep the value, write it even if it is null or the default, {IgnoreAdvice}")
         {
-            Filter = property.IgnoreCondition() is null ? property.ShouldSerialize : null,
+            Filter = property.GetIgnoreCondition() is null ? property.ShouldSerialize : null,
         };
     }
 
-    private static object? Evaluate(Func<object, object?> get, object owner)
+    private static object? InvokeGetter(Func<object, object?> getter, object owner)
     {
         try
         {
-            return get(owner) is var value && value is IEnumerator and IEnumerable query ? query.Cast<object>().ToList() : value;
+            return getter(owner) is var value && value is IEnumerator and IEnumerable query ? query.Cast<object>().ToList() : value;
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
@@ -126,7 +126,7 @@ internal sealed class ComparedMembers
     }
 
     /// <summary>A compared member. <c>Fix</c> is the advice to show if its value is lost.</summary>
-    internal sealed record Member(string Name, Func<object, object?> Get, JsonTypeInfo? Contract, string Fix)
+    internal sealed record Member(string Name, Func<object, object?> Getter, JsonTypeInfo? Contract, string Fix)
     {
         public Func<object, object?, bool>? Filter { get; init; }
     }

@@ -11,7 +11,7 @@ public static class DatumCodec
     /// <summary>Returns the codec for a type that implements <see cref="IDatum{TSelf}"/>.</summary>
     /// <typeparam name="T">The message type.</typeparam>
     public static IDatumCodec<T> Of<T>()
-        where T : IDatum<T> => new SelfCodec<T>();
+        where T : IDatum<T> => new SelfSerializingCodec<T>();
 
     /// <summary>
     /// Creates a postcard codec with custom converters, for types that postcard does not support by default, such as
@@ -25,22 +25,22 @@ public static class DatumCodec
         new PostcardDatumCodec<T>(new PostcardSerializer(converters));
 
     /// <summary>Returns the type's own codec if it implements <see cref="IDatum{TSelf}"/>, and otherwise the postcard codec.</summary>
-    internal static IDatumCodec<T> Default<T>() =>
-        typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? CreateSelfCodec<T>() : new PostcardDatumCodec<T>();
+    internal static IDatumCodec<T> CreateDefault<T>() =>
+        typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? CreateSelfSerializingCodec<T>() : new PostcardDatumCodec<T>();
 
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Guarded by IsDynamicCodeSupported.")]
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "The codec's constructor is kept by Of.")]
     [UnconditionalSuppressMessage("Trimming", "IL2071", Justification = "T implements IDatum<T>: checked by the caller.")]
-    private static IDatumCodec<T> CreateSelfCodec<T>()
+    private static IDatumCodec<T> CreateSelfSerializingCodec<T>()
     {
         if (!RuntimeFeature.IsDynamicCodeSupported)
             throw new NotSupportedException(
-                $"{typeof(T).DisplayName()} implements its own encoding. Set Codec = DatumCodec.Of<{typeof(T).DisplayName()}>() in the options.");
-        var codec = Activator.CreateInstance(typeof(SelfCodec<>).MakeGenericType(typeof(T)));
+                $"{typeof(T).GetDisplayName()} implements its own encoding. Set Codec = DatumCodec.Of<{typeof(T).GetDisplayName()}>() in the options.");
+        var codec = Activator.CreateInstance(typeof(SelfSerializingCodec<>).MakeGenericType(typeof(T)));
         return (IDatumCodec<T>)codec!; // never null for a class
     }
 
-    private sealed class SelfCodec<T> : IDatumCodec<T>
+    private sealed class SelfSerializingCodec<T> : IDatumCodec<T>
         where T : IDatum<T>
     {
         public void Encode(T datum, IBufferWriter<byte> writer) => T.Encode(datum, writer);

@@ -9,7 +9,7 @@ namespace Mosaik.Primitives;
 public sealed class DatumEncodingException : MosaikException
 {
     internal DatumEncodingException(object? datum, Exception cause)
-        : base($"A value of type {datum?.GetType().DisplayName() ?? "null"} cannot be encoded: {cause.Message}", cause) => Datum = datum;
+        : base($"A value of type {datum?.GetType().GetDisplayName() ?? "null"} cannot be encoded: {cause.Message}", cause) => Datum = datum;
 
     /// <summary>The value that could not be serialized.</summary>
     public object? Datum { get; }

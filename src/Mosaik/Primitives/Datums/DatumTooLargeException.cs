@@ -23,5 +23,5 @@ public sealed class DatumTooLargeException : MosaikException
     public int Limit { get; }
 
     /// <summary>Creates the exception for a value whose encoding was stopped at the limit.</summary>
-    internal static DatumTooLargeException AtLeast(long size, int limit) => new((int)Math.Min(size, int.MaxValue), limit, qualifier: "at least ");
+    internal static DatumTooLargeException FromMinimumSize(long size, int limit) => new((int)Math.Min(size, int.MaxValue), limit, qualifier: "at least ");
 }

@@ -6,5 +6,5 @@ internal interface ILayoutFallback<T> : ILayoutSource
 {
     /// <summary>Returns the codec to use for an incompatible sender, or null if the sender must be rejected.</summary>
     /// <param name="conflict">A description of the incompatibility, with the type, the member and the fix.</param>
-    IDatumCodec<T>? CodecFor(string conflict);
+    IDatumCodec<T>? GetFallbackCodec(string conflict);
 }

@@ -7,24 +7,24 @@ namespace Mosaik.Primitives;
 
 /// <summary>Encodes each message as one UTF-8 JSON value.</summary>
 /// <param name="type">The type's System.Text.Json metadata (its contract), created from the user's options.</param>
-/// <param name="reading">
+/// <param name="readOptions">
 /// The options for deserialization: the user's options, extended to restore members that have no public setter. Serialization always uses
 /// the unmodified options, so that every library version writes the same bytes.
 /// </param>
-internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOptions reading) : IDatumCodec<T>
+internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOptions readOptions) : IDatumCodec<T>
 {
-    private readonly Lazy<bool> _isReadable = new(() => type.IsReadable());
+    private readonly Lazy<bool> _isDeserializable = new(() => type.IsDeserializable());
 
     /// <summary>The user's options.</summary>
     public JsonSerializerOptions Options => type.Options;
 
-    public JsonTypeInfo<T> Reader => field ??= (JsonTypeInfo<T>)reading.GetTypeInfo(typeof(T));
+    public JsonTypeInfo<T> ReadContract => field ??= (JsonTypeInfo<T>)readOptions.GetTypeInfo(typeof(T));
 
-    /// <summary>Like <see cref="Reader"/>, but for the underlying type if <typeparamref name="T"/> is a nullable value type.</summary>
-    public JsonTypeInfo? Contract => field ??= reading.ContractOf(typeof(T));
+    /// <summary>Like <see cref="ReadContract"/>, but for the underlying type if <typeparamref name="T"/> is a nullable value type.</summary>
+    public JsonTypeInfo? Contract => field ??= readOptions.FindContract(typeof(T));
 
     /// <summary>Returns a codec that does not restore members without a public setter (see <see cref="JsonSetters"/>).</summary>
-    public JsonDatumCodec<T> WithoutSetters() => new(type, type.Options);
+    public JsonDatumCodec<T> WithoutNonPublicSetters() => new(type, type.Options);
 
     /// <inheritdoc/>
     public void Encode(T datum, IBufferWriter<byte> writer)
@@ -32,8 +32,8 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
         // Check that a round trip loses no data. If the value cannot be deserialized locally at all, send it anyway, because the receiver
         // may use a different type. The receiver reports its own decoding errors.
         var bytes = Encode(datum);
-        if (_isReadable.Value && TryDecode(bytes, out var copy))
-            RoundTrip.Require(datum, copy, Contract);
+        if (_isDeserializable.Value && TryDecode(bytes, out var copy))
+            RoundTripVerifier.Verify(datum, copy, Contract);
         writer.Write(bytes);
     }
 
@@ -48,15 +48,15 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     {
         // Restoring a member without a public setter fails if the member's converter supports only writing. In that case, retry with the
         // user's unmodified options, which skip the member.
-        var error = Decode(payload, isRestoring: true, out datum);
-        return error is NotImplementedException or NotSupportedException ? Decode(payload, isRestoring: false, out datum) : error;
+        var error = Decode(payload, useNonPublicSetters: true, out datum);
+        return error is NotImplementedException or NotSupportedException ? Decode(payload, useNonPublicSetters: false, out datum) : error;
     }
 
-    private Exception? Decode(ReadOnlySpan<byte> payload, bool isRestoring, out T datum)
+    private Exception? Decode(ReadOnlySpan<byte> payload, bool useNonPublicSetters, out T datum)
     {
         try
         {
-            datum = JsonSerializer.Deserialize(payload, isRestoring ? Reader : type)!; // null only if the writer sent null
+            datum = JsonSerializer.Deserialize(payload, useNonPublicSetters ? ReadContract : type)!; // null only if the writer sent null
             return null;
         }
         catch (Exception error) when (error is not OutOfMemoryException)

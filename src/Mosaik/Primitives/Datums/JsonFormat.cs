@@ -11,7 +11,7 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
 {
     // Maps the user's options to the derived options for deserialization. They are cached because their type metadata is expensive to
     // build.
-    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> Readers = [];
+    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> ReadOptionsCache = [];
 
     /// <summary>The format for callers that pass no options.</summary>
     public static JsonFormat Default { get; } = new(CreateDefaultOptions());
@@ -31,15 +31,15 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
             else if (options.TypeInfoResolver is not null)
                 options.MakeReadOnly();
             if (options.TypeInfoResolver is not null && options.TryGetTypeInfo(typeof(T), out var type))
-                return new JsonDatumCodec<T>((JsonTypeInfo<T>)type, Readers.GetValue(options, JsonSetters.AddTo));
+                return new JsonDatumCodec<T>((JsonTypeInfo<T>)type, ReadOptionsCache.GetValue(options, JsonSetters.CreateReadOptions));
         }
         catch (Exception error) when (error is InvalidOperationException or ArgumentException)
         {
-            throw new NotSupportedException($"{typeof(T).DisplayName()} cannot be serialized as JSON: {error.Message}", error);
+            throw new NotSupportedException($"{typeof(T).GetDisplayName()} cannot be serialized as JSON: {error.Message}", error);
         }
 
         throw new NotSupportedException(
-            $"The JSON format has no metadata for {typeof(T).DisplayName()}. Add [JsonSerializable(typeof({typeof(T).DisplayName()}))] to a JsonSerializerContext, "
+            $"The JSON format has no metadata for {typeof(T).GetDisplayName()}. Add [JsonSerializable(typeof({typeof(T).GetDisplayName()}))] to a JsonSerializerContext, "
             + "and pass that context to DatumFormat.Json.");
     }
 
@@ -53,7 +53,7 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
     {
         var defaults = new JsonSerializerOptions { IncludeFields = true };
         if (RuntimeFeature.IsDynamicCodeSupported)
-            defaults.Converters.Add(new EnumNameReading());
+            defaults.Converters.Add(new LenientEnumConverterFactory());
         return defaults;
     }
 }

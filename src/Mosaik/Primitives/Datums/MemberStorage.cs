@@ -7,23 +7,23 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Primitives;
 
 /// <summary>Uses reflection to distinguish properties and fields that store a value from properties that compute their value.</summary>
-[UnconditionalSuppressMessage("Trimming", "IL2026", Justification = Trimmed)]
-[UnconditionalSuppressMessage("Trimming", "IL2070", Justification = Trimmed)]
-[UnconditionalSuppressMessage("Trimming", "IL2075", Justification = Trimmed)]
+[UnconditionalSuppressMessage("Trimming", "IL2026", Justification = TrimmingJustification)]
+[UnconditionalSuppressMessage("Trimming", "IL2070", Justification = TrimmingJustification)]
+[UnconditionalSuppressMessage("Trimming", "IL2075", Justification = TrimmingJustification)]
 internal static class MemberStorage
 {
-    public const string Trimmed = "A member without metadata is not restored, and a write that would lose its value is refused.";
+    public const string TrimmingJustification = "A member without metadata is not restored, and a write that would lose its value is refused.";
 
-    private const BindingFlags Declared = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+    private const BindingFlags DeclaredInstanceMembers = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     /// <summary>Whether a type is in the System namespace or below it. The private state of such types is never accessed.</summary>
-    public static bool IsFramework(Type? type) => $"{type?.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
+    public static bool IsFrameworkType(Type? type) => $"{type?.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
 
     /// <summary>The instance fields and readable properties of a type, including the private ones of its base types.</summary>
-    public static IEnumerable<MemberInfo> MembersOf(Type? type) => type is null ? [] :
+    public static IEnumerable<MemberInfo> GetMembers(Type? type) => type is null ? [] :
     [
-        .. type.GetProperties(Declared).Where(static p => p.CanRead && p.GetIndexParameters().Length == 0 && !p.PropertyType.IsByRefLike),
-        .. type.GetFields(Declared), .. MembersOf(type.BaseType),
+        .. type.GetProperties(DeclaredInstanceMembers).Where(static p => p.CanRead && p.GetIndexParameters().Length == 0 && !p.PropertyType.IsByRefLike),
+        .. type.GetFields(DeclaredInstanceMembers), .. GetMembers(type.BaseType),
     ];
 
     /// <summary>
@@ -43,7 +43,7 @@ internal static class MemberStorage
     /// Whether an accessor's IL references the given field or property getter. Does not detect references to members of generic types or of
     /// other assemblies.
     /// </summary>
-    public static bool Uses(MethodInfo? accessor, MemberInfo member)
+    public static bool ReferencesMember(MethodInfo? accessor, MemberInfo member)
     {
         if (!RuntimeFeature.IsDynamicCodeSupported || accessor is null || accessor.Module != member.Module)
             return false;
@@ -52,27 +52,27 @@ internal static class MemberStorage
         return (accessor.GetMethodBody()?.GetILAsByteArray()).AsSpan().IndexOf(token) >= 0;
     }
 
-    public static bool IsStored(MemberInfo? member) => (member is PropertyInfo property && (property.CanWrite || IsAutomatic(property))) || FieldOf(member) is not null;
+    public static bool IsStored(MemberInfo? member) => (member is PropertyInfo property && (property.CanWrite || IsAutoProperty(property))) || FindBackingField(member) is not null;
 
     /// <summary>Returns the backing field of a property, or the member itself if it is a field. Returns null for a computed property.</summary>
-    public static FieldInfo? FieldOf(MemberInfo? member) => member switch
+    public static FieldInfo? FindBackingField(MemberInfo? member) => member switch
     {
-        PropertyInfo property when IsAutomatic(property) => property.DeclaringType?.GetField($"<{property.Name}>k__BackingField", Declared),
-        PropertyInfo { GetMethod: { } getter } when RuntimeFeature.IsDynamicCodeSupported => ReturnedBy(getter),
+        PropertyInfo property when IsAutoProperty(property) => property.DeclaringType?.GetField($"<{property.Name}>k__BackingField", DeclaredInstanceMembers),
+        PropertyInfo { GetMethod: { } getter } when RuntimeFeature.IsDynamicCodeSupported => FindReturnedField(getter),
         _ => member as FieldInfo,
     };
 
-    public static bool IsAutomatic(PropertyInfo property) => property.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true;
+    public static bool IsAutoProperty(PropertyInfo property) => property.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true;
 
     /// <summary>
     /// Returns the field that a getter exposes directly or through a view, as in <c>_name</c> or <c>_lines?.AsReadOnly()</c>. This inspects
     /// the IL because matching by name is unsafe. For example, if <c>Title</c> returns <c>_title ?? Name</c>, storing its value in
     /// <c>_title</c> would change the object's state.
     /// </summary>
-    private static FieldInfo? ReturnedBy(MethodInfo getter)
+    private static FieldInfo? FindReturnedField(MethodInfo getter)
     {
         const byte Nop = 0x00, LoadThis = 0x02, LoadLocal = 0x06, StoreLocal = 0x0a, LoadNull = 0x14, Duplicate = 0x25, Pop = 0x26, Call = 0x28;
-        const byte Return = 0x2a, Branch = 0x2b, BranchIfSet = 0x2d, CallVirtual = 0x6f, New = 0x73, LoadField = 0x7b;
+        const byte Return = 0x2a, Branch = 0x2b, BranchIfTrue = 0x2d, CallVirtual = 0x6f, NewObject = 0x73, LoadField = 0x7b;
         FieldInfo? field = null;
         for (var code = (getter.GetMethodBody()?.GetILAsByteArray()).AsSpan(); !code.IsEmpty;)
         {
@@ -81,14 +81,14 @@ internal static class MemberStorage
                 case Nop or LoadThis or LoadLocal or StoreLocal or LoadNull or Duplicate or Pop or Return:
                     code = code[1..];
                     break;
-                case Branch or BranchIfSet:
+                case Branch or BranchIfTrue:
                     code = code[2..];
                     break;
                 case LoadField when field is null:
-                    field = Operand(code) as FieldInfo;
+                    field = ResolveOperand(code) as FieldInfo;
                     code = code[5..];
                     break;
-                case Call or CallVirtual or New when field is not null && IsView(Operand(code)):
+                case Call or CallVirtual or NewObject when field is not null && IsViewFactory(ResolveOperand(code)):
                     code = code[5..];
                     break;
                 default:
@@ -98,11 +98,11 @@ internal static class MemberStorage
 
         return field;
 
-        MemberInfo? Operand(ReadOnlySpan<byte> code) =>
+        MemberInfo? ResolveOperand(ReadOnlySpan<byte> code) =>
             getter.Module.ResolveMember(BinaryPrimitives.ReadInt32LittleEndian(code[1..]), getter.DeclaringType?.GenericTypeArguments, null);
 
-        static bool IsView(MemberInfo? method) => method is ConstructorInfo { DeclaringType: { IsGenericType: true } type }
+        static bool IsViewFactory(MemberInfo? method) => method is ConstructorInfo { DeclaringType: { IsGenericType: true } type }
             ? type.IsAssignableTo(typeof(IList))
-            : IsFramework(method?.DeclaringType) && method?.Name is "AsReadOnly" or "AsEnumerable" or "ToList" or "ToArray" or "ToImmutableList" or "ToImmutableArray";
+            : IsFrameworkType(method?.DeclaringType) && method?.Name is "AsReadOnly" or "AsEnumerable" or "ToList" or "ToArray" or "ToImmutableList" or "ToImmutableArray";
     }
 }

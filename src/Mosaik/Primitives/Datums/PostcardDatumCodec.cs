@@ -25,23 +25,23 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
     /// <summary>
     /// How strictly input is decoded. The default tolerates trailing fields that exist in only one of the sender's and receiver's types.
     /// </summary>
-    public PostcardForm Form { get; init; } = PostcardForm.Delimited;
+    public PostcardForm DecodeMode { get; init; } = PostcardForm.Delimited;
 
     /// <inheritdoc/>
-    public Layout Layout => field ??= Layout.Of(("datum", LayoutUse.Message, _converter));
+    public Layout Layout => field ??= Layout.Create(("datum", LayoutUse.Message, _converter));
 
     /// <inheritdoc/>
     public void Encode(T datum, IBufferWriter<byte> writer) => _converter.Encode(writer, in datum);
 
     /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) =>
-        _converter.TryDecode(payload, out datum, Form).IsSuccess;
+        _converter.TryDecode(payload, out datum, DecodeMode).IsSuccess;
 
     internal string DescribeFailure(ReadOnlySpan<byte> payload)
     {
         try
         {
-            _converter.Decode(payload, Form);
+            _converter.Decode(payload, DecodeMode);
             return "decoding failed once but succeeded on a second attempt.";
         }
         catch (PostcardDecodeException error)

@@ -5,13 +5,13 @@ internal static class Utf8Order
 {
     public static int Compare(string x, string y)
     {
-        ReadOnlySpan<char> a = x, b = y;
-        var common = a.CommonPrefixLength(b);
-        if (common == a.Length || common == b.Length)
-            return a.Length.CompareTo(b.Length);
-        char c = a[common], d = b[common];
+        ReadOnlySpan<char> left = x, right = y;
+        var prefixLength = left.CommonPrefixLength(right);
+        if (prefixLength == left.Length || prefixLength == right.Length)
+            return left.Length.CompareTo(right.Length);
+        char leftChar = left[prefixLength], rightChar = right[prefixLength];
         // Surrogates encode code points above U+FFFF, so they must sort last, although their char values are below U+E000.
-        bool surrogateC = char.IsSurrogate(c), surrogateD = char.IsSurrogate(d);
-        return surrogateC == surrogateD ? c.CompareTo(d) : surrogateC ? 1 : -1;
+        bool isLeftSurrogate = char.IsSurrogate(leftChar), isRightSurrogate = char.IsSurrogate(rightChar);
+        return isLeftSurrogate == isRightSurrogate ? leftChar.CompareTo(rightChar) : isLeftSurrogate ? 1 : -1;
     }
 }

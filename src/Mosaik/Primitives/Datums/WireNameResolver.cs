@@ -9,19 +9,19 @@ namespace Mosaik.Primitives;
 internal sealed partial class WireNameResolver(ILogger logger)
 {
     private readonly Lock _lock = new();
-    private readonly HashSet<Type> _warned = [];
+    private readonly HashSet<Type> _loggedTypes = [];
 
     public string Resolve(Type type)
     {
-        var derived = new List<Type>();
-        var name = WireNames.Of(type, derived);
-        foreach (var derivedType in derived)
+        var clrNamedTypes = new List<Type>();
+        var name = WireNames.BuildName(type, clrNamedTypes);
+        foreach (var clrNamedType in clrNamedTypes)
         {
-            bool first;
+            bool isFirstUse;
             lock (_lock)
-                first = _warned.Add(derivedType);
-            if (first)
-                LogDerivedName(derivedType, WireNames.Of(derivedType));
+                isFirstUse = _loggedTypes.Add(clrNamedType);
+            if (isFirstUse)
+                LogDerivedName(clrNamedType, WireNames.Of(clrNamedType));
         }
         return name;
     }

@@ -20,7 +20,7 @@ namespace Mosaik.Primitives;
 /// </remarks>
 public static class WireNames
 {
-    private static readonly FrozenDictionary<Type, string> Simple = new Dictionary<Type, string>
+    private static readonly FrozenDictionary<Type, string> SimpleTypeNames = new Dictionary<Type, string>
     {
         [typeof(bool)] = "bool",
         [typeof(byte)] = "u8",
@@ -52,7 +52,7 @@ public static class WireNames
         [typeof(PeerId)] = "iroh_base::key::PublicKey",
     }.ToFrozenDictionary();
 
-    private static readonly FrozenDictionary<Type, string> Generic = new Dictionary<Type, string>
+    private static readonly FrozenDictionary<Type, string> GenericTypeNames = new Dictionary<Type, string>
     {
         [typeof(List<>)] = "alloc::vec::Vec",
         [typeof(IReadOnlyList<>)] = "alloc::vec::Vec",
@@ -84,7 +84,7 @@ public static class WireNames
 
     // The Rust equivalents of these types are used only as aliases, so that streams can be discovered under either name. The types' wire
     // names are still derived from their CLR names, because existing stream, group and store ids depend on them.
-    private static readonly FrozenDictionary<Type, string> RustSimple = new Dictionary<Type, string>
+    private static readonly FrozenDictionary<Type, string> RustSimpleAliases = new Dictionary<Type, string>
     {
         [typeof(DateTimeOffset)] = "chrono::datetime::DateTime<chrono::offset::utc::Utc>",
         [typeof(DateTime)] = "chrono::datetime::DateTime<chrono::offset::utc::Utc>",
@@ -97,7 +97,7 @@ public static class WireNames
         [typeof(Version)] = "semver::Version",
     }.ToFrozenDictionary();
 
-    private static readonly FrozenDictionary<Type, string> RustGeneric = new Dictionary<Type, string>
+    private static readonly FrozenDictionary<Type, string> RustGenericAliases = new Dictionary<Type, string>
     {
         [typeof(IEnumerable<>)] = "alloc::vec::Vec",
         [typeof(ICollection<>)] = "alloc::vec::Vec",
@@ -121,18 +121,18 @@ public static class WireNames
     /// <exception cref="NotSupportedException">
     /// The type or one of its type arguments has no wire name, for example because it is a multidimensional array.
     /// </exception>
-    public static string Of(Type type) => Of(type, default(Naming));
+    public static string Of(Type type) => BuildName(type, default(WireNamingOptions));
 
     /// <summary>
     /// Returns a type's wire name. If the name of the type or of any type argument is derived from a CLR name, adds that type to
-    /// <paramref name="derived"/>.
+    /// <paramref name="clrNamedTypes"/>.
     /// </summary>
-    internal static string Of(Type type, ICollection<Type>? derived) => Of(type, new Naming(derived, IsRust: false));
+    internal static string BuildName(Type type, ICollection<Type>? clrNamedTypes) => BuildName(type, new WireNamingOptions(clrNamedTypes, UsesRustAliases: false));
 
     /// <summary>Returns the type's Rust name if it differs from the wire name, and otherwise null.</summary>
     internal static string? GetRustName(Type type)
     {
-        var name = Of(type, new Naming(null, IsRust: true));
+        var name = BuildName(type, new WireNamingOptions(null, UsesRustAliases: true));
         return name == Of(type) ? null : name;
     }
 
@@ -140,22 +140,22 @@ public static class WireNames
     /// Replaces the wire names of built-in types in a string with their C# names. The wire names of application types are left unchanged,
     /// because a user may have to copy them into a <see cref="WireNameAttribute"/>.
     /// </summary>
-    internal static string ForDisplay(string text)
+    internal static string FormatForDisplay(string text)
     {
         var result = new StringBuilder();
         foreach (var range in text.AsSpan().SplitAny(" ,<>()/"))
         {
             var word = text[range];
-            var types = Simple.Concat(Generic).Where(entry => entry.Value == word).Select(static entry => entry.Key).ToArray();
-            var type = types is [var only] ? only : Array.Find(types, PreferredForDisplay.Contains);
-            result.Append(type?.DisplayName().Split('<')[0] ?? word);
+            var types = SimpleTypeNames.Concat(GenericTypeNames).Where(entry => entry.Value == word).Select(static entry => entry.Key).ToArray();
+            var type = types is [var singleType] ? singleType : Array.Find(types, PreferredForDisplay.Contains);
+            result.Append(type?.GetDisplayName().Split('<')[0] ?? word);
             if (range.End.Value < text.Length)
                 result.Append(text[range.End]);
         }
         return result.ToString();
     }
 
-    private static string Of(Type type, Naming naming)
+    private static string BuildName(Type type, WireNamingOptions naming)
     {
         ArgumentNullException.ThrowIfNull(type);
         var name = new StringBuilder();
@@ -163,21 +163,21 @@ public static class WireNames
         return name.ToString();
     }
 
-    private static void Append(StringBuilder name, Type type, Naming naming)
+    private static void Append(StringBuilder name, Type type, WireNamingOptions naming)
     {
         if (type.IsByRef || type.IsPointer || type.IsFunctionPointer || type.ContainsGenericParameters || type == typeof(void))
-            throw new NotSupportedException($"A wire name cannot be derived for {type.DisplayName()}.");
+            throw new NotSupportedException($"A wire name cannot be derived for {type.GetDisplayName()}.");
         var definition = type.IsGenericType ? type.GetGenericTypeDefinition() : null;
         var arguments = type.GetGenericArguments();
 
         if (type.GetCustomAttribute<WireNameAttribute>(inherit: false) is { } explicitName)
             AppendGeneric(name, explicitName.Name, arguments, naming);
-        else if (Simple.TryGetValue(type, out var simple) || (naming.IsRust && RustSimple.TryGetValue(type, out simple)))
-            name.Append(simple);
+        else if (SimpleTypeNames.TryGetValue(type, out var simpleName) || (naming.UsesRustAliases && RustSimpleAliases.TryGetValue(type, out simpleName)))
+            name.Append(simpleName);
         else if (definition is not null
-            && (Generic.TryGetValue(definition, out var generic)
-                || (naming.IsRust && RustGeneric.TryGetValue(definition, out generic))))
-            AppendGeneric(name, generic, arguments, naming);
+            && (GenericTypeNames.TryGetValue(definition, out var genericName)
+                || (naming.UsesRustAliases && RustGenericAliases.TryGetValue(definition, out genericName))))
+            AppendGeneric(name, genericName, arguments, naming);
         else if (type.IsArray)
             AppendArray(name, type, naming);
         else if (typeof(ITuple).IsAssignableFrom(type) && IsTuple(definition ?? type))
@@ -185,10 +185,10 @@ public static class WireNames
         else if (type.GetCustomAttribute<InlineArrayAttribute>() is { } inline)
             AppendInlineArray(name, type, inline.Length, naming);
         else
-            AppendDerived(name, type, arguments, naming);
+            AppendClrName(name, type, arguments, naming);
     }
 
-    private static void AppendGeneric(StringBuilder name, string baseName, Type[] arguments, Naming naming)
+    private static void AppendGeneric(StringBuilder name, string baseName, Type[] arguments, WireNamingOptions naming)
     {
         name.Append(baseName);
         if (arguments.Length == 0)
@@ -203,11 +203,11 @@ public static class WireNames
         name.Append('>');
     }
 
-    private static void AppendArray(StringBuilder name, Type type, Naming naming)
+    private static void AppendArray(StringBuilder name, Type type, WireNamingOptions naming)
     {
         if (!type.IsSZArray)
             throw new NotSupportedException(
-                $"A wire name cannot be derived for {type.DisplayName()}, because only one-dimensional arrays are supported.");
+                $"A wire name cannot be derived for {type.GetDisplayName()}, because only one-dimensional arrays are supported.");
         AppendGeneric(name, "alloc::vec::Vec", [type.GetElementType()!], naming); // an array has an element type
     }
 
@@ -216,10 +216,10 @@ public static class WireNames
         && (definition.Name.StartsWith("ValueTuple", StringComparison.Ordinal)
             || definition.Name.StartsWith("Tuple", StringComparison.Ordinal));
 
-    private static void AppendTuple(StringBuilder name, Type type, Naming naming)
+    private static void AppendTuple(StringBuilder name, Type type, WireNamingOptions naming)
     {
         var elements = new List<Type>();
-        Flatten(type, elements);
+        FlattenTuple(type, elements);
         name.Append('(');
         for (var i = 0; i < elements.Count; i++)
         {
@@ -233,53 +233,53 @@ public static class WireNames
     /// <summary>
     /// Collects a tuple's element types. A tuple with more than seven elements nests the remaining elements in its eighth type argument.
     /// </summary>
-    private static void Flatten(Type tuple, List<Type> elements)
+    private static void FlattenTuple(Type tuple, List<Type> elements)
     {
         var arguments = tuple.GetGenericArguments();
         var hasRest = arguments.Length == 8;
         elements.AddRange(hasRest ? arguments.AsSpan(0, 7) : arguments);
         if (hasRest)
-            Flatten(arguments[7], elements);
+            FlattenTuple(arguments[7], elements);
     }
 
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification =
         "The single instance field of an inline array makes up its layout; without metadata the name is refused below.")]
-    private static void AppendInlineArray(StringBuilder name, Type type, int length, Naming naming)
+    private static void AppendInlineArray(StringBuilder name, Type type, int length, WireNamingOptions naming)
     {
         var fields = type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic);
         if (fields.Length != 1)
-            throw new NotSupportedException($"The element type of {type.DisplayName()} is not known at run time; give it a [WireName].");
+            throw new NotSupportedException($"The element type of {type.GetDisplayName()} is not known at run time; give it a [WireName].");
         name.Append('[');
         Append(name, fields[0].FieldType, naming);
         name.Append("; ").Append(length).Append(']');
     }
 
-    private static void AppendDerived(StringBuilder name, Type type, Type[] arguments, Naming naming)
+    private static void AppendClrName(StringBuilder name, Type type, Type[] arguments, WireNamingOptions naming)
     {
-        naming.Derived?.Add(type);
+        naming.ClrNamedTypes?.Add(type);
         var baseName = new StringBuilder();
         if (!string.IsNullOrEmpty(type.Namespace))
             baseName.Append(type.Namespace).Replace(".", "::").Append("::");
-        AppendEnclosing(baseName, type);
+        AppendNestedName(baseName, type);
         AppendGeneric(name, baseName.ToString(), arguments, naming);
     }
 
-    private static void AppendEnclosing(StringBuilder name, Type type)
+    private static void AppendNestedName(StringBuilder name, Type type)
     {
         if (type.DeclaringType is { } outer)
         {
-            AppendEnclosing(name, outer);
+            AppendNestedName(name, outer);
             name.Append("::");
         }
-        var arity = type.Name.IndexOf('`', StringComparison.Ordinal);
-        name.Append(arity < 0 ? type.Name : type.Name.AsSpan(0, arity));
+        var backtickIndex = type.Name.IndexOf('`', StringComparison.Ordinal);
+        name.Append(backtickIndex < 0 ? type.Name : type.Name.AsSpan(0, backtickIndex));
     }
 
     /// <summary>Options for building a name.</summary>
-    /// <param name="Derived">If not null, collects every type whose name comes from its CLR name.</param>
-    /// <param name="IsRust">
-    /// Whether to use the aliases in <see cref="RustSimple"/> and <see cref="RustGeneric"/> instead of CLR-derived names.
+    /// <param name="ClrNamedTypes">If not null, collects every type whose name comes from its CLR name.</param>
+    /// <param name="UsesRustAliases">
+    /// Whether to use the aliases in <see cref="RustSimpleAliases"/> and <see cref="RustGenericAliases"/> instead of CLR-derived names.
     /// </param>
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Naming(ICollection<Type>? Derived, bool IsRust);
+    private readonly record struct WireNamingOptions(ICollection<Type>? ClrNamedTypes, bool UsesRustAliases);
 }

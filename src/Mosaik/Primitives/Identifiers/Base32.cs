@@ -15,7 +15,7 @@ internal static class Base32
     {
         if (text.Length != TextLength || destination.Length < Bytes32.Length)
             return false;
-        int bits = 0, count = 0, at = 0;
+        int bitBuffer = 0, bitCount = 0, offset = 0;
         foreach (var c in text)
         {
             var digit = c switch
@@ -27,15 +27,15 @@ internal static class Base32
             };
             if (digit < 0)
                 return false;
-            bits = ((bits << 5) | digit) & 0xfff;
-            count += 5;
-            if (count >= 8)
+            bitBuffer = ((bitBuffer << 5) | digit) & 0xfff;
+            bitCount += 5;
+            if (bitCount >= 8)
             {
-                count -= 8;
-                destination[at++] = (byte)(bits >> count);
+                bitCount -= 8;
+                destination[offset++] = (byte)(bitBuffer >> bitCount);
             }
         }
-        return (bits & ((1 << count) - 1)) == 0;
+        return (bitBuffer & ((1 << bitCount) - 1)) == 0;
     }
 
     /// <summary>Encodes bytes with the lowercase RFC 4648 alphabet.</summary>
@@ -45,18 +45,18 @@ internal static class Base32
     public static string Encode(ReadOnlySpan<byte> bytes, string alphabet)
     {
         var text = new char[((8 * bytes.Length) + 4) / 5];
-        int bits = 0, count = 0, at = 0;
+        int bitBuffer = 0, bitCount = 0, offset = 0;
         foreach (var b in bytes)
         {
-            bits = ((bits << 8) | b) & 0xfff;
-            for (count += 8; count >= 5;)
+            bitBuffer = ((bitBuffer << 8) | b) & 0xfff;
+            for (bitCount += 8; bitCount >= 5;)
             {
-                count -= 5;
-                text[at++] = alphabet[(bits >> count) & 31];
+                bitCount -= 5;
+                text[offset++] = alphabet[(bitBuffer >> bitCount) & 31];
             }
         }
-        if (count > 0)
-            text[at] = alphabet[(bits << (5 - count)) & 31];
+        if (bitCount > 0)
+            text[offset] = alphabet[(bitBuffer << (5 - bitCount)) & 31];
         return new string(text);
     }
 }

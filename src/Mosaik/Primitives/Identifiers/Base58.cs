@@ -14,7 +14,7 @@ internal static class Base58
         var digits = new List<char>();
         for (; !number.IsZero; number /= Alphabet.Length)
             digits.Add(Alphabet[(int)(number % Alphabet.Length)]);
-        digits.AddRange(Enumerable.Repeat(Alphabet[0], LeadingZeros(bytes)));
+        digits.AddRange(Enumerable.Repeat(Alphabet[0], CountLeadingZeros(bytes)));
         digits.Reverse();
         return string.Concat(digits);
     }
@@ -33,14 +33,14 @@ internal static class Base58
             number = (number * Alphabet.Length) + digit;
         }
 
-        var zeros = text.Length - text.TrimStart(Alphabet[0]).Length;
+        var zeroCount = text.Length - text.TrimStart(Alphabet[0]).Length;
         var bytes = number.IsZero ? [] : number.ToByteArray(isUnsigned: true, isBigEndian: true);
-        return [.. new byte[zeros], .. bytes];
+        return [.. new byte[zeroCount], .. bytes];
     }
 
-    private static int LeadingZeros(ReadOnlySpan<byte> bytes)
+    private static int CountLeadingZeros(ReadOnlySpan<byte> bytes)
     {
-        var first = bytes.IndexOfAnyExcept((byte)0);
-        return first < 0 ? bytes.Length : first;
+        var firstNonZero = bytes.IndexOfAnyExcept((byte)0);
+        return firstNonZero < 0 ? bytes.Length : firstNonZero;
     }
 }

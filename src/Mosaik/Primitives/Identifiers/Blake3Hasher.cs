@@ -15,7 +15,7 @@ namespace Mosaik.Primitives;
 public sealed class Blake3Hasher
 {
     [ThreadStatic]
-    private static Blake3Digest? Shared;
+    private static Blake3Digest? ThreadDigest;
 
     private readonly Blake3Digest _digest = new(UniqueId.Length * 8);
 
@@ -48,7 +48,7 @@ public sealed class Blake3Hasher
     internal static void Hash(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, Span<byte> destination)
     {
         // One digest per thread is enough, because it is never in use across an await or a callback.
-        var digest = Shared ??= new Blake3Digest(UniqueId.Length * 8);
+        var digest = ThreadDigest ??= new Blake3Digest(UniqueId.Length * 8);
         digest.Reset();
         digest.BlockUpdate(first);
         digest.BlockUpdate(second);

@@ -12,32 +12,32 @@ internal readonly struct Bytes32 : IEquatable<Bytes32>
     public const int Length = 32;
 
     // The fields hold the raw bytes without endianness conversion, so that the struct can be reinterpreted as a byte span.
-    private readonly ulong _a;
-    private readonly ulong _b;
-    private readonly ulong _c;
-    private readonly ulong _d;
+    private readonly ulong _word0;
+    private readonly ulong _word1;
+    private readonly ulong _word2;
+    private readonly ulong _word3;
 
     public Bytes32(ReadOnlySpan<byte> bytes) => this = MemoryMarshal.Read<Bytes32>(bytes);
 
     [UnscopedRef]
     public ReadOnlySpan<byte> AsSpan() => MemoryMarshal.AsBytes(new ReadOnlySpan<Bytes32>(in this));
 
-    public bool Equals(Bytes32 other) => _a == other._a && _b == other._b && _c == other._c && _d == other._d;
+    public bool Equals(Bytes32 other) => _word0 == other._word0 && _word1 == other._word1 && _word2 == other._word2 && _word3 == other._word3;
 
     public override bool Equals(object? obj) => obj is Bytes32 other && Equals(other);
 
     // Most ids are already uniformly distributed, but ids created from integers are mostly zeros. Hash all four words to cover both cases.
-    public override int GetHashCode() => HashCode.Combine(_a, _b, _c, _d);
+    public override int GetHashCode() => HashCode.Combine(_word0, _word1, _word2, _word3);
 
-    public int Order(Bytes32 other)
+    public int CompareBytes(Bytes32 other)
     {
-        if (_a != other._a)
-            return Compare(_a, other._a);
-        if (_b != other._b)
-            return Compare(_b, other._b);
-        if (_c != other._c)
-            return Compare(_c, other._c);
-        return Compare(_d, other._d);
+        if (_word0 != other._word0)
+            return Compare(_word0, other._word0);
+        if (_word1 != other._word1)
+            return Compare(_word1, other._word1);
+        if (_word2 != other._word2)
+            return Compare(_word2, other._word2);
+        return Compare(_word3, other._word3);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

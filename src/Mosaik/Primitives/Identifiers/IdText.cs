@@ -8,18 +8,18 @@ internal static class IdText
     /// <summary>Bytes shown by format <c>"S"</c>.</summary>
     public const int ShortBytes = 5;
 
-    private static readonly SearchValues<char> LowerHex = SearchValues.Create("0123456789abcdef");
+    private static readonly SearchValues<char> LowerHexDigits = SearchValues.Create("0123456789abcdef");
 
     public static string ToString(ReadOnlySpan<byte> bytes, string? format) =>
-        Convert.ToHexStringLower(Slice(bytes, format));
+        Convert.ToHexStringLower(SelectBytes(bytes, format));
 
     public static bool TryFormat(
         ReadOnlySpan<byte> bytes, Span<char> destination, out int charsWritten, ReadOnlySpan<char> format) =>
-        Convert.TryToHexStringLower(Slice(bytes, format), destination, out charsWritten);
+        Convert.TryToHexStringLower(SelectBytes(bytes, format), destination, out charsWritten);
 
     public static bool TryFormat(
         ReadOnlySpan<byte> bytes, Span<byte> utf8Destination, out int bytesWritten, ReadOnlySpan<char> format) =>
-        Convert.TryToHexStringLower(Slice(bytes, format), utf8Destination, out bytesWritten);
+        Convert.TryToHexStringLower(SelectBytes(bytes, format), utf8Destination, out bytesWritten);
 
     public static string Abbreviate(ReadOnlySpan<byte> bytes, int length)
     {
@@ -33,7 +33,7 @@ internal static class IdText
     /// <summary>Parses exactly 64 hexadecimal digits, in either case unless <paramref name="lowerOnly"/> is set.</summary>
     public static bool TryParseHex(ReadOnlySpan<char> text, Span<byte> destination, bool lowerOnly = false)
     {
-        if (text.Length != UniqueId.Length * 2 || (lowerOnly && text.ContainsAnyExcept(LowerHex)))
+        if (text.Length != UniqueId.Length * 2 || (lowerOnly && text.ContainsAnyExcept(LowerHexDigits)))
             return false;
         return Convert.FromHexString(text, destination, out _, out var written) == OperationStatus.Done
             && written == UniqueId.Length;
@@ -45,7 +45,7 @@ internal static class IdText
         && Convert.FromHexString(utf8, destination, out _, out var written) == OperationStatus.Done
         && written == UniqueId.Length;
 
-    private static ReadOnlySpan<byte> Slice(ReadOnlySpan<byte> bytes, ReadOnlySpan<char> format) => format switch
+    private static ReadOnlySpan<byte> SelectBytes(ReadOnlySpan<byte> bytes, ReadOnlySpan<char> format) => format switch
     {
         "" or "G" => bytes,
         "S" => bytes[..ShortBytes],

@@ -15,7 +15,7 @@ internal sealed class NameTable(int generationSize)
 
     public void Add(UniqueId id, string text)
     {
-        if (_current.TryGetValue(id, out var known) && known == text)
+        if (_current.TryGetValue(id, out var existingName) && existingName == text)
             return;
         var name = text.Length == 0 ? "\"\"" : SettingText.Visible(text);
         lock (_lock)

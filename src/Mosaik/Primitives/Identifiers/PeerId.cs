@@ -106,8 +106,8 @@ public readonly partial record struct PeerId : IComparable<PeerId>, ISpanFormatt
     public static bool TryParse(ReadOnlySpan<char> s, IFormatProvider? provider, out PeerId result)
     {
         Span<byte> raw = stackalloc byte[Length];
-        var parsed = s.Length == Length * 2 ? IdText.TryParseHex(s, raw, lowerOnly: true) : Base32.TryDecode(s, raw);
-        if (parsed)
+        var isParsed = s.Length == Length * 2 ? IdText.TryParseHex(s, raw, lowerOnly: true) : Base32.TryDecode(s, raw);
+        if (isParsed)
             return TryFromRaw(raw, out result);
         result = default;
         return false;

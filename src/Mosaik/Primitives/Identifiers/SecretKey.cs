@@ -113,10 +113,10 @@ public sealed class SecretKey : IEquatable<SecretKey>
     {
         Span<byte> seed = stackalloc byte[Length];
         var digits = text.AsSpan().Trim();
-        var parsed = IdText.TryParseHex(digits, seed) || Base32.TryDecode(digits, seed);
-        key = parsed ? new SecretKey(seed) : null;
+        var isParsed = IdText.TryParseHex(digits, seed) || Base32.TryDecode(digits, seed);
+        key = isParsed ? new SecretKey(seed) : null;
         CryptographicOperations.ZeroMemory(seed);
-        return parsed;
+        return isParsed;
     }
 
     /// <summary>

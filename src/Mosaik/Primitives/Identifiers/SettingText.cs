@@ -18,14 +18,14 @@ namespace Mosaik.Primitives;
 public static class SettingText
 {
     /// <summary>A hexadecimal string with this many digits is assumed to be intended as a 64-digit key.</summary>
-    private const int MinDigits = 60, MaxDigits = 68;
+    private const int MinKeyLikeDigits = 60, MaxKeyLikeDigits = 68;
 
     /// <summary>The length at which <see cref="Visible"/> truncates a string.</summary>
     private const int MaxDisplayLength = 120;
 
     private const string Quotes = "\"'`“”„‟‘’‚‛«»‹›";
 
-    private static readonly SearchValues<char> Hex = SearchValues.Create("0123456789abcdefABCDEF");
+    private static readonly SearchValues<char> HexDigits = SearchValues.Create("0123456789abcdefABCDEF");
 
     /// <summary>
     /// Validates a name or secret, and removes surrounding white space, line breaks, byte order marks and other
@@ -50,10 +50,10 @@ public static class SettingText
                 + "for example, do not strip quotation marks.");
         }
 
-        if (CountMistypedKeyDigits(trimmed) is { } digits)
+        if (CountMistypedKeyDigits(trimmed) is { } digitCount)
         {
             throw new FormatException(
-                $"The value looks like a key or an id, which must be exactly 64 hexadecimal digits, but it has {digits} digits in "
+                $"The value looks like a key or an id, which must be exactly 64 hexadecimal digits, but it has {digitCount} digits in "
                 + $"{trimmed.Length} characters. Copy it again.");
         }
 
@@ -84,24 +84,24 @@ public static class SettingText
     /// <summary>Makes a user's text safe for a log or an error message: escapes invisible and control characters, and truncates it.</summary>
     /// <param name="text">The text.</param>
     /// <returns>The text to show.</returns>
-    public static string Visible(string text) => VisibleUpTo(text, 0);
+    public static string Visible(string text) => EscapeAndTruncate(text, 0);
 
-    /// <summary>Like <see cref="Visible"/>, but shows at least <paramref name="length"/> characters before it truncates the text.</summary>
-    internal static string VisibleUpTo(string text, int length)
+    /// <summary>Like <see cref="Visible"/>, but shows at least <paramref name="minLength"/> characters before it truncates the text.</summary>
+    internal static string EscapeAndTruncate(string text, int minLength)
     {
         ArgumentNullException.ThrowIfNull(text);
-        var shown = new StringBuilder();
+        var builder = new StringBuilder();
         foreach (var rune in text.EnumerateRunes())
         {
-            if (shown.Length >= Math.Max(length, MaxDisplayLength))
-                return shown.Append('…').ToString();
+            if (builder.Length >= Math.Max(minLength, MaxDisplayLength))
+                return builder.Append('…').ToString();
             if (rune.IsBmp && rune.Value != ' ' && IsInvisible((char)rune.Value))
-                shown.Append(CultureInfo.InvariantCulture, $"\\u{rune.Value:X4}");
+                builder.Append(CultureInfo.InvariantCulture, $"\\u{rune.Value:X4}");
             else
-                shown.Append(rune.ToString());
+                builder.Append(rune.ToString());
         }
 
-        return shown.ToString();
+        return builder.ToString();
     }
 
     private static bool IsInvisible(char c) =>
@@ -113,7 +113,7 @@ public static class SettingText
     /// </summary>
     private static int? CountMistypedKeyDigits(ReadOnlySpan<char> text)
     {
-        var digits = 0;
+        var digitCount = 0;
         var hasOnlyDigits = true;
         if (text.StartsWith("0x", StringComparison.OrdinalIgnoreCase))
         {
@@ -123,14 +123,14 @@ public static class SettingText
 
         foreach (var c in text)
         {
-            if (Hex.Contains(c))
-                digits++;
+            if (HexDigits.Contains(c))
+                digitCount++;
             else if (char.IsWhiteSpace(c) || c is ':' or '-' or '_' || Quotes.Contains(c, StringComparison.Ordinal))
                 hasOnlyDigits = false;
             else
                 return null;
         }
 
-        return digits is >= MinDigits and <= MaxDigits && !(hasOnlyDigits && digits == 2 * UniqueId.Length) ? digits : null;
+        return digitCount is >= MinKeyLikeDigits and <= MaxKeyLikeDigits && !(hasOnlyDigits && digitCount == 2 * UniqueId.Length) ? digitCount : null;
     }
 }

@@ -11,8 +11,8 @@ internal sealed class SignaturePostcardConverter : PostcardConverter<Signature>
 
     public override bool TryRead(ref PostcardReader reader, out Signature value)
     {
-        var read = reader.TryReadRaw(Signature.Length, out var raw);
-        value = read ? Signature.FromRaw(raw) : default;
-        return read;
+        var success = reader.TryReadRaw(Signature.Length, out var raw);
+        value = success ? Signature.FromRaw(raw) : default;
+        return success;
     }
 }

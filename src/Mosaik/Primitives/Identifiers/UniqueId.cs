@@ -195,7 +195,7 @@ public readonly partial record struct UniqueId : IEquatable<UniqueId>, IComparab
     /// <summary>Compares two ids lexicographically by their unsigned bytes.</summary>
     /// <param name="other">The other id.</param>
     /// <returns>Negative, zero or positive.</returns>
-    public int CompareTo(UniqueId other) => _bytes.Order(other._bytes);
+    public int CompareTo(UniqueId other) => _bytes.CompareBytes(other._bytes);
 
     /// <summary>Returns the id as 64 lowercase hexadecimal characters.</summary>
     /// <returns>The full id.</returns>

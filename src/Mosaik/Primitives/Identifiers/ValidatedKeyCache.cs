@@ -12,11 +12,11 @@ internal static class ValidatedKeyCache
     private static readonly Key?[] Keys = new Key?[SlotCount];
 
     public static bool Contains(ReadOnlySpan<byte> key) =>
-        Volatile.Read(ref Keys[SlotOf(key)]) is { } known && known.Bytes.AsSpan().SequenceEqual(key);
+        Volatile.Read(ref Keys[GetSlotIndex(key)]) is { } cachedKey && cachedKey.Bytes.AsSpan().SequenceEqual(key);
 
-    public static void Add(ReadOnlySpan<byte> key) => Volatile.Write(ref Keys[SlotOf(key)], new Key(new Bytes32(key)));
+    public static void Add(ReadOnlySpan<byte> key) => Volatile.Write(ref Keys[GetSlotIndex(key)], new Key(new Bytes32(key)));
 
-    private static int SlotOf(ReadOnlySpan<byte> key) => (key[0] | (key[1] << 8)) & (SlotCount - 1);
+    private static int GetSlotIndex(ReadOnlySpan<byte> key) => (key[0] | (key[1] << 8)) & (SlotCount - 1);
 
     private sealed class Key(Bytes32 bytes)
     {

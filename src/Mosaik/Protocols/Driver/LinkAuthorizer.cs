@@ -14,65 +14,65 @@ namespace Mosaik.Protocols.Driver;
 /// A peer that leaves the catalog is evaluated against its last known peer entry. Rules are user code, so no lock is held while they run.
 /// </remarks>
 internal sealed class LinkAuthorizer(
-    ProtocolsSubsystem subsystem, string protocol, Func<PeerInfo, bool>? rule, IReadOnlyList<ITicketValidator> tickets)
+    ProtocolsSubsystem subsystem, string protocol, Func<PeerInfo, bool>? rule, IReadOnlyList<ITicketValidator> ticketValidators)
 {
-    private readonly ITicketValidator[] _tickets = [.. tickets.LogWarnings(subsystem.Logger)];
+    private readonly ITicketValidator[] _ticketValidators = [.. ticketValidators.LogWarnings(subsystem.Logger)];
 
     /// <summary>
     /// Evaluates a peer's catalog entry. Before rejecting the peer, fetches its current entry, because a new ticket may not have arrived by
     /// gossip yet.
     /// </summary>
     /// <exception cref="MosaikException">The peer is not in the catalog and could not be verified as a node of this network.</exception>
-    public async ValueTask<Verdict> AdmitAsync(EndpointAddress peer, CancellationToken cancellationToken)
+    public async ValueTask<LinkAuthorization> AuthorizeAsync(EndpointAddress peer, CancellationToken cancellationToken)
     {
-        var known = subsystem.Discovery.Catalog.GetKnown(peer.Id) is { } listed ? Evaluate(listed.Entry) : (Verdict?)null;
-        if (known is { Refusal: null } allowed)
-            return allowed;
+        var catalogResult = subsystem.Discovery.Catalog.GetKnown(peer.Id) is { } catalogEntry ? Evaluate(catalogEntry.Entry) : (LinkAuthorization?)null;
+        if (catalogResult is { RejectionReason: null } allowedResult)
+            return allowedResult;
         try
         {
-            var answer = await subsystem.Discovery.PingAsync(peer, cancellationToken).ConfigureAwait(false);
-            await subsystem.Discovery.FeedAsync(answer.Entry, cancellationToken).ConfigureAwait(false);
-            return Evaluate(answer.Entry.Entry);
+            var response = await subsystem.Discovery.PingAsync(peer, cancellationToken).ConfigureAwait(false);
+            await subsystem.Discovery.FeedAsync(response.Entry, cancellationToken).ConfigureAwait(false);
+            return Evaluate(response.Entry.Entry);
         }
-        catch (MosaikException) when (known is { } refused)
+        catch (MosaikException) when (catalogResult is { } rejectedResult)
         {
-            return refused;
+            return rejectedResult;
         }
     }
 
     /// <summary>Closes the connection as soon as the peer is no longer authorized. Completes when the connection closes.</summary>
-    public async Task WatchAsync(ITransportConnection connection, Verdict verdict)
+    public async Task WatchAsync(ITransportConnection connection, LinkAuthorization authorization)
     {
-        if (rule is null && _tickets.Length == 0)
+        if (rule is null && _ticketValidators.Length == 0)
             return;
         var signal = new Signal(subsystem.Scheduler, subsystem.Time);
-        var closed = WakeOnCloseAsync();
-        using (var follower = subsystem.Discovery.FollowPeers(signal))
+        var closeTask = WakeOnCloseAsync();
+        using (var subscription = subsystem.Discovery.CreatePeerSubscription(signal))
         {
-            follower.Follow(connection.RemoteId); // subscribe before reading the catalog, so that no update is missed
-            var entry = Newer(verdict.Entry, subsystem.Discovery.Catalog.GetKnown(connection.RemoteId)?.Entry);
+            subscription.Subscribe(connection.RemoteId); // subscribe before reading the catalog, so that no update is missed
+            var entry = SelectNewer(authorization.Entry, subsystem.Discovery.Catalog.GetKnown(connection.RemoteId)?.Entry);
             while (connection.CloseInfo is null)
             {
-                var isDue = verdict.ValidUntil.IsExpired(subsystem.Time.GetUtcNow());
-                while (follower.TryTake(out var update))
+                var needsEvaluation = authorization.ValidUntil.IsExpired(subsystem.Time.GetUtcNow());
+                while (subscription.TryTake(out var update))
                 {
-                    entry = Newer(entry, update.Entry);
-                    isDue |= update.RttChanged && verdict.DependsOnRtt;
+                    entry = SelectNewer(entry, update.Entry);
+                    needsEvaluation |= update.RttChanged && authorization.DependsOnRtt;
                 }
 
-                if (isDue || !ReferenceEquals(entry, verdict.Entry))
-                    verdict = Evaluate(entry);
-                if (verdict.Refusal is { } refusal)
+                if (needsEvaluation || !ReferenceEquals(entry, authorization.Entry))
+                    authorization = Evaluate(entry);
+                if (authorization.RejectionReason is { } rejectionReason)
                 {
-                    Refuse(connection, CloseCode.NotAllowed, refusal);
+                    Refuse(connection, CloseCode.NotAllowed, rejectionReason);
                     break;
                 }
 
-                await signal.WaitAsync(verdict.ValidUntil.Remaining(subsystem.Time.GetUtcNow()) ?? Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+                await signal.WaitAsync(authorization.ValidUntil.Remaining(subsystem.Time.GetUtcNow()) ?? Timeout.InfiniteTimeSpan).ConfigureAwait(false);
             }
         }
 
-        await closed.ConfigureAwait(false);
+        await closeTask.ConfigureAwait(false);
 
         async Task WakeOnCloseAsync()
         {
@@ -84,39 +84,39 @@ internal sealed class LinkAuthorizer(
     /// <summary>Closes the connection with a reason, and logs the rejection.</summary>
     public void Refuse(ITransportConnection connection, CloseCode code, string reason)
     {
-        connection.Abort(code, OpenLink.TruncateReason(reason));
-        if (subsystem.LogLimiter.TryPass(nameof(Refuse), out var suppressed))
+        connection.Abort(code, SynchronizedLink.TruncateReason(reason));
+        if (subsystem.LogLimiter.ShouldLog(nameof(Refuse), out var suppressed))
             ProtocolsLog.Refused(subsystem.Logger, protocol, connection.RemoteId, reason, suppressed);
     }
 
-    private static PeerEntry Newer(PeerEntry entry, PeerEntry? other) => other is not null && other.IsNewerThan(entry) ? other : entry;
+    private static PeerEntry SelectNewer(PeerEntry entry, PeerEntry? other) => other is not null && other.IsNewerThan(entry) ? other : entry;
 
-    private Verdict Evaluate(PeerEntry entry)
+    private LinkAuthorization Evaluate(PeerEntry entry)
     {
-        var peer = new PeerInfo(entry, subsystem.Discovery.RttWith(entry.Id, sample: null));
+        var peer = new PeerInfo(entry, subsystem.Discovery.PreviewSmoothedRtt(entry.Id, sample: null));
         var (now, validUntil) = (subsystem.Time.GetUtcNow(), Expiration.Never);
-        string? refusal;
+        string? rejectionReason;
         try
         {
-            refusal = rule?.Invoke(peer) == false ? "the access rule rejected the peer"
-                : entry.ValidateTickets(_tickets, now, out validUntil) ? null
-                : entry.ExplainTickets(_tickets, now) ?? "a required ticket was invalid when it was checked";
+            rejectionReason = rule?.Invoke(peer) == false ? "the access rule rejected the peer"
+                : entry.ValidateTickets(_ticketValidators, now, out validUntil) ? null
+                : entry.ExplainTickets(_ticketValidators, now) ?? "a required ticket was invalid when it was checked";
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            refusal = "the rule for peers has failed";
-            if (subsystem.LogLimiter.TryPass(nameof(Evaluate), out _))
+            rejectionReason = "the rule for peers has failed";
+            if (subsystem.LogLimiter.ShouldLog(nameof(Evaluate), out _))
                 ProtocolsLog.RuleFailed(subsystem.Logger, error, protocol, entry.Id);
         }
 
-        return new Verdict(entry, refusal, validUntil, peer.RttWasRead);
+        return new LinkAuthorization(entry, rejectionReason, validUntil, peer.RttWasRead);
     }
 
     /// <summary>The result of authorizing a peer.</summary>
     /// <param name="Entry">The peer entry that was evaluated.</param>
-    /// <param name="Refusal">The reason for the rejection, or null if the peer is authorized.</param>
+    /// <param name="RejectionReason">The reason for the rejection, or null if the peer is authorized.</param>
     /// <param name="ValidUntil">The earliest expiration of the required tickets.</param>
     /// <param name="DependsOnRtt">Whether the rule read the round-trip time.</param>
     [StructLayout(LayoutKind.Auto)]
-    internal readonly record struct Verdict(PeerEntry Entry, string? Refusal, Expiration ValidUntil, bool DependsOnRtt);
+    internal readonly record struct LinkAuthorization(PeerEntry Entry, string? RejectionReason, Expiration ValidUntil, bool DependsOnRtt);
 }

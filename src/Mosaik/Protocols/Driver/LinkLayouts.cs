@@ -12,15 +12,15 @@ namespace Mosaik.Protocols.Driver;
 /// </summary>
 internal sealed class LinkLayouts
 {
-    private const int MaxFrameBytes = 128 * 1024, NameBytes = 16;
+    private const int MaxFrameBytes = 128 * 1024, NameHashBytes = 16;
 
-    private readonly Layout? _sent;
-    private readonly Layout? _received;
+    private readonly Layout? _sendLayout;
+    private readonly Layout? _receiveLayout;
 
-    private LinkLayouts(string protocol, Layout? sent, Layout? received)
+    private LinkLayouts(string protocol, Layout? sendLayout, Layout? receiveLayout)
     {
-        Alpn = $"/mosaik/layouts/1/{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(protocol)), 0, NameBytes)}";
-        (_sent, _received) = (sent, received);
+        Alpn = $"/mosaik/layouts/1/{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(protocol)), 0, NameHashBytes)}";
+        (_sendLayout, _receiveLayout) = (sendLayout, receiveLayout);
     }
 
     /// <summary>
@@ -30,8 +30,8 @@ internal sealed class LinkLayouts
     public string Alpn { get; }
 
     /// <summary>Creates the layouts of one side, or returns null if neither codec has a layout.</summary>
-    public static LinkLayouts? Of(string protocol, Layout? sent, Layout? received) =>
-        sent is null && received is null ? null : new LinkLayouts(protocol, sent, received);
+    public static LinkLayouts? Create(string protocol, Layout? sendLayout, Layout? receiveLayout) =>
+        sendLayout is null && receiveLayout is null ? null : new LinkLayouts(protocol, sendLayout, receiveLayout);
 
     /// <summary>Sends these layouts and compares them with the peer's. Both sides reach the same result.</summary>
     /// <returns>
@@ -41,33 +41,33 @@ internal sealed class LinkLayouts
     public async ValueTask<string?> ExchangeAsync(Link link, Deadline deadline)
     {
         await link.SendRawAsync(Encode(), deadline).ConfigureAwait(false);
-        var limit = link.Receiver.MaxPayload;
+        var originalMaxPayload = link.Receiver.MaxPayload;
         link.Receiver.MaxPayload = MaxFrameBytes;
         var frame = await link.ReceiveAsync(deadline).ConfigureAwait(false);
-        link.Receiver.MaxPayload = limit;
+        link.Receiver.MaxPayload = originalMaxPayload;
         return FindConflict(frame.Span, link);
     }
 
-    private static ReadOnlySpan<byte> BytesOf(Layout? layout) => layout is { Encoded.Length: <= LayoutCodec.MaxBytes } ? layout.Encoded.Span : [];
+    private static ReadOnlySpan<byte> GetEncodedBytes(Layout? layout) => layout is { Encoded.Length: <= LayoutCodec.MaxBytes } ? layout.Encoded.Span : [];
 
     private string? FindConflict(ReadOnlySpan<byte> frame, Link link)
     {
         var reader = new PostcardReader(frame);
-        if (!reader.TryReadBytes(out var sent) || !reader.TryReadBytes(out var received))
+        if (!reader.TryReadBytes(out var sendLayout) || !reader.TryReadBytes(out var receiveLayout))
             throw link.Receiver.AbortUndecodable(new("The layouts of the message types are malformed.", reader.Position));
-        return FindConflict(Layout.Decode(sent), Layout.Decode(received));
+        return FindConflict(Layout.Decode(sendLayout), Layout.Decode(receiveLayout));
     }
 
-    private string? FindConflict(Layout? peerSends, Layout? peerReceives) =>
-        peerSends is not null && !BytesOf(_received).IsEmpty && _received?.FindConflict(peerSends) is { } incoming ? incoming
-        : _sent is not null && !BytesOf(_sent).IsEmpty && peerReceives?.FindConflict(_sent) is { } outgoing ? $"As seen by the peer: {outgoing}"
+    private string? FindConflict(Layout? peerSendLayout, Layout? peerReceiveLayout) =>
+        peerSendLayout is not null && !GetEncodedBytes(_receiveLayout).IsEmpty && _receiveLayout?.FindConflict(peerSendLayout) is { } incomingConflict ? incomingConflict
+        : _sendLayout is not null && !GetEncodedBytes(_sendLayout).IsEmpty && peerReceiveLayout?.FindConflict(_sendLayout) is { } outgoingConflict ? $"As seen by the peer: {outgoingConflict}"
         : null;
 
     private byte[] Encode()
     {
         var writer = new PostcardWriter([]);
-        writer.WriteBytes(BytesOf(_sent));
-        writer.WriteBytes(BytesOf(_received));
-        return writer.Finish();
+        writer.WriteBytes(GetEncodedBytes(_sendLayout));
+        writer.WriteBytes(GetEncodedBytes(_receiveLayout));
+        return writer.ToArrayAndDispose();
     }
 }

@@ -11,7 +11,7 @@ namespace Mosaik.Protocols.Driver;
 /// <param name="codec">The codec, or null for the type's default codec.</param>
 internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
 {
-    private readonly IDatumCodec<T> _codec = codec ?? DatumCodec.Default<T>();
+    private readonly IDatumCodec<T> _codec = codec ?? DatumCodec.CreateDefault<T>();
 
     /// <summary>The layout (schema) of the messages, or null if the codec does not provide a layout.</summary>
     public Layout? Layout => (_codec as ILayoutSource)?.Layout;
@@ -28,11 +28,11 @@ internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
             error = default;
             if (_codec.TryDecode(payload, out value))
                 return true;
-            problem = (_codec as PostcardDatumCodec<T>)?.DescribeFailure(payload) ?? $"The codec could not decode the message as {typeof(T).DisplayName()}.";
+            problem = (_codec as PostcardDatumCodec<T>)?.DescribeFailure(payload) ?? $"The codec could not decode the message as {typeof(T).GetDisplayName()}.";
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            problem = $"The codec for {typeof(T).DisplayName()} threw an exception: {e.Message}";
+            problem = $"The codec for {typeof(T).GetDisplayName()} threw an exception: {e.Message}";
         }
 
         (value, error) = (default, new DecodeError($"{problem} Check that both nodes use the same message types for this protocol.", 0));

@@ -24,9 +24,9 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     private static readonly TimeSpan ExchangeTimeout = TimeSpan.FromSeconds(15);
 
     private readonly Lock _lock = new();
-    private readonly List<Acceptor> _acceptors = [];
-    private readonly LinkedList<OpenLink> _outboundLinks = [];
-    private readonly TaskSet _watches = new(node.Links.Scheduler);
+    private readonly List<CustomProtocolAcceptor> _acceptors = [];
+    private readonly LinkedList<SynchronizedLink> _outboundLinks = [];
+    private readonly TaskSet _linkMonitorTasks = new(node.Links.Scheduler);
     private bool _isLeaving;
 
     /// <inheritdoc/>
@@ -46,7 +46,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     public LogLimiter LogLimiter { get; } = new(node.Links.TimeProvider);
 
     /// <summary>Starts serving a protocol.</summary>
-    public void Add(Acceptor acceptor)
+    public void Add(CustomProtocolAcceptor acceptor)
     {
         lock (_lock)
         {
@@ -62,14 +62,14 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         }
     }
 
-    public void Remove(Acceptor acceptor)
+    public void Remove(CustomProtocolAcceptor acceptor)
     {
         lock (_lock)
             _acceptors.Remove(acceptor);
     }
 
     /// <summary>Opens a link to a peer, provided that the peer is authorized.</summary>
-    public async ValueTask<OpenLink> DialAsync(
+    public async ValueTask<SynchronizedLink> DialAsync(
         WireProtocol protocol, LinkLayouts? layouts, EndpointAddress peer, LinkAuthorizer authorizer, TimeSpan drainTimeout, CancellationToken cancellationToken)
     {
         if (Volatile.Read(ref _isLeaving))
@@ -78,20 +78,20 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         // Introduce this node to an unknown peer first, so that the peer need not connect back to identify it.
         if (discovery.Catalog.GetKnown(peer.Id) is null)
             await discovery.SyncIgnoringClockSkewAsync(peer, cancellationToken).ConfigureAwait(false);
-        var verdict = await authorizer.AdmitAsync(peer, cancellationToken).ConfigureAwait(false);
-        if (verdict.Refusal is { } refusal)
+        var authorization = await authorizer.AuthorizeAsync(peer, cancellationToken).ConfigureAwait(false);
+        if (authorization.RejectionReason is { } rejectionReason)
             throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id,
-                $"Did not connect to {peer.Id:N}, because the dial options reject it: {refusal}.");
-        var opened = await OpenAsync(protocol, layouts, peer, cancellationToken).ConfigureAwait(false);
-        if (opened.Alpn == layouts?.Alpn)
-            await CheckTypesAsync(opened, protocol, layouts, cancellationToken).ConfigureAwait(false);
-        var link = new OpenLink(this, opened, protocol.MaxInboundPayload, drainTimeout);
+                $"Did not connect to {peer.Id:N}, because the dial options reject it: {rejectionReason}.");
+        var rawLink = await OpenAsync(protocol, layouts, peer, cancellationToken).ConfigureAwait(false);
+        if (rawLink.Alpn == layouts?.Alpn)
+            await VerifyLayoutsAsync(rawLink, protocol, layouts, cancellationToken).ConfigureAwait(false);
+        var link = new SynchronizedLink(this, rawLink, protocol.MaxInboundPayload, drainTimeout);
         lock (_lock)
         {
             if (!_isLeaving)
             {
                 var listNode = _outboundLinks.AddLast(link);
-                _watches.Start(() => WatchAsync(listNode, authorizer, verdict));
+                _linkMonitorTasks.Start(() => WatchAsync(listNode, authorizer, authorization));
                 return link;
             }
         }
@@ -105,7 +105,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     {
         // Stop the listeners first, because their handlers may need outbound links to finish.
         await Task.WhenAll(BeginLeaving().Select(static a => a.StopAsync().AsTask())).ConfigureAwait(false);
-        OpenLink[] links;
+        SynchronizedLink[] links;
         lock (_lock)
             links = [.. _outboundLinks];
         await Task.WhenAll(links.Select(static l => l.CloseAsync(CloseCode.GracefulShutdown, "").AsTask())).ConfigureAwait(false);
@@ -121,10 +121,10 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             await acceptor.StopAsync().ConfigureAwait(false);
         }
 
-        await _watches.WhenEmptyAsync().ConfigureAwait(false);
+        await _linkMonitorTasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
-    private Acceptor[] BeginLeaving()
+    private CustomProtocolAcceptor[] BeginLeaving()
     {
         lock (_lock)
         {
@@ -137,8 +137,8 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     {
         try
         {
-            var withLayouts = layouts is null ? null : WireProtocol.Custom(layouts.Alpn, protocol.MaxInboundPayload);
-            return await node.OpenLinkAsync(protocol, peer, withLayouts, node.Termination, cancellationToken).ConfigureAwait(false);
+            var layoutProtocol = layouts is null ? null : WireProtocol.CreateCustom(layouts.Alpn, protocol.MaxInboundPayload);
+            return await node.OpenLinkAsync(protocol, peer, layoutProtocol, node.Termination, cancellationToken).ConfigureAwait(false);
         }
         catch (LinkException e) when (
             e.InnerException is TransportException { CloseInfo: { Kind: TransportCloseKind.Protocol, Code.Value: NoApplicationProtocol } })
@@ -150,7 +150,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     }
 
     /// <summary>Exchanges the message layouts and checks that they are compatible. Disposes the link before throwing.</summary>
-    private async ValueTask CheckTypesAsync(Link link, WireProtocol protocol, LinkLayouts layouts, CancellationToken cancellationToken)
+    private async ValueTask VerifyLayoutsAsync(Link link, WireProtocol protocol, LinkLayouts layouts, CancellationToken cancellationToken)
     {
         using var deadline = new Deadline(Time, ExchangeTimeout, "Comparing the message types", link.RemoteId, null, cancellationToken);
         try
@@ -175,10 +175,10 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         }
     }
 
-    private async Task WatchAsync(LinkedListNode<OpenLink> listNode, LinkAuthorizer authorizer, LinkAuthorizer.Verdict verdict)
+    private async Task WatchAsync(LinkedListNode<SynchronizedLink> listNode, LinkAuthorizer authorizer, LinkAuthorizer.LinkAuthorization authorization)
     {
         var connection = listNode.Value.Connection;
-        await authorizer.WatchAsync(connection, verdict).ConfigureAwait(false);
+        await authorizer.WatchAsync(connection, authorization).ConfigureAwait(false);
         await connection.WaitClosedAsync().ConfigureAwait(false);
         lock (_lock)
             _outboundLinks.Remove(listNode);

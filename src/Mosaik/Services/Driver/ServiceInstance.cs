@@ -28,7 +28,7 @@ internal abstract class ServiceInstance(ServiceDefinition definition)
     public virtual ValueTask CatchUpAsync(GroupId baseId, CancellationToken cancellationToken) => default;
 
     /// <summary>Performs any final writes before the node leaves the Raft group. May be called more than once.</summary>
-    public virtual Task BeforeLeavingAsync() => Task.CompletedTask;
+    public virtual Task PrepareToLeaveAsync() => Task.CompletedTask;
 
     /// <summary>Leaves the group. The synchronous part runs under the lock of the <see cref="ServiceRegistry"/>.</summary>
     public abstract ValueTask CloseAsync();
@@ -38,4 +38,4 @@ internal abstract class ServiceInstance(ServiceDefinition definition)
 /// Identifies an instance of a data type by its name and type arguments. <c>WireNames</c> contains the names that identify the type
 /// arguments to other nodes.
 /// </summary>
-internal sealed record ServiceDefinition(DataType Type, StoreId Store, Type[] Types, string[] WireNames);
+internal sealed record ServiceDefinition(DataType Type, StoreId Store, Type[] TypeArguments, string[] WireNames);

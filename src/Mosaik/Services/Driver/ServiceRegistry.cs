@@ -13,15 +13,15 @@ namespace Mosaik.Services.Driver;
 internal sealed class ServiceRegistry(NetworkGroups groups)
 {
     private readonly Lock _lock = new();
-    private readonly OrderedDictionary<GroupId, ServiceInstance> _open = [];
+    private readonly OrderedDictionary<GroupId, ServiceInstance> _openInstances = [];
 
     public NetworkGroups Groups => groups;
 
     /// <summary>Lists the instances that have a handle, including those whose group has failed.</summary>
-    public List<T> List<T>()
+    public List<T> GetInstances<T>()
     {
         lock (_lock)
-            return [.. _open.Values.Where(static instance => instance.HandleCount > 0).OfType<T>()];
+            return [.. _openInstances.Values.Where(static instance => instance.HandleCount > 0).OfType<T>()];
     }
 
     /// <summary>Opens an instance, or adds a handle if the instance is already open. Both callbacks run under the registry's lock.</summary>
@@ -31,39 +31,39 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
     /// Creates the instance. The callback must join the group with the given options, with <see cref="GroupOptions.Service"/> set to the
     /// new instance.
     /// </param>
-    /// <param name="share">Called if the instance is already open. Must throw if the new handle is incompatible with the instance.</param>
-    public T Open<T>(ServiceDefinition definition, ReplicationOptions options, Func<GroupOptions, T> create, Action<T>? share = null)
+    /// <param name="onAlreadyOpen">Called if the instance is already open. Must throw if the new handle is incompatible with the instance.</param>
+    public T Open<T>(ServiceDefinition definition, ReplicationOptions options, Func<GroupOptions, T> create, Action<T>? onAlreadyOpen = null)
         where T : ServiceInstance
     {
-        var (type, store, types, names) = definition;
-        var group = type.GroupOptionsOf($"{store:N}", options, groups.DefaultSafety);
+        var (type, store, types, wireNames) = definition;
+        var groupOptions = type.CreateGroupOptions($"{store:N}", options, groups.DefaultSafety);
 
         // All data types that store application values share one namespace. Reusing a map's name for a queue is therefore reported as a
         // conflict.
-        if (names.Length > 0)
-            group = group with { Label = type.LabelOf(store, names), Collection = (store.Name, IsReported: options.Secret is null) };
-        var id = GroupIdentity.WithSafety(type.BaseIdOf(store, names, group), group.Safety);
+        if (wireNames.Length > 0)
+            groupOptions = groupOptions with { Label = type.FormatLabel(store, wireNames), Collection = (store.Name, IsReported: options.Secret is null) };
+        var id = GroupIdentity.WithSafety(type.ComputeBaseId(store, wireNames, groupOptions), groupOptions.Safety);
         lock (_lock)
         {
-            if (_open.TryGetValue(id, out var instance) && Array.Exists(groups.Drivers, driver => driver.Options.Service == instance))
+            if (_openInstances.TryGetValue(id, out var instance) && Array.Exists(groups.Drivers, driver => driver.Options.Service == instance))
             {
                 if (instance.HandleCount == 0)
                     throw new InvalidOperationException($"\"{store:N}\" is still closing on this node. Await its DisposeAsync before you open it again.");
                 OptionCheck.Require(
-                    instance.Definition.Types.SequenceEqual(types), NamesOf(types),
-                    $"cannot be used for \"{store:N}\", which is already open on this node with {NamesOf(instance.Definition.Types)}. Use the same types, or another name");
-                share?.Invoke((T)instance);
+                    instance.Definition.TypeArguments.SequenceEqual(types), FormatTypeNames(types),
+                    $"cannot be used for \"{store:N}\", which is already open on this node with {FormatTypeNames(instance.Definition.TypeArguments)}. Use the same types, or another name");
+                onAlreadyOpen?.Invoke((T)instance);
             }
             else
             {
-                _open[id] = instance = create(group);
+                _openInstances[id] = instance = create(groupOptions);
             }
 
             instance.HandleCount++;
             return (T)instance;
         }
 
-        static string NamesOf(Type[] types) => string.Join(", ", types.Select(static type => type.DisplayName()));
+        static string FormatTypeNames(Type[] types) => string.Join(", ", types.Select(static type => type.GetDisplayName()));
     }
 
     public async ValueTask ReleaseAsync(ServiceInstance instance)
@@ -78,22 +78,22 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         }
 
         // The handle still counts during the final writes, so that another caller can open the instance in the meantime.
-        await instance.BeforeLeavingAsync().ConfigureAwait(false);
-        ValueTask closing;
+        await instance.PrepareToLeaveAsync().ConfigureAwait(false);
+        ValueTask closeTask;
         lock (_lock)
         {
             if (--instance.HandleCount > 0)
                 return;
 
             // Start leaving under the lock, so that a later Open call rejoins the group instead of reusing the instance that is stopping.
-            closing = instance.CloseAsync();
+            closeTask = instance.CloseAsync();
         }
 
-        await closing.ConfigureAwait(false);
+        await closeTask.ConfigureAwait(false);
         lock (_lock)
-            _open.Remove(_open.FirstOrDefault(entry => entry.Value == instance).Key);
+            _openInstances.Remove(_openInstances.FirstOrDefault(entry => entry.Value == instance).Key);
     }
 
     /// <summary>Lets all instances perform their final writes. Called at the start of a graceful shutdown.</summary>
-    public Task BeforeLeavingAsync() => Task.WhenAll(List<ServiceInstance>().Select(static instance => instance.BeforeLeavingAsync()));
+    public Task PrepareToLeaveAsync() => Task.WhenAll(GetInstances<ServiceInstance>().Select(static instance => instance.PrepareToLeaveAsync()));
 }

@@ -13,7 +13,7 @@ namespace Mosaik.Services.Protocol;
 internal record DataType(string Name, params string[] Roles)
 {
     /// <summary>The name of the public class, for status reports.</summary>
-    public string Title { get; init; } = Name;
+    public string DisplayName { get; init; } = Name;
 
     /// <summary>
     /// For a type that requires a quorum, the phrase that completes the error message "both sides of a network partition could ...", for
@@ -21,7 +21,7 @@ internal record DataType(string Name, params string[] Roles)
     /// </summary>
     public string? PartitionHazard { get; init; }
 
-    public bool AgreesOnTime { get; init; }
+    public bool UsesLeaderTimestamps { get; init; }
 
     /// <summary>Whether values are serialized as JSON when the node's default format is Postcard.</summary>
     public bool PrefersJson { get; init; }
@@ -32,12 +32,12 @@ internal record DataType(string Name, params string[] Roles)
     /// <summary>
     /// Returns the state machine signature for an instance. <paramref name="types"/> contains the wire names of the type arguments.
     /// </summary>
-    public virtual UniqueId SignatureOf(StoreId store, string[] types) => types.Aggregate(UniqueId.From(Name), static (id, type) => id.Derive(type));
+    public virtual UniqueId ComputeSignature(StoreId store, string[] types) => types.Aggregate(UniqueId.From(Name), static (id, type) => id.Derive(type));
 
-    public virtual UniqueId SyncSignatureOf(string[] types) => Sync.Signature;
+    public virtual UniqueId ComputeSyncSignature(string[] types) => Sync.Signature;
 
     /// <summary>Returns a description of an instance. The CLI parses the description to find the type arguments.</summary>
-    public virtual string LabelOf(StoreId store, string[] types) => $"{Name} of {string.Join(", ", types)}";
+    public virtual string FormatLabel(StoreId store, string[] types) => $"{Name} of {string.Join(", ", types)}";
 
     /// <summary>
     /// Creates an empty replica into which the CLI can replay a data directory. Returns null if the type does not support this.
@@ -45,26 +45,26 @@ internal record DataType(string Name, params string[] Roles)
     public virtual OfflineReplica? CreateOfflineReplica() => null;
 
     /// <summary>Returns an instance's base id. The group id is derived from the base id and the safety mode.</summary>
-    public GroupId BaseIdOf(StoreId store, string[] types, ReplicationOptions options)
+    public GroupId ComputeBaseId(StoreId store, string[] types, ReplicationOptions options)
     {
-        var signature = SignatureOf(store, types);
-        return GroupIdentity.IdOf(
-            GroupKey.FromName(store, options.Secret), new ConsensusOptions(), AgreesOnTime ? signature.Derive(AgreedClock.Signature) : signature,
-            SyncSignatureOf(types), options.Tickets, Safety.Available);
+        var signature = ComputeSignature(store, types);
+        return GroupIdentity.ComputeId(
+            GroupKey.FromName(store, options.Secret), new ConsensusOptions(), UsesLeaderTimestamps ? signature.Derive(AgreedClock.Signature) : signature,
+            ComputeSyncSignature(types), options.Tickets, Safety.Available);
     }
 
-    public DatumFormat FormatOf(DatumFormat? chosen, DatumFormat nodeDefault) => chosen ?? (PrefersJson && nodeDefault.IsPostcard ? DatumFormat.Json() : nodeDefault);
+    public DatumFormat ResolveFormat(DatumFormat? requestedFormat, DatumFormat nodeDefault) => requestedFormat ?? (PrefersJson && nodeDefault.IsPostcard ? DatumFormat.Json() : nodeDefault);
 
-    public GroupOptions GroupOptionsOf(string name, ReplicationOptions options, Safety nodeDefault)
+    public GroupOptions CreateGroupOptions(string name, ReplicationOptions options, Safety nodeDefault)
     {
         var safety = options.IsSafetySet ? options.Safety : nodeDefault;
         OptionCheck.Require(
             PartitionHazard is null || safety != Safety.Available, nameof(options.Safety),
             $"must be Majority or Strict for the {Name.Replace('-', ' ')} \"{name}\", or both sides of a network partition could {PartitionHazard}. "
             + "Set Mosaik:Replicas (NetworkOptions.Replicas) to the number of voting replicas: usually 3, or 1 for a single process");
-        var group = (options as GroupOptions ?? new GroupOptions(options)) with { Safety = safety, AgreesOnTime = AgreesOnTime, Format = DatumFormat.Postcard, IsNamed = true };
-        group.Validate();
-        return group;
+        var groupOptions = (options as GroupOptions ?? new GroupOptions(options)) with { Safety = safety, AgreesOnTime = UsesLeaderTimestamps, Format = DatumFormat.Postcard, IsIdentifiedByKey = true };
+        groupOptions.Validate();
+        return groupOptions;
     }
 }
 

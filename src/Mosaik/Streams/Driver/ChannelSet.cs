@@ -17,12 +17,12 @@ internal sealed class ChannelSet
     private readonly Lock _lock = new();
     private readonly Dictionary<long, ChannelInfo> _channels = [];
     private readonly List<WeakReference<ChannelCondition>> _conditions = [];
-    private readonly HashSet<ChannelCondition> _awaited = [];
+    private readonly HashSet<ChannelCondition> _awaitedConditions = [];
     private ImmutableArray<ChannelInfo>? _snapshot = [];
-    private ChannelTally? _ownerTally;
+    private ChannelCounter? _ownerCounter;
     private Action? _observer;
-    private int _pruneAt = 16;
-    private bool _notifying;
+    private int _pruneThreshold = 16;
+    private bool _isNotifying;
 
     public ChannelSet(TaskScheduler scheduler) => Scheduler = scheduler;
 
@@ -35,7 +35,7 @@ internal sealed class ChannelSet
     public string Subject { get; init; } = "a stream";
 
     /// <summary>Creates the exception for waits after the stream has closed. Null while the stream is open.</summary>
-    public Func<Exception>? ClosedWith { get; private set; }
+    public Func<Exception>? ClosedExceptionFactory { get; private set; }
 
     /// <summary>The number of connected channels. Read it under the lock, for example in the observer.</summary>
     public int ConnectedCount { get; private set; }
@@ -54,13 +54,13 @@ internal sealed class ChannelSet
     /// Registers the owner's counter and observer. The observer runs under the lock, immediately and after every change. It runs before
     /// conditions are notified, so that a woken waiter sees the updated online flag.
     /// </summary>
-    public void Observe(ChannelTally tally, Action observer)
+    public void Observe(ChannelCounter counter, Action observer)
     {
         lock (_lock)
         {
-            _ownerTally = tally;
+            _ownerCounter = counter;
             _observer = observer;
-            InitializeTally(tally);
+            InitializeCounter(counter);
             observer();
         }
     }
@@ -70,7 +70,7 @@ internal sealed class ChannelSet
     {
         lock (_lock)
         {
-            if (ClosedWith is not null || channel.State == ChannelState.Terminated || !_channels.TryAdd(channel.Generation, channel))
+            if (ClosedExceptionFactory is not null || channel.State == ChannelState.Terminated || !_channels.TryAdd(channel.Generation, channel))
                 return;
             _snapshot = null;
             Notify(channel, ChannelState.Connecting);
@@ -83,18 +83,18 @@ internal sealed class ChannelSet
     {
         lock (_lock)
         {
-            var before = channel.State;
-            if (before == state || before == ChannelState.Terminated)
+            var previousState = channel.State;
+            if (previousState == state || previousState == ChannelState.Terminated)
                 return null;
             channel.SetState(state, reason);
             if (_channels.ContainsKey(channel.Generation))
             {
                 if (state == ChannelState.Terminated)
                     Remove(channel);
-                Notify(channel, before);
+                Notify(channel, previousState);
             }
 
-            return before;
+            return previousState;
         }
     }
 
@@ -103,12 +103,12 @@ internal sealed class ChannelSet
     {
         lock (_lock)
         {
-            var known = channel.CurrentPeer;
-            if (known.IsNewerThan(peer))
+            var currentPeer = channel.CurrentPeer;
+            if (currentPeer.IsNewerThan(peer))
                 return;
             channel.CurrentPeer = peer;
-            if (!known.ContentEquals(peer) && _channels.ContainsKey(channel.Generation))
-                Notify(tally => tally.OnPeerUpdated(channel));
+            if (!currentPeer.ContentEquals(peer) && _channels.ContainsKey(channel.Generation))
+                Notify(counter => counter.OnPeerUpdated(channel));
         }
     }
 
@@ -117,65 +117,65 @@ internal sealed class ChannelSet
     {
         lock (_lock)
         {
-            if (ClosedWith is not null)
+            if (ClosedExceptionFactory is not null)
                 return;
             foreach (var channel in _channels.Values.OrderBy(static c => c.Generation).ToArray())
             {
-                var before = channel.State;
+                var previousState = channel.State;
                 channel.SetState(ChannelState.Terminated, reason);
                 Remove(channel);
-                Notify(channel, before);
+                Notify(channel, previousState);
             }
 
-            ClosedWith = error;
-            foreach (var condition in LiveConditions(_conditions.Count))
+            ClosedExceptionFactory = error;
+            foreach (var condition in EnumerateLiveConditions(_conditions.Count))
                 condition.OnClosed(error);
             _conditions.Clear();
         }
     }
 
     /// <summary>Runs <paramref name="action"/> while no channel can change.</summary>
-    public T Locked<T>(Func<T> action)
+    public T RunLocked<T>(Func<T> action)
     {
         lock (_lock)
             return action();
     }
 
     /// <summary>Adds the currently connected channels to a counter. The caller must hold the lock.</summary>
-    public void InitializeTally(ChannelTally tally)
+    public void InitializeCounter(ChannelCounter counter)
     {
         foreach (var channel in _channels.Values)
             if (channel.IsConnected)
-                tally.OnConnected(channel);
+                counter.OnConnected(channel);
     }
 
-    /// <summary>Subscribes a condition to all later changes. Must be called inside <see cref="Locked{T}"/>.</summary>
+    /// <summary>Subscribes a condition to all later changes. Must be called inside <see cref="RunLocked{T}"/>.</summary>
     public void Register(ChannelCondition condition)
     {
-        if (_conditions.Count >= _pruneAt && !_notifying)
+        if (_conditions.Count >= _pruneThreshold && !_isNotifying)
         {
             _conditions.RemoveAll(static reference => !reference.TryGetTarget(out _));
-            _pruneAt = Math.Max(16, _conditions.Count * 2);
+            _pruneThreshold = Math.Max(16, _conditions.Count * 2);
         }
 
         _conditions.Add(new WeakReference<ChannelCondition>(condition));
     }
 
     /// <summary>Keeps a condition alive while it is being awaited. The caller must hold the lock.</summary>
-    public void Hold(ChannelCondition condition) => _awaited.Add(condition);
+    public void AddStrongReference(ChannelCondition condition) => _awaitedConditions.Add(condition);
 
-    /// <summary>Undoes <see cref="Hold"/>. The caller must hold the lock.</summary>
-    public void Release(ChannelCondition condition) => _awaited.Remove(condition);
+    /// <summary>Undoes <see cref="AddStrongReference"/>. The caller must hold the lock.</summary>
+    public void RemoveStrongReference(ChannelCondition condition) => _awaitedConditions.Remove(condition);
 
-    private static void Apply(ChannelTally tally, ChannelInfo channel, bool wasConnected)
+    private static void ApplyStateChange(ChannelCounter counter, ChannelInfo channel, bool wasConnected)
     {
         var isConnected = channel.IsConnected;
         if (isConnected && !wasConnected)
-            tally.OnConnected(channel);
+            counter.OnConnected(channel);
         else if (!isConnected && wasConnected)
-            tally.OnDisconnected(channel);
+            counter.OnDisconnected(channel);
         if (channel.State == ChannelState.Terminated)
-            tally.OnRemoved(channel);
+            counter.OnRemoved(channel);
     }
 
     private void Remove(ChannelInfo channel)
@@ -184,35 +184,35 @@ internal sealed class ChannelSet
         _snapshot = null;
     }
 
-    private void Notify(ChannelInfo channel, ChannelState before)
+    private void Notify(ChannelInfo channel, ChannelState previousState)
     {
-        var wasConnected = before == ChannelState.Connected;
+        var wasConnected = previousState == ChannelState.Connected;
         if (channel.IsConnected != wasConnected)
             ConnectedCount += wasConnected ? -1 : 1;
-        Notify(tally => Apply(tally, channel, wasConnected));
+        Notify(counter => ApplyStateChange(counter, channel, wasConnected));
     }
 
-    private void Notify(Action<ChannelTally> update)
+    private void Notify(Action<ChannelCounter> update)
     {
         // A predicate is user code and may start a wait, which registers a new condition. That condition's counter already reflects this
         // change, so notify only the conditions that were registered before.
         var registeredCount = _conditions.Count;
-        _notifying = true;
-        if (_ownerTally is { } ownerTally)
-            update(ownerTally);
+        _isNotifying = true;
+        if (_ownerCounter is { } ownerCounter)
+            update(ownerCounter);
         _observer?.Invoke();
 
         // A condition may complete waits here: their continuations are posted, so none of them runs under the lock.
-        foreach (var condition in LiveConditions(registeredCount))
+        foreach (var condition in EnumerateLiveConditions(registeredCount))
         {
-            update(condition.Tally!); // a registered condition has a counter
+            update(condition.Counter!); // a registered condition has a counter
             condition.OnChanged();
         }
 
-        _notifying = false;
+        _isNotifying = false;
     }
 
-    private IEnumerable<ChannelCondition> LiveConditions(int count)
+    private IEnumerable<ChannelCondition> EnumerateLiveConditions(int count)
     {
         for (var i = 0; i < count && i < _conditions.Count; i++) // by index: the list may grow meanwhile
             if (_conditions[i].TryGetTarget(out var condition))

@@ -16,15 +16,15 @@ internal sealed partial class ConsumerDriver<T>
     private static readonly TimeSpan ProgressReportInterval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<PeerId, IncomingSubscription<T>?> _candidates = [];
-    private readonly ReevaluationCore<PeerId> _due = new();
-    private readonly ConcurrentQueue<IncomingSubscription<T>> _unsuitable = [];
-    private readonly Dictionary<PeerId, Task> _leaving = [];
-    private readonly HashSet<PeerId> _mismatched = [];
+    private readonly ReevaluationCore<PeerId> _reevaluations = new();
+    private readonly ConcurrentQueue<IncomingSubscription<T>> _ineligibleSubscriptions = [];
+    private readonly Dictionary<PeerId, Task> _stopTasks = [];
+    private readonly HashSet<PeerId> _mismatchedProducers = [];
     private readonly Signal _signal;
     private int _reevaluateAll;
     private TimeSpan _nextReportAt;
     private volatile bool _hasUnreportedProgress;
-    private bool _hasLoggedOwnNode;
+    private bool _hasLoggedLocalProducer;
 
     /// <summary>Whether the application or the network has asked the consumer to stop.</summary>
     public bool IsStopping => _stop.IsCancellationRequested;
@@ -37,9 +37,9 @@ internal sealed partial class ConsumerDriver<T>
     }
 
     /// <summary>Called by a subscription that has stopped because its first round-trip time measurement made the producer ineligible.</summary>
-    public void OnUnsuitable(IncomingSubscription<T> subscription)
+    public void OnIneligible(IncomingSubscription<T> subscription)
     {
-        _unsuitable.Enqueue(subscription);
+        _ineligibleSubscriptions.Enqueue(subscription);
         _signal.Set();
     }
 
@@ -59,10 +59,10 @@ internal sealed partial class ConsumerDriver<T>
     {
         try
         {
-            await FollowAsync().ConfigureAwait(false);
+            await TrackProducersAsync().ConfigureAwait(false);
             foreach (var subscription in _candidates.Values)
                 StopSubscription(subscription);
-            await Task.WhenAll(_leaving.Values).ConfigureAwait(false);
+            await Task.WhenAll(_stopTasks.Values).ConfigureAwait(false);
         }
         finally
         {
@@ -70,29 +70,29 @@ internal sealed partial class ConsumerDriver<T>
         }
     }
 
-    private async Task FollowAsync()
+    private async Task TrackProducersAsync()
     {
-        using var stopping = Context.Stopping.UnsafeRegister(
+        using var stopRegistration = Context.StoppingToken.UnsafeRegister(
             static self => ((ConsumerDriver<T>)self!).BeginStop(), this);
         using var formatGuard = Options.Mismatch is { } mismatch ? new FormatGuard(Context, StreamId, mismatch) : null;
-        using (var producers = Context.Discovery.FollowStream(StreamId, _signal, _alias))
-        using (var mismatched = Options.Mismatch is { } other ? Context.Discovery.FollowStream(other.Id, _signal, null) : null)
-        using (var rtts = Context.Discovery.FollowPeers(_signal))
+        using (var producerFeed = Context.Discovery.SubscribeToProducers(StreamId, _signal, _alias))
+        using (var mismatchFeed = Options.Mismatch is { } otherFormat ? Context.Discovery.SubscribeToProducers(otherFormat.Id, _signal, null) : null)
+        using (var rttFeed = Context.Discovery.CreatePeerSubscription(_signal))
         {
             try
             {
-                EvaluateOwnNode(rtts);
+                EvaluateLocalNode(rttFeed);
                 while (!_stop.IsCancellationRequested)
                 {
-                    while (producers.TryTake(out var delta))
-                        Apply(delta!, rtts); // not null if TryTake succeeds
-                    while (mismatched is not null && mismatched.TryTake(out var delta))
+                    while (producerFeed.TryTake(out var delta))
+                        ApplyDelta(delta!, rttFeed); // not null if TryTake succeeds
+                    while (mismatchFeed is not null && mismatchFeed.TryTake(out var delta))
                         ReportMismatch(delta!, Options.Mismatch!, formatGuard!); // this feed exists only if Mismatch is set
-                    EvaluateDue(rtts);
-                    if (producers.IsEnded)
+                    RunDueEvaluations(rttFeed);
+                    if (producerFeed.IsCompleted)
                         break;
-                    var next = ReportProgress() is { } reportAt && !(_due.NextDue < reportAt) ? reportAt : _due.NextDue;
-                    await _signal.WaitAsync(Context.TimeUntil(next), _stop.Token).ConfigureAwait(false);
+                    var wakeAt = ReportProgress() is { } reportAt && !(_reevaluations.NextDueAt < reportAt) ? reportAt : _reevaluations.NextDueAt;
+                    await _signal.WaitAsync(Context.GetTimeUntil(wakeAt), _stop.Token).ConfigureAwait(false);
                 }
             }
             catch (OperationCanceledException)
@@ -116,12 +116,12 @@ internal sealed partial class ConsumerDriver<T>
         return null;
     }
 
-    private void EvaluateDue(PeerFollower rtts)
+    private void RunDueEvaluations(PeerUpdateSubscription rttFeed)
     {
-        while (rtts.TryTake(out var update))
+        while (rttFeed.TryTake(out var update))
             if (update.RttChanged)
-                _due.OnRttChanged(update.PeerId);
-        while (_unsuitable.TryDequeue(out var subscription))
+                _reevaluations.OnRttChanged(update.PeerId);
+        while (_ineligibleSubscriptions.TryDequeue(out var subscription))
         {
             // A subscription that was replaced meanwhile has already been stopped.
             if (_candidates.TryGetValue(subscription.ProducerId, out var current) && current == subscription)
@@ -132,30 +132,30 @@ internal sealed partial class ConsumerDriver<T>
         }
 
         if (Interlocked.Exchange(ref _reevaluateAll, 0) != 0)
-            _due.MarkAll();
-        while (_due.TryTakeDue(Context.Now, out var id))
-            Evaluate(id, contentChanged: false, restarted: false, rtts);
+            _reevaluations.MarkAllDue();
+        while (_reevaluations.TryTakeDue(Context.Now, out var id))
+            Evaluate(id, contentChanged: false, restarted: false, rttFeed);
     }
 
-    private void Apply(StreamPeerDelta delta, PeerFollower rtts)
+    private void ApplyDelta(StreamPeerDelta delta, PeerUpdateSubscription rttFeed)
     {
         switch (delta.Kind)
         {
             case StreamPeerDeltaKind.OwnEntryChanged:
                 // This node's tags or tickets may have changed, so producers that refused it may now accept it. Retry them.
-                foreach (var waiting in _candidates.Values)
-                    waiting?.Trigger();
-                EvaluateOwnNode(rtts);
+                foreach (var subscription in _candidates.Values)
+                    subscription?.TriggerRetry();
+                EvaluateLocalNode(rttFeed);
                 break;
             case StreamPeerDeltaKind.Removed:
-                if (_candidates.Remove(delta.PeerId, out var gone))
-                    StopSubscription(gone, Context.Options.DrainTimeout);
-                _due.Remove(delta.PeerId);
-                rtts.Unfollow(delta.PeerId);
+                if (_candidates.Remove(delta.PeerId, out var removedSubscription))
+                    StopSubscription(removedSubscription, Context.Options.DrainTimeout);
+                _reevaluations.Remove(delta.PeerId);
+                rttFeed.Unsubscribe(delta.PeerId);
                 break;
             default:
                 _candidates.TryAdd(delta.PeerId, null);
-                Evaluate(delta.PeerId, delta.ContentChanged, delta.Restarted, rtts);
+                Evaluate(delta.PeerId, delta.ContentChanged, delta.Restarted, rttFeed);
                 break;
         }
     }
@@ -164,49 +164,49 @@ internal sealed partial class ConsumerDriver<T>
     private void ReportMismatch(StreamPeerDelta delta, FormatMismatch mismatch, FormatGuard guard)
     {
         if (delta.Kind == StreamPeerDeltaKind.Removed)
-            _mismatched.Remove(delta.PeerId);
-        if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry || entry.HasStream(StreamId) || !_mismatched.Add(delta.PeerId))
+            _mismatchedProducers.Remove(delta.PeerId);
+        if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry || entry.HasStream(StreamId) || !_mismatchedProducers.Add(delta.PeerId))
             return;
         guard.Activate();
-        StreamsLog.OtherFormat(Context.Logger, Name, delta.PeerId, mismatch.ProducerFormat, mismatch.ConsumerFormat);
+        StreamsLog.FormatMismatchDetected(Context.Logger, Name, delta.PeerId, mismatch.ProducerFormat, mismatch.ConsumerFormat);
         ReportLoss(delta.PeerId, DatumLossCause.Undecodable, $"The producer uses the format {mismatch.ProducerFormat}, and this consumer uses {mismatch.ConsumerFormat}.");
     }
 
     /// <summary>
     /// Treats this node as a candidate while it produces the stream, if IncludeOwnNode is set. The catalog contains only other nodes.
     /// </summary>
-    private void EvaluateOwnNode(PeerFollower rtts)
+    private void EvaluateLocalNode(PeerUpdateSubscription rttFeed)
     {
-        if (_hasLoggedOwnNode || Options.ReceiveHooks is not null)
+        if (_hasLoggedLocalProducer || Options.ReceiveHooks is not null)
             return;
         var localEntry = Context.Discovery.Driver.Local.Entry;
         var isProduced = localEntry.HasStream(StreamId) || (_alias is { } alias && localEntry.HasStream(alias));
         if (Options.IncludeOwnNode)
         {
-            var kind = isProduced ? StreamPeerDeltaKind.Current : StreamPeerDeltaKind.Removed;
-            Apply(new StreamPeerDelta(kind, localEntry.Id, localEntry, ContentChanged: true, Restarted: false), rtts);
+            var kind = isProduced ? StreamPeerDeltaKind.AddedOrUpdated : StreamPeerDeltaKind.Removed;
+            ApplyDelta(new StreamPeerDelta(kind, localEntry.Id, localEntry, ContentChanged: true, Restarted: false), rttFeed);
         }
         else if (isProduced)
         {
-            _hasLoggedOwnNode = true;
-            StreamsLog.NotFromOwnNode(Context.Logger, Name);
+            _hasLoggedLocalProducer = true;
+            StreamsLog.LocalProducerIgnored(Context.Logger, Name);
         }
     }
 
     /// <summary>Evaluates a candidate's current peer entry and round-trip time, and starts, updates or stops its subscription.</summary>
-    private void Evaluate(PeerId id, bool contentChanged, bool restarted, PeerFollower rtts)
+    private void Evaluate(PeerId id, bool contentChanged, bool restarted, PeerUpdateSubscription rttFeed)
     {
         // If Find returns a peer that Catalog.Get hides, the peer exceeds the round-trip time limit. If Find returns null, the peer's entry
         // is stale, and discovery will report its removal.
-        var peer = Context.Find(id);
+        var peer = Context.FindPeer(id);
         var isWithinRttLimit = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null;
         var verdict = peer is null ? default : Rules.Evaluate(peer.Entry, peer.Rtt);
         var watchesRtt = verdict.DependsOnRtt || Context.MaxRtt is not null;
         if (watchesRtt)
-            rtts.Follow(id);
+            rttFeed.Subscribe(id);
         else
-            rtts.Unfollow(id);
-        _due.OnEvaluated(id, Context.Now, watchesRtt, Context.ToMonotonicTime(verdict.Expiration));
+            rttFeed.Unsubscribe(id);
+        _reevaluations.OnEvaluated(id, Context.Now, watchesRtt, Context.ToMonotonicTime(verdict.Expiration));
 
         var subscription = _candidates[id];
         if (peer is not null && isWithinRttLimit && verdict.IsAllowed)
@@ -221,9 +221,9 @@ internal sealed partial class ConsumerDriver<T>
             }
 
             StopSubscription(subscription);
-            var previous = _leaving.GetValueOrDefault(id, Task.CompletedTask);
+            var previousStopTask = _stopTasks.GetValueOrDefault(id, Task.CompletedTask);
             var checksRtt = verdict.DependsOnRtt && peer.Rtt is null;
-            _candidates[id] = new IncomingSubscription<T>(this, peer.Entry, previous, checksRtt);
+            _candidates[id] = new IncomingSubscription<T>(this, peer.Entry, previousStopTask, checksRtt);
         }
         else if (subscription is not null)
         {
@@ -245,9 +245,9 @@ internal sealed partial class ConsumerDriver<T>
     {
         if (subscription is null)
             return;
-        foreach (var (id, task) in _leaving)
+        foreach (var (id, task) in _stopTasks)
             if (task.IsCompletedSuccessfully)
-                _leaving.Remove(id);
-        _leaving[subscription.ProducerId] = subscription.LeaveAsync(gracePeriod, _stop.Token); // also covers the task that it replaces
+                _stopTasks.Remove(id);
+        _stopTasks[subscription.ProducerId] = subscription.StopGracefullyAsync(gracePeriod, _stop.Token); // also covers the task that it replaces
     }
 }

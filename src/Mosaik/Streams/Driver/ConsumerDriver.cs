@@ -19,7 +19,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 {
     private const long NotConnected = long.MinValue;
 
-    private readonly ChannelTally _onlineWhen;
+    private readonly ChannelCounter _onlineCounter;
     private readonly ConditionSource _onlineSource;
     private readonly Completion _drained;
     private readonly CancellationTokenSource _stop = new();
@@ -27,10 +27,10 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     private readonly Task _loop;
     private readonly StreamId? _alias;
     private readonly TagList _labels;
-    private volatile bool _online;
-    private volatile bool _closed;
+    private volatile bool _isOnline;
+    private volatile bool _isClosed;
     private long _connectedSince = NotConnected;
-    private long _datums;
+    private long _messageCount;
     private long _bytes;
     private long _readAheadBytes;
 
@@ -43,20 +43,20 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         Name = streamId.Describe();
         _alias = alias;
         Options = options;
-        Codec = StreamContext.CodecOf(options.Codec);
+        Codec = StreamContext.GetCodecOrDefault(options.Codec);
         Matcher = CreateMatcher(options.Criteria);
-        MaxDatumBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
+        MaxMessageBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
         Queue = new Mailbox<Delivery<T>>(options.QueueSize, context.Scheduler);
-        (Channels, _onlineSource) = context.NewConditions(Name);
-        _labels = context.Metrics.LabelsOf(streamId);
+        (Channels, _onlineSource) = context.CreateConditions(Name);
+        _labels = context.Metrics.CreateLabels(streamId);
         Rules = new PeerRules(context, Name, options.SubscribeIf, options.Tickets);
         _signal = new Signal(context.Scheduler, context.TimeProvider);
         _drained = new Completion(context.Scheduler);
-        var fresh = new ChannelCondition(Channels);
-        _onlineWhen = (options.OnlineWhen?.Invoke(fresh) ?? fresh).NewTally();
+        var defaultCondition = new ChannelCondition(Channels);
+        _onlineCounter = (options.OnlineWhen?.Invoke(defaultCondition) ?? defaultCondition).CreateCounter();
         When = new StreamWhen(Channels, _onlineSource);
-        Channels.Observe(_onlineWhen, OnChannelsChanged);
-        context.Metrics.ConsumerOpened(streamId, Labels); // after everything that can throw
+        Channels.Observe(_onlineCounter, OnChannelsChanged);
+        context.Metrics.OnConsumerOpened(streamId, Labels); // after everything that can throw
         _loop = context.Scheduler.Start(RunAsync);
     }
 
@@ -71,7 +71,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// Returns the stream id to request from a producer. This is <see cref="StreamId"/>, unless the producer advertises only the stream's
     /// alternative id (alias).
     /// </summary>
-    public StreamId StreamIdFor(PeerEntry producer) =>
+    public StreamId GetRequestedStreamId(PeerEntry producer) =>
         _alias is { } alias && !producer.Streams.Contains(StreamId) && producer.Streams.Contains(alias) ? alias : StreamId;
 
     public ConsumerOptions<T> Options { get; }
@@ -82,7 +82,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     public CriteriaMatcher<T>? Matcher { get; }
 
     /// <summary>The size limit of a message. A larger message is skipped, or closes the connection if SkipUndecodable is false.</summary>
-    public int MaxDatumBytes { get; }
+    public int MaxMessageBytes { get; }
 
     /// <summary>The messages that the application has not read yet.</summary>
     public Mailbox<Delivery<T>> Queue { get; }
@@ -95,16 +95,16 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     public PeerRules Rules { get; }
 
-    public bool IsOnline => _online;
+    public bool IsOnline => _isOnline;
 
     /// <summary>The number of messages that the application has read.</summary>
-    public long Datums => Volatile.Read(ref _datums);
+    public long MessageCount => Volatile.Read(ref _messageCount);
 
     /// <summary>The payload bytes that the application has read.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
     /// <inheritdoc/>
-    public StreamTrafficCounters Counters => new(StreamId, typeof(T), IsProducer: false, Channels.ConnectedCount, Datums, Bytes, Missed: 0);
+    public StreamTrafficCounters Counters => new(StreamId, typeof(T), IsProducer: false, Channels.ConnectedCount, MessageCount, Bytes, MissedCount: 0);
 
     /// <summary>How long at least one producer has been continuously connected, or null if none is.</summary>
     public TimeSpan? Uptime
@@ -116,7 +116,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
     }
 
-    public IBackoff NewBackoff()
+    public IBackoff CreateBackoff()
     {
         try
         {
@@ -131,28 +131,28 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     }
 
     /// <summary>Dequeues a message for the application, if one is available.</summary>
-    public bool TryTake([MaybeNullWhen(false)] out T datum)
+    public bool TryTake([MaybeNullWhen(false)] out T message)
     {
         if (!Queue.TryRead(out var delivery))
         {
-            datum = default;
+            message = default;
             return false;
         }
 
-        datum = OnTaken(delivery);
+        message = OnDequeued(delivery);
         return true;
     }
 
     /// <summary>Dequeues as many available messages as fit into the buffer, and returns the count.</summary>
-    public int TakeMany(Span<T> datums)
+    public int TakeMany(Span<T> messages)
     {
         var buffer = default(InlineArray16<Delivery<T>>);
         Span<Delivery<T>> batch = buffer;
         var count = 0;
-        while (count < datums.Length && Queue.ReadMany(batch[..Math.Min(batch.Length, datums.Length - count)]) is > 0 and var read)
+        while (count < messages.Length && Queue.ReadMany(batch[..Math.Min(batch.Length, messages.Length - count)]) is > 0 and var readCount)
         {
-            foreach (ref var delivery in batch[..read])
-                datums[count++] = OnTaken(delivery);
+            foreach (ref var delivery in batch[..readCount])
+                messages[count++] = OnDequeued(delivery);
         }
 
         return count;
@@ -160,17 +160,17 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     /// <summary>Queues a message without waiting. Returns false if there is no space.</summary>
     /// <param name="delivery">The message.</param>
-    /// <param name="readsAhead">Whether the producer disconnects slow consumers, in which case the queue may exceed its size.</param>
-    public bool TryDeliver(Delivery<T> delivery, bool readsAhead)
+    /// <param name="allowReadAhead">Whether the producer disconnects slow consumers, in which case the queue may exceed its size.</param>
+    public bool TryDeliver(Delivery<T> delivery, bool allowReadAhead)
     {
         if (Queue.TryPost(delivery))
             return true;
-        if (!readsAhead || Options.QueueFullMode != QueueFullMode.Wait)
+        if (!allowReadAhead || Options.QueueFullMode != QueueFullMode.Wait)
             return false;
-        if (Interlocked.Add(ref _readAheadBytes, delivery.Cost) <= Options.MaxReadAheadBytes
+        if (Interlocked.Add(ref _readAheadBytes, delivery.ChargedBytes) <= Options.MaxReadAheadBytes
             && Queue.TryPostBeyond(delivery with { IsReadAhead = true }))
             return true;
-        Interlocked.Add(ref _readAheadBytes, -delivery.Cost);
+        Interlocked.Add(ref _readAheadBytes, -delivery.ChargedBytes);
         return false;
     }
 
@@ -187,7 +187,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         do
         {
             if (Queue.TryRead(out _))
-                Context.Metrics.Discarded(Labels);
+                Context.Metrics.RecordDiscarded(Labels);
             else if (Queue.IsCompleted)
                 return new ValueTask<bool>(false);
         }
@@ -204,7 +204,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // The callback is user code, and its failure must not stop the subscription.
-            if (Context.LogLimiter.TryPass(nameof(ReportLoss), out _))
+            if (Context.LogLimiter.ShouldLog(nameof(ReportLoss), out _))
                 StreamsLog.LossCallbackFailed(Context.Logger, Name, error);
         }
     }
@@ -212,15 +212,15 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// <summary>Changes a channel's state and updates the gauge of connected producers.</summary>
     public void SetState(ChannelInfo channel, ChannelState state, CloseCode? reason = null)
     {
-        if (Channels.SetState(channel, state, reason) is not { } before)
+        if (Channels.SetState(channel, state, reason) is not { } previousState)
             return;
         if (state == ChannelState.Connected)
-            Context.Metrics.ProducersConnected(StreamId, Labels, 1);
-        else if (before == ChannelState.Connected)
-            Context.Metrics.ProducersConnected(StreamId, Labels, -1);
+            Context.Metrics.AdjustProducerCount(StreamId, Labels, 1);
+        else if (previousState == ChannelState.Connected)
+            Context.Metrics.AdjustProducerCount(StreamId, Labels, -1);
     }
 
-    public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, Name, Context.IsStopping, Context.Failure());
+    public ChannelClosedException CreateClosedException() => StreamClosedException.CreateChannelClosedException(StreamId, Name, Context.IsStopping, Context.GetFailure());
 
     /// <summary>Completes when the consumer is closed and its queue is empty.</summary>
     public ValueTask WhenDrainedAsync() => _drained.WaitAsync();
@@ -239,13 +239,13 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     }
 
     /// <inheritdoc/>
-    public async ValueTask StoppedAsync() => await _loop.ConfigureAwait(false);
+    public async ValueTask WhenStoppedAsync() => await _loop.ConfigureAwait(false);
 
     /// <summary>Stops the consumer and discards unread messages.</summary>
     public async ValueTask DisposeAsync()
     {
         BeginStop();
-        await StoppedAsync().ConfigureAwait(false);
+        await WhenStoppedAsync().ConfigureAwait(false);
         while (Queue.TryRead(out _))
         {
             // Discard the message.
@@ -260,54 +260,54 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     {
         if (criteria.MatchesAll)
             return null;
-        return CriteriaMatcher<T>.TryPrepare(criteria, out var matcher, out var problem) == CriteriaOutcome.Prepared
+        return CriteriaMatcher<T>.TryCompile(criteria, out var matcher, out var problem) == CriteriaOutcome.Compiled
             ? matcher
             : throw new MosaikConfigurationException(nameof(ConsumerOptions<>.Criteria), problem);
     }
 
-    private T OnTaken(in Delivery<T> delivery)
+    private T OnDequeued(in Delivery<T> delivery)
     {
-        Volatile.Write(ref _datums, _datums + 1);
+        Volatile.Write(ref _messageCount, _messageCount + 1);
         Volatile.Write(ref _bytes, _bytes + delivery.Bytes);
-        Context.Metrics.Received(Labels, delivery.Bytes);
-        if (Tracing.IsOn)
-            StreamTrace.Consume(Context.NetworkId, StreamId, typeof(T), delivery.Bytes);
+        Context.Metrics.RecordConsumed(Labels, delivery.Bytes);
+        if (Tracing.IsEnabled)
+            StreamTrace.RecordConsumeSpan(Context.NetworkId, StreamId, typeof(T), delivery.Bytes);
         if (delivery.IsReadAhead)
-            Interlocked.Add(ref _readAheadBytes, -delivery.Cost);
-        if (_closed)
+            Interlocked.Add(ref _readAheadBytes, -delivery.ChargedBytes);
+        if (_isClosed)
             CompleteIfDrained();
-        return delivery.Datum;
+        return delivery.Message;
     }
 
     private void CompleteIfDrained()
     {
         if (!Queue.IsCompleted)
             return;
-        if (Context.Failure() is null)
+        if (Context.GetFailure() is null)
             _drained.TrySetResult();
         else
-            _drained.TrySetException(ClosedException());
+            _drained.TrySetException(CreateClosedException());
     }
 
     private void OnChannelsChanged()
     {
-        _online = !_closed && Context.IsMet(_onlineWhen, Name);
-        _onlineSource.Set(_online);
-        var connected = Channels.ConnectedCount > 0;
-        if (connected != (_connectedSince != NotConnected))
-            Volatile.Write(ref _connectedSince, connected ? Context.TimeProvider.GetTimestamp() : NotConnected);
+        _isOnline = !_isClosed && Context.IsMet(_onlineCounter, Name);
+        _onlineSource.Set(_isOnline);
+        var isConnected = Channels.ConnectedCount > 0;
+        if (isConnected != (_connectedSince != NotConnected))
+            Volatile.Write(ref _connectedSince, isConnected ? Context.TimeProvider.GetTimestamp() : NotConnected);
     }
 
     /// <summary>Closes the channels and the queue after all subscriptions have stopped.</summary>
     private void Close()
     {
-        _closed = true;
-        Channels.Close(CloseCode.Cancelled, ClosedException);
-        _online = false; // even if the condition holds without channels
+        _isClosed = true;
+        Channels.Close(CloseCode.Cancelled, CreateClosedException);
+        _isOnline = false; // even if the condition holds without channels
         _onlineSource.Set(false);
-        _onlineSource.Fail(ClosedException);
-        Queue.Complete(Context.Failure() is null ? null : ClosedException()); // a failure must not look like a normal end
+        _onlineSource.Fail(CreateClosedException);
+        Queue.Complete(Context.GetFailure() is null ? null : CreateClosedException()); // a failure must not look like a normal end
         CompleteIfDrained();
-        Context.Metrics.ConsumerClosed(Labels);
+        Context.Metrics.OnConsumerClosed(Labels);
     }
 }

@@ -11,7 +11,7 @@ namespace Mosaik.Streams.Driver;
 /// <para>A subscribed peer is re-evaluated when its peer entry changes or a ticket expires. If a rule reads the round-trip time, a change
 /// of that time also triggers a re-evaluation. A peer that leaves the catalog is evaluated against its last known entry. Rules are user
 /// code, so they run without a lock, in this class's loop or the new subscription's task, and never on the data path.</para> <para>For each
-/// subscription, call <see cref="Enter"/>. If it succeeds, register the subscription, check <see cref="IsRevoked"/>, and call
+/// subscription, call <see cref="TryEnter"/>. If it succeeds, register the subscription, check <see cref="IsRevoked"/>, and call
 /// <see cref="Leave"/> when the subscription closes.</para>
 /// </remarks>
 internal sealed class ConsumerGate
@@ -21,11 +21,11 @@ internal sealed class ConsumerGate
     private readonly PeerRules _rules;
     private readonly Action<PeerId> _revoke;
     private readonly Signal _signal;
-    private readonly PeerFollower _follower;
-    private readonly ReevaluationCore<PeerId> _due = new();
+    private readonly PeerUpdateSubscription _peerFeed;
+    private readonly ReevaluationCore<PeerId> _reevaluations = new();
     private readonly Dictionary<PeerId, TrackedPeer> _peers = [];
     private readonly Task _loop;
-    private bool _stopped;
+    private bool _isStopped;
 
     /// <summary>Starts the re-evaluation loop. Create a gate only if the rules are not empty.</summary>
     public ConsumerGate(StreamContext context, PeerRules rules, Action<PeerId> revoke)
@@ -34,36 +34,36 @@ internal sealed class ConsumerGate
         _rules = rules;
         _revoke = revoke;
         _signal = new Signal(context.Scheduler, context.TimeProvider);
-        _follower = context.Discovery.FollowPeers(_signal);
+        _peerFeed = context.Discovery.CreatePeerSubscription(_signal);
         _loop = context.Scheduler.Start(RunAsync);
     }
 
     /// <summary>Returns whether a peer may subscribe. If so, the gate tracks it until <see cref="Leave"/>.</summary>
-    public bool Enter(PeerInfo peer)
+    public bool TryEnter(PeerInfo peer)
     {
         lock (_lock)
         {
-            if (_peers.TryGetValue(peer.Id, out var tracked))
-                tracked.Subscriptions++;
+            if (_peers.TryGetValue(peer.Id, out var trackedPeer))
+                trackedPeer.SubscriptionCount++;
             else
-                _peers[peer.Id] = new TrackedPeer { Entry = peer.Entry, Subscriptions = 1 };
+                _peers[peer.Id] = new TrackedPeer { Entry = peer.Entry, SubscriptionCount = 1 };
         }
 
-        _follower.Follow(peer.Id); // subscribe before reading the entry, so that no update is missed
-        if (Evaluate(peer.Id, _context.Find(peer.Id)?.Entry ?? peer.Entry, peer.Rtt))
+        _peerFeed.Subscribe(peer.Id); // subscribe before reading the entry, so that no update is missed
+        if (Evaluate(peer.Id, _context.FindPeer(peer.Id)?.Entry ?? peer.Entry, peer.Rtt))
             return true;
         lock (_lock)
-            _due.Mark(peer.Id); // the rejection also applies to the peer's existing subscriptions
+            _reevaluations.MarkDue(peer.Id); // the rejection also applies to the peer's existing subscriptions
         _signal.Set();
         Leave(peer.Id);
         return false;
     }
 
-    /// <summary>Returns whether the peer's authorization was revoked since <see cref="Enter"/>.</summary>
+    /// <summary>Returns whether the peer's authorization was revoked since <see cref="TryEnter"/>.</summary>
     public bool IsRevoked(PeerId id)
     {
         lock (_lock)
-            return _peers.TryGetValue(id, out var tracked) && tracked.IsRevoked;
+            return _peers.TryGetValue(id, out var trackedPeer) && trackedPeer.IsRevoked;
     }
 
     /// <summary>Called when one of the peer's subscriptions closes.</summary>
@@ -71,11 +71,11 @@ internal sealed class ConsumerGate
     {
         lock (_lock)
         {
-            if (!_peers.TryGetValue(id, out var tracked) || --tracked.Subscriptions > 0)
+            if (!_peers.TryGetValue(id, out var trackedPeer) || --trackedPeer.SubscriptionCount > 0)
                 return;
             _peers.Remove(id);
-            _due.Remove(id);
-            _follower.Unfollow(id);
+            _reevaluations.Remove(id);
+            _peerFeed.Unsubscribe(id);
         }
     }
 
@@ -83,65 +83,65 @@ internal sealed class ConsumerGate
     public void ReevaluateAll()
     {
         lock (_lock)
-            _due.MarkAll();
+            _reevaluations.MarkAllDue();
         _signal.Set();
     }
 
     public async ValueTask StopAsync()
     {
-        Volatile.Write(ref _stopped, true);
+        Volatile.Write(ref _isStopped, true);
         _signal.Set();
         await _loop.ConfigureAwait(false);
     }
 
     private async Task RunAsync()
     {
-        using (_follower)
+        using (_peerFeed)
         {
-            while (!Volatile.Read(ref _stopped))
+            while (!Volatile.Read(ref _isStopped))
             {
                 ApplyUpdates();
-                while (TakeDue() is { } due)
+                while (TakeDuePeer() is { } duePeer)
                 {
-                    if (!Evaluate(due.Id, due.Entry, _context.Discovery.RttWith(due.Id, sample: null)))
-                        _revoke(due.Id);
+                    if (!Evaluate(duePeer.Id, duePeer.Entry, _context.Discovery.PreviewSmoothedRtt(duePeer.Id, sample: null)))
+                        _revoke(duePeer.Id);
                 }
 
-                await _signal.WaitAsync(TimeToNext()).ConfigureAwait(false);
+                await _signal.WaitAsync(GetTimeUntilNextEvaluation()).ConfigureAwait(false);
             }
         }
     }
 
     private void ApplyUpdates()
     {
-        while (_follower.TryTake(out var update))
+        while (_peerFeed.TryTake(out var update))
         {
             lock (_lock)
             {
-                if (!_peers.TryGetValue(update.PeerId, out var tracked))
+                if (!_peers.TryGetValue(update.PeerId, out var trackedPeer))
                     continue;
                 if (update.Entry is not null)
                 {
-                    tracked.Entry = update.Entry;
-                    _due.Mark(update.PeerId);
+                    trackedPeer.Entry = update.Entry;
+                    _reevaluations.MarkDue(update.PeerId);
                 }
 
                 if (update.RttChanged)
-                    _due.OnRttChanged(update.PeerId);
+                    _reevaluations.OnRttChanged(update.PeerId);
             }
         }
     }
 
-    private (PeerId Id, PeerEntry Entry)? TakeDue()
+    private (PeerId Id, PeerEntry Entry)? TakeDuePeer()
     {
         lock (_lock)
-            return _due.TryTakeDue(_context.Now, out var id) ? (id, _peers[id].Entry) : null; // only tracked peers become due
+            return _reevaluations.TryTakeDue(_context.Now, out var id) ? (id, _peers[id].Entry) : null; // only tracked peers become due
     }
 
-    private TimeSpan TimeToNext()
+    private TimeSpan GetTimeUntilNextEvaluation()
     {
         lock (_lock)
-            return _context.TimeUntil(_due.NextDue);
+            return _context.GetTimeUntil(_reevaluations.NextDueAt);
     }
 
     private bool Evaluate(PeerId id, PeerEntry entry, TimeSpan? rtt)
@@ -149,12 +149,12 @@ internal sealed class ConsumerGate
         var verdict = _rules.Evaluate(entry, rtt);
         lock (_lock)
         {
-            if (!_peers.TryGetValue(id, out var tracked))
+            if (!_peers.TryGetValue(id, out var trackedPeer))
                 return verdict.IsAllowed;
-            tracked.IsRevoked = !verdict.IsAllowed;
-            _due.OnEvaluated(id, _context.Now, verdict.DependsOnRtt, _context.ToMonotonicTime(verdict.Expiration));
-            if (tracked.Entry.IsNewerThan(entry))
-                _due.Mark(id); // a newer entry arrived during the evaluation
+            trackedPeer.IsRevoked = !verdict.IsAllowed;
+            _reevaluations.OnEvaluated(id, _context.Now, verdict.DependsOnRtt, _context.ToMonotonicTime(verdict.Expiration));
+            if (trackedPeer.Entry.IsNewerThan(entry))
+                _reevaluations.MarkDue(id); // a newer entry arrived during the evaluation
         }
 
         _signal.Set(); // a ticket may expire before the loop's next deadline
@@ -166,7 +166,7 @@ internal sealed class ConsumerGate
         /// <summary>The newest known peer entry. It is retained if the peer leaves the catalog.</summary>
         public required PeerEntry Entry { get; set; }
 
-        public int Subscriptions { get; set; }
+        public int SubscriptionCount { get; set; }
 
         public bool IsRevoked { get; set; }
     }

@@ -4,14 +4,14 @@ namespace Mosaik.Streams.Driver;
 
 /// <summary>A received message in the consumer's queue, with its payload size for statistics.</summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct Delivery<T>(T Datum, int Bytes)
+internal readonly record struct Delivery<T>(T Message, int Bytes)
 {
     /// <summary>The minimum memory overhead of a message in bytes.</summary>
-    private const int Overhead = 64;
+    private const int OverheadBytes = 64;
 
     /// <summary>Whether the message was queued beyond the queue's size limit.</summary>
     public bool IsReadAhead { get; init; }
 
     /// <summary>The bytes charged against the read-ahead limit.</summary>
-    public long Cost => Bytes + Overhead;
+    public long ChargedBytes => Bytes + OverheadBytes;
 }

@@ -10,17 +10,17 @@ namespace Mosaik.Streams.Driver;
 internal sealed class FlushWaiters(TaskScheduler scheduler)
 {
     private readonly Queue<(long Position, Completion Written)> _entries = new();
-    private (long Position, Completion Written) _last;
+    private (long Position, Completion Written) _lastEntry;
 
     /// <summary>The number of distinct positions being waited for.</summary>
     public int Count => _entries.Count;
 
     /// <summary>Completes when the subscription's first <paramref name="position"/> messages have been written.</summary>
-    public Completion WaitFor(long position)
+    public Completion GetOrAddWaiter(long position)
     {
-        if (_entries.Count == 0 || _last.Position != position)
-            _entries.Enqueue(_last = (position, new Completion(scheduler)));
-        return _last.Written;
+        if (_entries.Count == 0 || _lastEntry.Position != position)
+            _entries.Enqueue(_lastEntry = (position, new Completion(scheduler)));
+        return _lastEntry.Written;
     }
 
     /// <summary>Completes the flushes that were waiting for at most <paramref name="count"/> messages to be written.</summary>

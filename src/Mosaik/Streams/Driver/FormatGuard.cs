@@ -12,7 +12,7 @@ namespace Mosaik.Streams.Driver;
 /// </summary>
 internal sealed class FormatGuard(StreamContext context, StreamId stream, FormatMismatch mismatch) : IReadinessComponent, IDisposable
 {
-    private IDisposable? _findings;
+    private IDisposable? _findingsRegistration;
 
     public string Kind => "stream";
 
@@ -20,19 +20,19 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
 
     public bool AffectsReadiness => context.IsFormatImplicit && mismatch.UsesNodeFormat;
 
-    private IEnumerable<PeerInfo> Producers => context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => peer.Id != context.LocalId && !peer.Entry.HasStream(stream));
+    private IEnumerable<PeerInfo> MismatchedProducers => context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => peer.Id != context.LocalId && !peer.Entry.HasStream(stream));
 
     /// <summary>Registers the health checks. Called at the first mismatch, so that consumers without a mismatch add no overhead.</summary>
     public void Activate()
     {
-        if (_findings is not null)
+        if (_findingsRegistration is not null)
             return;
-        _findings = context.Discovery.Driver.Node.Findings.Register(ReadFindings);
+        _findingsRegistration = context.Discovery.Driver.Node.Findings.Register(ReadFindings);
         context.Discovery.Driver.Readiness.Add(this);
     }
 
     /// <summary>Ignores producers that started after this node, so that a rollback does not take the serving replicas out of service.</summary>
-    public ComponentReadiness Check(ReadinessContext node) => Producers.Any(peer => peer.StartedAt < context.Discovery.Driver.Local.Entry.StartedAt)
+    public ComponentReadiness CheckReadiness(ReadinessContext node) => MismatchedProducers.Any(peer => peer.StartedAt < context.Discovery.Driver.Local.Entry.StartedAt)
         ? ComponentReadiness.NotReady(
             "uses JSON, the default of AddMosaikCluster, but running nodes use postcard, the default of AddMosaik. To exchange messages with these "
             + "nodes, set Mosaik:Format to Postcard. To change the format and lose messages during the update, set it to Json")
@@ -40,15 +40,15 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
 
     public void Dispose()
     {
-        if (_findings is null)
+        if (_findingsRegistration is null)
             return;
-        _findings.Dispose();
+        _findingsRegistration.Dispose();
         context.Discovery.Driver.Readiness.Remove(this);
     }
 
     private IEnumerable<Finding> ReadFindings()
     {
-        if (!Producers.Any())
+        if (!MismatchedProducers.Any())
             yield break;
         yield return new Finding(
             "format-mismatch", FindingLevel.Degraded, $"{Name} is open with two formats.", $"Some nodes use {mismatch.ProducerFormat}, and others use {mismatch.ConsumerFormat}.",

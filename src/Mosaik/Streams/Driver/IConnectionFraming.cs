@@ -16,7 +16,7 @@ internal interface IConnectionFraming
     /// <param name="link">The consumer's link.</param>
     /// <param name="backlog">The subscription's send queue, which also identifies it as a recipient.</param>
     /// <param name="isAddressable">
-    /// Whether the consumer supports messages to selected recipients (<see cref="StreamHandshake.AddressedMark"/>).
+    /// Whether the consumer supports messages to selected recipients (<see cref="StreamHandshake.AddressingMarker"/>).
     /// </param>
     /// <param name="preamble">Receives the connection's preamble messages.</param>
     IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> preamble);
@@ -33,8 +33,8 @@ internal interface IFramedConnection
 
     /// <summary>Returns the final message, which is sent after the stream has closed and all queued messages are written.</summary>
     /// <param name="hasDiscardedMessages">Whether messages that were waiting for buffer space were discarded.</param>
-    byte[] Close(bool hasDiscardedMessages);
+    byte[] CreateFinalMessage(bool hasDiscardedMessages);
 
     /// <summary>Called when the connection closes, with the consumer's close code if it sent one.</summary>
-    void OnEnded(CloseCode? remoteCode);
+    void OnClosed(CloseCode? remoteCode);
 }

@@ -8,5 +8,5 @@ internal interface IConsumerWorker
     void BeginStop();
 
     /// <summary>Completes when all of the consumer's links are closed.</summary>
-    ValueTask StoppedAsync();
+    ValueTask WhenStoppedAsync();
 }

@@ -11,7 +11,7 @@ namespace Mosaik.Streams.Driver;
 internal interface IReceiveHooks<T>
 {
     /// <summary>Returns the codec for one producer's messages.</summary>
-    IDatumCodec<T> CodecOf(PeerId producer);
+    IDatumCodec<T> GetCodec(PeerId producer);
 
     /// <summary>Creates the marker that is queued after a connection's last message.</summary>
     T CreateDisconnectMarker(PeerId producer);
@@ -30,5 +30,5 @@ internal interface IBackChannel
     byte[]? TakeMessage();
 
     /// <summary>Called when the connection closes.</summary>
-    void OnEnded();
+    void OnClosed();
 }

@@ -18,13 +18,13 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
 {
     private static long LastId; // negative, to avoid the ids of real transports
 
-    private readonly InProcessPipe _in;
-    private readonly InProcessPipe _out;
-    private readonly Completion<Closing> _closed; // shared by both sides; the first close wins
+    private readonly InProcessPipe _incomingPipe;
+    private readonly InProcessPipe _outgoingPipe;
+    private readonly Completion<InProcessCloseEvent> _closed; // shared by both sides; the first close wins
     private int _isStreamTaken;
 
-    private InProcessConnection(PeerId node, bool isDialler, InProcessPipe incoming, InProcessPipe outgoing, Completion<Closing> closed) =>
-        (RemoteId, IsDialler, _in, _out, _closed) = (node, isDialler, incoming, outgoing, closed);
+    private InProcessConnection(PeerId node, bool isDialler, InProcessPipe incoming, InProcessPipe outgoing, Completion<InProcessCloseEvent> closed) =>
+        (RemoteId, IsDialler, _incomingPipe, _outgoingPipe, _closed) = (node, isDialler, incoming, outgoing, closed);
 
     /// <inheritdoc cref="ITransportConnection.Id"/>
     public long Id { get; } = Interlocked.Decrement(ref LastId);
@@ -45,14 +45,14 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
     public TimeSpan? Rtt => null;
 
     /// <inheritdoc/>
-    public TransportCloseInfo? CloseInfo => _closed.TryGetResult(out var closing) && closing is not null ? InfoOf(closing) : null;
+    public TransportCloseInfo? CloseInfo => _closed.TryGetResult(out var closeEvent) && closeEvent is not null ? ToCloseInfo(closeEvent) : null;
 
     /// <inheritdoc/>
     public TransportStreamDirection Direction => TransportStreamDirection.Bidirectional;
 
     public static (InProcessConnection Dialler, InProcessConnection Acceptor) CreatePair(PeerId node, TaskScheduler scheduler)
     {
-        var (toServer, toClient, closed) = (new InProcessPipe(scheduler), new InProcessPipe(scheduler), new Completion<Closing>(scheduler));
+        var (toServer, toClient, closed) = (new InProcessPipe(scheduler), new InProcessPipe(scheduler), new Completion<InProcessCloseEvent>(scheduler));
         return (new InProcessConnection(node, isDialler: true, toClient, toServer, closed), new InProcessConnection(node, isDialler: false, toServer, toClient, closed));
     }
 
@@ -81,14 +81,14 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
     /// <inheritdoc/>
     public void Abort(CloseCode code, string reason)
     {
-        _closed.TrySetResult(new Closing(IsDialler, code, reason));
-        _in.Close();
-        _out.Close();
+        _closed.TrySetResult(new InProcessCloseEvent(IsDialler, code, reason));
+        _incomingPipe.Close();
+        _outgoingPipe.Close();
     }
 
     /// <inheritdoc/>
     public async ValueTask<TransportCloseInfo> WaitClosedAsync(CancellationToken cancellationToken = default) =>
-        InfoOf(await _closed.WaitAsync(cancellationToken).ConfigureAwait(false));
+        ToCloseInfo(await _closed.WaitAsync(cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc/>
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
@@ -96,19 +96,19 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
 
     /// <inheritdoc/>
     public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default) =>
-        await _in.ReadAsync(destination, cancellationToken).ConfigureAwait(false) is > 0 and var read ? read : throw CreateClosedException();
+        await _incomingPipe.ReadAsync(destination, cancellationToken).ConfigureAwait(false) is > 0 and var bytesRead ? bytesRead : throw CreateClosedException();
 
     /// <inheritdoc/>
     public async ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool completeWrites = false, CancellationToken cancellationToken = default)
     {
-        if (!await _out.WriteAsync(data, cancellationToken).ConfigureAwait(false))
+        if (!await _outgoingPipe.WriteAsync(data, cancellationToken).ConfigureAwait(false))
             throw CreateClosedException();
         if (completeWrites)
             CompleteWrites();
     }
 
     /// <inheritdoc/>
-    long? ITransportStream.AcknowledgedBytes => _out.TotalWritten;
+    long? ITransportStream.AcknowledgedBytes => _outgoingPipe.TotalWritten;
 
     /// <inheritdoc/>
     public void CompleteWrites() => Reset(CloseCode.UnexpectedClose);
@@ -125,10 +125,10 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
 
     private bool TryTakeStream(TransportStreamDirection direction) => direction == Direction && Interlocked.Exchange(ref _isStreamTaken, 1) == 0;
 
-    private TransportCloseInfo InfoOf(Closing closing) =>
-        new(TransportCloseKind.Application, IsRemote: closing.ByDialler != IsDialler, closing.Code, closing.Reason);
+    private TransportCloseInfo ToCloseInfo(InProcessCloseEvent closeEvent) =>
+        new(TransportCloseKind.Application, IsRemote: closeEvent.IsClosedByClient != IsDialler, closeEvent.Code, closeEvent.Reason);
 
     private TransportException CreateClosedException() => new(TransportErrorKind.ConnectionClosed, $"The connection was {CloseInfo}.", CloseInfo);
 
-    private sealed record Closing(bool ByDialler, CloseCode Code, string Reason);
+    private sealed record InProcessCloseEvent(bool IsClosedByClient, CloseCode Code, string Reason);
 }

@@ -25,24 +25,24 @@ internal sealed class InProcessPipe(TaskScheduler scheduler)
     /// <summary>Reads the available bytes, waiting for at least one. Returns 0 if the pipe is closed and empty.</summary>
     public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
-        int read;
-        while (!TryRead(destination.Span, out read))
+        int bytesRead;
+        while (!TryRead(destination.Span, out bytesRead))
             await _readable.WaitAsync(cancellationToken).ConfigureAwait(false);
         _writable.Set();
-        return read;
+        return bytesRead;
     }
 
     /// <summary>Writes all bytes, waiting for space as needed. Returns false if the pipe closes first.</summary>
     public async ValueTask<bool> WriteAsync(ReadOnlyMemory<byte> data, CancellationToken cancellationToken)
     {
-        while (TryWrite(data.Span, out var written))
+        while (TryWrite(data.Span, out var bytesWritten))
         {
-            data = data[written..];
-            if (written > 0)
+            data = data[bytesWritten..];
+            if (bytesWritten > 0)
                 _readable.Set();
             if (data.IsEmpty)
                 return true;
-            if (written == 0)
+            if (bytesWritten == 0)
                 await _writable.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
 
@@ -58,21 +58,21 @@ internal sealed class InProcessPipe(TaskScheduler scheduler)
         _writable.Set();
     }
 
-    private bool TryRead(Span<byte> destination, out int read)
+    private bool TryRead(Span<byte> destination, out int bytesRead)
     {
         lock (_lock)
         {
-            read = Math.Min(Math.Min(destination.Length, _count), _ring.Length - _head);
-            _ring.AsSpan(_head, read).CopyTo(destination);
-            _count -= read;
-            _head = _count == 0 ? 0 : (_head + read) % _ring.Length;
-            return read > 0 || _isClosed;
+            bytesRead = Math.Min(Math.Min(destination.Length, _count), _ring.Length - _head);
+            _ring.AsSpan(_head, bytesRead).CopyTo(destination);
+            _count -= bytesRead;
+            _head = _count == 0 ? 0 : (_head + bytesRead) % _ring.Length;
+            return bytesRead > 0 || _isClosed;
         }
     }
 
-    private bool TryWrite(ReadOnlySpan<byte> data, out int written)
+    private bool TryWrite(ReadOnlySpan<byte> data, out int bytesWritten)
     {
-        written = 0;
+        bytesWritten = 0;
         lock (_lock)
         {
             if (_isClosed)
@@ -82,20 +82,20 @@ internal sealed class InProcessPipe(TaskScheduler scheduler)
             if (_count == _ring.Length)
                 return true;
             var tail = (_head + _count) % _ring.Length;
-            written = Math.Min(data.Length, Math.Min(_ring.Length - _count, _ring.Length - tail));
-            data[..written].CopyTo(_ring.AsSpan(tail));
-            _count += written;
-            Volatile.Write(ref _totalWritten, _totalWritten + written);
+            bytesWritten = Math.Min(data.Length, Math.Min(_ring.Length - _count, _ring.Length - tail));
+            data[..bytesWritten].CopyTo(_ring.AsSpan(tail));
+            _count += bytesWritten;
+            Volatile.Write(ref _totalWritten, _totalWritten + bytesWritten);
             return true;
         }
     }
 
     private void Grow(int length)
     {
-        var larger = new byte[length];
-        var first = Math.Min(_count, _ring.Length - _head);
-        _ring.AsSpan(_head, first).CopyTo(larger);
-        _ring.AsSpan(0, _count - first).CopyTo(larger.AsSpan(first));
-        (_ring, _head) = (larger, 0);
+        var newRing = new byte[length];
+        var firstSegmentLength = Math.Min(_count, _ring.Length - _head);
+        _ring.AsSpan(_head, firstSegmentLength).CopyTo(newRing);
+        _ring.AsSpan(0, _count - firstSegmentLength).CopyTo(newRing.AsSpan(firstSegmentLength));
+        (_ring, _head) = (newRing, 0);
     }
 }

@@ -16,51 +16,51 @@ namespace Mosaik.Streams.Driver;
 /// </remarks>
 internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 {
-    private static readonly TimeSpan HealthyAfter = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MinHealthyDuration = TimeSpan.FromSeconds(5);
 
     private readonly ConsumerDriver<T> _consumer;
     private readonly StreamContext _context;
     private readonly IDatumCodec<T> _defaultCodec;
     private readonly ReconnectCore _schedule;
-    private readonly Signal _trigger;
+    private readonly Signal _retrySignal;
     private readonly CancellationTokenSource _stop = new();
-    private readonly Task _previous;
-    private readonly LogLimiter _undecodableLog;
+    private readonly Task _previousStopTask;
+    private readonly LogLimiter _logLimiter;
     private readonly Task _loop;
 
     private PeerEntry _entry;
     private IDatumCodec<T> _codec; // the codec for the current connection
     private volatile ChannelInfo? _channel;
     private CriteriaMatcher<T>? _filter;
-    private long _received;
+    private long _receivedCount;
     private bool _isRepeatedFailure;
-    private bool _checksRtt;
+    private bool _needsRttCheck;
     private bool _readsAhead;
     private bool _acceptsProgressReports;
     private bool _livenessCheckFailed;
     private bool _hasReportedTooSlow; // reset after each attempt
     private StreamId _requestedStreamId;
-    private volatile Signal? _connected; // non-null while connected; signaled on disconnect
-    private volatile bool _isLeaving;
+    private volatile Signal? _disconnectSignal; // non-null while connected; signaled on disconnect
+    private volatile bool _isStopping;
 
     /// <summary>Starts the subscription as soon as the previous subscription to the same producer has closed its link.</summary>
     /// <param name="consumer">The owning consumer.</param>
     /// <param name="entry">The producer's peer entry.</param>
-    /// <param name="previous">Completes when the previous subscription has stopped.</param>
-    /// <param name="checksRtt">
+    /// <param name="previousStopTask">Completes when the previous subscription has stopped.</param>
+    /// <param name="needsRttCheck">
     /// Whether the access rules depend on a round-trip time that is not known yet. If so, they are evaluated again after connecting.
     /// </param>
-    public IncomingSubscription(ConsumerDriver<T> consumer, PeerEntry entry, Task previous, bool checksRtt)
+    public IncomingSubscription(ConsumerDriver<T> consumer, PeerEntry entry, Task previousStopTask, bool needsRttCheck)
     {
-        _previous = previous;
-        _checksRtt = checksRtt;
-        _undecodableLog = new LogLimiter(consumer.Context.TimeProvider, TimeSpan.FromMinutes(1));
+        _previousStopTask = previousStopTask;
+        _needsRttCheck = needsRttCheck;
+        _logLimiter = new LogLimiter(consumer.Context.TimeProvider, TimeSpan.FromMinutes(1));
         _consumer = consumer;
         _context = consumer.Context;
         _entry = entry;
-        _codec = _defaultCodec = consumer.Options.ReceiveHooks?.CodecOf(entry.Id) ?? consumer.Codec;
-        _schedule = new ReconnectCore(consumer.NewBackoff(), _context.Random);
-        _trigger = new Signal(_context.Scheduler, _context.TimeProvider);
+        _codec = _defaultCodec = consumer.Options.ReceiveHooks?.GetCodec(entry.Id) ?? consumer.Codec;
+        _schedule = new ReconnectCore(consumer.CreateBackoff(), _context.Random);
+        _retrySignal = new Signal(_context.Scheduler, _context.TimeProvider);
         _sendSignal = new Signal(_context.Scheduler, _context.TimeProvider);
         _loop = _context.Scheduler.Start(RunAsync);
     }
@@ -72,25 +72,25 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if (_channel is { } channel)
             _consumer.Channels.UpdatePeer(channel, entry);
         if (contentChanged)
-            Trigger();
+            TriggerRetry();
     }
 
     /// <summary>Triggers an early attempt, because the cause of a refusal may have changed.</summary>
-    public void Trigger() => _trigger.Set();
+    public void TriggerRetry() => _retrySignal.Set();
 
     /// <summary>
     /// Stops reconnecting, gives the producer time to close the current connection, and then stops permanently. Call this once, instead of
     /// <see cref="DisposeAsync"/>.
     /// </summary>
     /// <param name="gracePeriod">How long to wait for the producer.</param>
-    /// <param name="consumerStops">Cancels the wait.</param>
-    public async Task LeaveAsync(TimeSpan gracePeriod, CancellationToken consumerStops)
+    /// <param name="consumerStopToken">Cancels the wait.</param>
+    public async Task StopGracefullyAsync(TimeSpan gracePeriod, CancellationToken consumerStopToken)
     {
-        _isLeaving = true;
+        _isStopping = true;
         try
         {
-            if (_connected is { } connected && gracePeriod > TimeSpan.Zero)
-                await connected.WaitAsync(gracePeriod, consumerStops).ConfigureAwait(false);
+            if (_disconnectSignal is { } disconnectSignal && gracePeriod > TimeSpan.Zero)
+                await disconnectSignal.WaitAsync(gracePeriod, consumerStopToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -112,56 +112,56 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        await _previous.ConfigureAwait(false);
+        await _previousStopTask.ConfigureAwait(false);
 
         // Add the first channel to Consumer.Producers immediately, unless the round-trip time check may still reject the producer. After
         // that channel terminates, a new channel is added only once it is connected, so that a producer that keeps refusing does not
         // repeatedly appear and disappear.
-        if (!_stop.IsCancellationRequested && !_checksRtt)
+        if (!_stop.IsCancellationRequested && !_needsRttCheck)
             GetOrAddChannel();
         while (!_stop.IsCancellationRequested)
         {
-            await _trigger.WaitAsync(TimeSpan.Zero).ConfigureAwait(false); // clear earlier triggers, which this attempt covers
-            var (end, code, healthy) = await AttemptAsync().ConfigureAwait(false);
-            var connected = _connected;
-            _connected = null;
-            connected?.Set();
-            if (connected is not null)
+            await _retrySignal.WaitAsync(TimeSpan.Zero).ConfigureAwait(false); // clear earlier triggers, which this attempt covers
+            var (outcome, code, wasHealthy) = await AttemptAsync().ConfigureAwait(false);
+            var disconnectSignal = _disconnectSignal;
+            _disconnectSignal = null;
+            disconnectSignal?.Set();
+            if (disconnectSignal is not null)
                 OnDisconnected(code);
-            if (_isLeaving)
+            if (_isStopping)
             {
                 TerminateChannel(code ?? CloseCode.Cancelled);
                 return;
             }
 
-            if (_stop.IsCancellationRequested || end == AttemptEnd.Unsuitable)
+            if (_stop.IsCancellationRequested || outcome == SubscriptionEndReason.Unsuitable)
                 break;
-            var next = Decide(() => _schedule.OnEnded(_context.Now, end, code, healthy));
+            var nextAttempt = ScheduleNextAttempt(() => _schedule.OnAttemptEnded(_context.Now, outcome, code, wasHealthy));
             if (_livenessCheckFailed)
-                next = next with { Delay = TimeSpan.Zero }; // the producer has restarted
+                nextAttempt = nextAttempt with { Delay = TimeSpan.Zero }; // the producer has restarted
             _livenessCheckFailed = false;
             StreamsLog.ProducerLost(
                 _context.Logger, _isRepeatedFailure ? LogLevel.Debug : LogLevel.Information, _consumer.Name, ProducerId,
-                end, code, next.Delay);
+                outcome, code, nextAttempt.Delay);
             _isRepeatedFailure = true;
             if (code == CloseCode.TooSlow && !_hasReportedTooSlow)
                 ReportTooSlow();
             _hasReportedTooSlow = false;
-            EndConnection(next.Terminated, code);
-            if (next.SyncFirst && !await SyncAsync().ConfigureAwait(false))
+            UpdateChannelAfterDisconnect(nextAttempt.TerminatesChannel, code);
+            if (nextAttempt.NeedsCatalogSync && !await TrySyncCatalogAsync().ConfigureAwait(false))
             {
-                next = Decide(() => _schedule.OnSyncFailed(_context.Now));
-                EndConnection(next.Terminated, code);
+                nextAttempt = ScheduleNextAttempt(() => _schedule.OnSyncFailed(_context.Now));
+                UpdateChannelAfterDisconnect(nextAttempt.TerminatesChannel, code);
             }
 
-            await WaitAsync(next).ConfigureAwait(false);
+            await WaitForRetryAsync(nextAttempt).ConfigureAwait(false);
         }
 
         TerminateChannel(CloseCode.Cancelled);
     }
 
     /// <summary>Runs a scheduling decision. The backoff may be user code, and if it throws, it is treated as exhausted.</summary>
-    private NextAttempt Decide(Func<NextAttempt> decision)
+    private NextAttempt ScheduleNextAttempt(Func<NextAttempt> decision)
     {
         try
         {
@@ -174,60 +174,60 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
     }
 
-    private async Task<(AttemptEnd End, CloseCode? Code, bool Healthy)> AttemptAsync()
+    private async Task<(SubscriptionEndReason End, CloseCode? Code, bool Healthy)> AttemptAsync()
     {
         Link? link = null;
         long? connectedAt = null;
-        var before = _received;
+        var initialReceivedCount = _receivedCount;
         try
         {
             link = await Deadline.RunAsync(
                 _context.TimeProvider, _context.Options.ConnectTimeout, "Connecting", ProducerId,
                 OpenLinkAsync, _stop.Token).ConfigureAwait(false);
-            if (_checksRtt && !IsSuitable(link.Rtt))
+            if (_needsRttCheck && !IsEligible(link.Rtt))
             {
                 await link.CloseAsync(CloseCode.Cancelled).ConfigureAwait(false);
-                _consumer.OnUnsuitable(this);
-                return (AttemptEnd.Unsuitable, null, false);
+                _consumer.OnIneligible(this);
+                return (SubscriptionEndReason.Unsuitable, null, false);
             }
 
-            _requestedStreamId = _consumer.StreamIdFor(Volatile.Read(ref _entry));
+            _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _entry));
             var handshake = StreamHandshake.Encode(
                 _context.NetworkId, _requestedStreamId,
-                _consumer.Options.ReceiveHooks is null || _context.Options.EmulatesRust ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressedMark);
+                _consumer.Options.ReceiveHooks is null || _context.Options.EmulatesRust ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressingMarker);
             await link.SendRawAsync(handshake, _stop.Token).ConfigureAwait(false);
             if (await ReadStartAsync(link).ConfigureAwait(false) is { } errorCode)
             {
                 await link.CloseAsync(errorCode).ConfigureAwait(false);
-                return (AttemptEnd.Refused, errorCode, false);
+                return (SubscriptionEndReason.Refused, errorCode, false);
             }
 
             connectedAt = _context.TimeProvider.GetTimestamp();
             var channel = GetOrAddChannel();
             _isRepeatedFailure = false;
-            _connected = new Signal(_context.Scheduler, _context.TimeProvider);
+            _disconnectSignal = new Signal(_context.Scheduler, _context.TimeProvider);
             _consumer.SetState(channel, ChannelState.Connected);
             StreamsLog.ProducerConnected(_context.Logger, _consumer.Name, ProducerId);
             await ReceiveAsync(link, channel).ConfigureAwait(false);
-            return (AttemptEnd.Lost, CloseCode.Cancelled, IsHealthy());
+            return (SubscriptionEndReason.Lost, CloseCode.Cancelled, IsHealthy());
         }
         catch (OperationCanceledException)
         {
-            return (AttemptEnd.Lost, CloseCode.Cancelled, IsHealthy());
+            return (SubscriptionEndReason.Lost, CloseCode.Cancelled, IsHealthy());
         }
         catch (LinkException error) when (error.Kind == LinkErrorKind.Decode)
         {
             // A message could not be decoded, and the link has closed with code 400.
-            _context.Metrics.Undecodable(_consumer.Labels);
+            _context.Metrics.RecordUndecodable(_consumer.Labels);
             StreamsLog.Undecodable(_context.Logger, _consumer.Name, ProducerId, error.Message);
             RecordUndecodable();
-            return (AttemptEnd.Refused, CloseCode.ProtocolViolation, IsHealthy());
+            return (SubscriptionEndReason.Refused, CloseCode.ProtocolViolation, IsHealthy());
         }
         catch (MosaikException error)
         {
             // The producer's close code may be in the exception or on the connection.
             var code = (error as LinkException)?.RemoteCode ?? link?.Connection.CloseInfo?.RemoteCode;
-            return (code is null ? AttemptEnd.Lost : AttemptEnd.ClosedByPeer, code, IsHealthy());
+            return (code is null ? SubscriptionEndReason.Lost : SubscriptionEndReason.ClosedByPeer, code, IsHealthy());
         }
         finally
         {
@@ -235,8 +235,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 await link.DisposeAsync().ConfigureAwait(false);
         }
 
-        bool IsHealthy() => _received > before
-            || (connectedAt is { } at && _context.TimeProvider.GetElapsedTime(at) >= HealthyAfter);
+        bool IsHealthy() => _receivedCount > initialReceivedCount
+            || (connectedAt is { } at && _context.TimeProvider.GetElapsedTime(at) >= MinHealthyDuration);
     }
 
     private ValueTask<Link> OpenLinkAsync(CancellationToken cancellationToken) => ProducerId == _context.LocalId
@@ -244,19 +244,19 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         : _context.OpenLinkAsync(_entry.Address, cancellationToken);
 
     /// <summary>Evaluates the producer with this connection's round-trip time, before the handshake is sent.</summary>
-    private bool IsSuitable(TimeSpan? rtt)
+    private bool IsEligible(TimeSpan? rtt)
     {
-        var smoothed = _context.Discovery.RttWith(ProducerId, rtt);
+        var smoothedRtt = _context.Discovery.PreviewSmoothedRtt(ProducerId, rtt);
         if (rtt is { } sample)
-            _context.Discovery.SampleRtt(ProducerId, sample);
-        if ((_context.MaxRtt is { } limit && smoothed > limit)
-            || !_consumer.Rules.Evaluate(Volatile.Read(ref _entry), smoothed).IsAllowed)
+            _context.Discovery.RecordRttSample(ProducerId, sample);
+        if ((_context.MaxRtt is { } limit && smoothedRtt > limit)
+            || !_consumer.Rules.Evaluate(Volatile.Read(ref _entry), smoothedRtt).IsAllowed)
         {
-            StreamsLog.ProducerUnsuitable(_context.Logger, _consumer.Name, ProducerId);
+            StreamsLog.ProducerIneligible(_context.Logger, _consumer.Name, ProducerId);
             return false;
         }
 
-        _checksRtt = false;
+        _needsRttCheck = false;
         GetOrAddChannel();
         return true;
     }
@@ -277,28 +277,28 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
         // A producer that does not evaluate criteria sends everything.
         var extension = payload.Span[StreamHandshake.Size..];
-        _filter = StreamHandshake.TryTake(ref extension, CriteriaCodec.Mark) ? null : _consumer.Matcher;
-        _readsAhead = !StreamHandshake.TryTake(ref extension, StreamHandshake.BackpressureMark);
-        _acceptsProgressReports = StreamHandshake.TryTake(ref extension, StreamHandshake.ProgressReportsMark);
-        return CanRead(extension) ? null : CloseCode.NotAllowed;
+        _filter = StreamHandshake.TryConsumeMarker(ref extension, CriteriaCodec.Marker) ? null : _consumer.Matcher;
+        _readsAhead = !StreamHandshake.TryConsumeMarker(ref extension, StreamHandshake.BackpressureMarker);
+        _acceptsProgressReports = StreamHandshake.TryConsumeMarker(ref extension, StreamHandshake.ProgressReportsMarker);
+        return CheckLayoutCompatibility(extension) ? null : CloseCode.NotAllowed;
     }
 
     /// <summary>
     /// Returns whether the producer's message layout is compatible. A producer that sends no layout is assumed to be compatible.
     /// </summary>
-    private bool CanRead(ReadOnlySpan<byte> layoutBlock)
+    private bool CheckLayoutCompatibility(ReadOnlySpan<byte> layoutBlock)
     {
         _codec = _defaultCodec;
-        if (_defaultCodec is not ILayoutSource { Layout: { } localLayout } || StreamLayout.Decode(layoutBlock) is not { } sent
-            || localLayout.FindConflict(sent) is not { } conflict)
+        if (_defaultCodec is not ILayoutSource { Layout: { } localLayout } || StreamLayout.Decode(layoutBlock) is not { } producerLayout
+            || localLayout.FindConflict(producerLayout) is not { } conflict)
             return true;
-        if ((_defaultCodec as ILayoutFallback<T>)?.CodecFor(conflict) is { } fallback)
+        if ((_defaultCodec as ILayoutFallback<T>)?.GetFallbackCodec(conflict) is { } fallback)
         {
             _codec = fallback;
             return true;
         }
 
-        if (_undecodableLog.TryPass(nameof(CanRead), out _))
+        if (_logLimiter.ShouldLog(nameof(CheckLayoutCompatibility), out _))
         {
             StreamsLog.ProducerIncompatible(_context.Logger, _consumer.Name, ProducerId, conflict);
             RecordUndecodable();
@@ -308,7 +308,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         return false;
     }
 
-    private async ValueTask<bool> SyncAsync()
+    private async ValueTask<bool> TrySyncCatalogAsync()
     {
         try
         {
@@ -326,14 +326,14 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
     }
 
-    private async ValueTask WaitAsync(NextAttempt next)
+    private async ValueTask WaitForRetryAsync(NextAttempt nextAttempt)
     {
         try
         {
-            if (next.Delay <= TimeSpan.Zero)
+            if (nextAttempt.Delay <= TimeSpan.Zero)
                 return;
-            if (await _trigger.WaitAsync(next.Delay, _stop.Token).ConfigureAwait(false))
-                await _trigger.WaitAsync(_schedule.OnTriggered(), _stop.Token).ConfigureAwait(false);
+            if (await _retrySignal.WaitAsync(nextAttempt.Delay, _stop.Token).ConfigureAwait(false))
+                await _retrySignal.WaitAsync(_schedule.OnTriggered(), _stop.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -345,16 +345,16 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     {
         if (_channel is { } existing)
             return existing;
-        var channel = _context.NewChannel(_consumer.StreamId, ProducerId, _context.LocalId, _entry, _consumer.Options.Criteria);
+        var channel = _context.CreateChannel(_consumer.StreamId, ProducerId, _context.LocalId, _entry, _consumer.Options.Criteria);
         _channel = channel;
         _consumer.Channels.Add(channel);
         _consumer.Channels.UpdatePeer(channel, Volatile.Read(ref _entry));
         return channel;
     }
 
-    private void EndConnection(bool terminated, CloseCode? code)
+    private void UpdateChannelAfterDisconnect(bool isTerminated, CloseCode? code)
     {
-        if (terminated)
+        if (isTerminated)
             TerminateChannel(code);
         else if (_channel is not null)
             _consumer.SetState(_channel, ChannelState.Connecting);

@@ -24,23 +24,23 @@ namespace Mosaik.Streams.Driver;
 internal sealed class OutgoingSubscription<T> : IBacklogOwner
 {
     private const int MaxBatchBytes = 64 * 1024;
-    private const int PartBytes = 256 * 1024;
+    private const int ChunkBytes = 256 * 1024;
 
     private readonly ProducerDriver<T> _producer;
     private readonly Link _link;
     private readonly StreamId _requestedStreamId;
     private readonly ChannelInfo _channel;
     private readonly Signal _wake;
-    private readonly Completion _ended;
+    private readonly Completion _closeCompletion;
 
     // An inline write that did not complete synchronously. The loop awaits it when the flag is set.
     private ValueTask _inlineWrite;
     private volatile bool _hasInlineWrite;
 
-    private IFramedConnection? _framed;
+    private IFramedConnection? _framedConnection;
     private int _preambleBytes;
-    private int _ending;
-    private volatile bool _draining;
+    private int _isClosing;
+    private volatile bool _isDraining;
     private volatile bool _isDrained;
 
     /// <summary>Registers the subscription for all later messages. The caller must hold the producer's lock.</summary>
@@ -50,19 +50,19 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <param name="core">The fan-out to register with.</param>
     /// <param name="requestedStreamId">The stream id that the consumer requested.</param>
     /// <param name="criteria">The consumer's filter.</param>
-    /// <param name="filter">The filter's index in the producer's criteria table, if the producer evaluates it.</param>
+    /// <param name="filterIndex">The filter's index in the producer's criteria table, if the producer evaluates it.</param>
     public OutgoingSubscription(
-        ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore core, StreamId requestedStreamId, Criteria criteria, int filter)
+        ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore core, StreamId requestedStreamId, Criteria criteria, int filterIndex)
     {
         var context = producer.Context;
         _producer = producer;
         _link = link;
         _requestedStreamId = requestedStreamId;
         _wake = new Signal(context.Scheduler, context.TimeProvider);
-        _ended = new Completion(context.Scheduler);
+        _closeCompletion = new Completion(context.Scheduler);
         Flushes = new FlushWaiters(context.Scheduler);
-        _channel = context.NewChannel(producer.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, criteria);
-        Backlog = core.Add(this, filter);
+        _channel = context.CreateChannel(producer.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, criteria);
+        Backlog = core.Add(this, filterIndex);
     }
 
     public PeerId ConsumerId => _channel.ConsumerId;
@@ -77,12 +77,12 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// authorization, because the remaining messages were then not meant to be delivered.
     /// </summary>
     public bool IsDrainIncomplete(CloseCode reason) =>
-        _draining && !_isDrained && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
+        _isDraining && !_isDrained && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
 
     /// <inheritdoc/>
     public long AcknowledgedBytes => (_link.Sender.State.Stream.AcknowledgedBytes - _preambleBytes) ?? long.MaxValue;
 
-    private bool IsEnding => Volatile.Read(ref _ending) != 0;
+    private bool IsClosing => Volatile.Read(ref _isClosing) != 0;
 
     /// <inheritdoc/>
     public void Wake() => _wake.Set();
@@ -101,38 +101,38 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
 
         Backlog.Batch.Release();
-        if (_producer.OnBatchWritten(this) || _draining || IsEnding)
+        if (_producer.OnBatchWritten(this) || _isDraining || IsClosing)
             _wake.Set();
     }
 
     /// <inheritdoc/>
-    public void DropLagging() => End(CloseCode.TooSlow);
+    public void DisconnectLagging() => Close(CloseCode.TooSlow);
 
     /// <summary>Closes the subscription because the consumer is no longer authorized.</summary>
-    public void Revoke() => End(CloseCode.NotAllowed);
+    public void Revoke() => Close(CloseCode.NotAllowed);
 
     /// <summary>Copies the backlog's dropped count to the channel. The caller must hold the producer's lock.</summary>
     /// <returns>The increase since the previous call.</returns>
     public long UpdateDropped()
     {
-        var increase = Backlog.Dropped - _channel.Dropped;
-        _channel.SetDropped(Backlog.Dropped);
+        var increase = Backlog.DroppedCount - _channel.Dropped;
+        _channel.SetDropped(Backlog.DroppedCount);
         return increase;
     }
 
     /// <summary>Adds this consumer's counters to running totals. The caller must hold the producer's lock.</summary>
-    public (long Datums, long Bytes, long Missed) AddTo(long datums, long bytes, long missed) =>
-        (datums + _channel.Datums, bytes + _channel.Bytes, missed + _channel.Dropped);
+    public (long Datums, long Bytes, long Missed) AddToTotals(long messageCount, long bytes, long missedCount) =>
+        (messageCount + _channel.Datums, bytes + _channel.Bytes, missedCount + _channel.Dropped);
 
     /// <summary>Starts a graceful close: writes the backlog within the drain timeout, and then closes with GracefulShutdown.</summary>
     public void BeginDrain()
     {
-        _draining = true;
+        _isDraining = true;
         _wake.Set();
     }
 
     /// <summary>Closes with GracefulShutdown when the drain timeout expires, discarding the backlog.</summary>
-    public void EndDrain() => End(CloseCode.GracefulShutdown);
+    public void AbortDrain() => Close(CloseCode.GracefulShutdown);
 
     /// <summary>Waits until everything written so far is acknowledged, or the subscription has ended.</summary>
     public async ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken)
@@ -148,7 +148,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     }
 
     /// <summary>Completes when the link is closed and the channel has terminated.</summary>
-    public ValueTask EndedAsync(CancellationToken cancellationToken = default) => _ended.WaitAsync(cancellationToken);
+    public ValueTask WhenClosedAsync(CancellationToken cancellationToken = default) => _closeCompletion.WaitAsync(cancellationToken);
 
     /// <summary>Serves the consumer until either side closes.</summary>
     public async Task RunAsync(bool isAddressable)
@@ -156,60 +156,60 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         try
         {
             Queue<byte[]> preamble = [];
-            _framed = _producer.Options.Framing?.Open(_link, Backlog, isAddressable, preamble);
+            _framedConnection = _producer.Options.Framing?.Open(_link, Backlog, isAddressable, preamble);
             await ServeAsync(preamble).ConfigureAwait(false);
         }
         finally
         {
-            _framed?.OnEnded(_link.Connection.CloseInfo?.RemoteCode);
-            _producer.Entries.Remove(_channel);
-            _ended.TrySetResult();
+            _framedConnection?.OnClosed(_link.Connection.CloseInfo?.RemoteCode);
+            _producer.EntryTracker.Remove(_channel);
+            _closeCompletion.TrySetResult();
         }
     }
 
     private async Task ServeAsync(Queue<byte[]> preamble)
     {
-        var watch = _producer.Context.Scheduler.Start(WatchConnectionAsync);
+        var watchTask = _producer.Context.Scheduler.Start(WatchConnectionAsync);
         try
         {
-            _producer.Entries.Add(_channel);
+            _producer.EntryTracker.Add(_channel);
             _producer.Channels.Add(_channel);
-            await WriteAsync(preamble).ConfigureAwait(false);
-            if (!IsEnding)
+            await RunWriteLoopAsync(preamble).ConfigureAwait(false);
+            if (!IsClosing)
             {
-                if (_framed is not null)
-                    await _link.SendRawAsync(_framed.Close(_producer.HasDiscardedMessages), CancellationToken.None).ConfigureAwait(false);
+                if (_framedConnection is not null)
+                    await _link.SendRawAsync(_framedConnection.CreateFinalMessage(_producer.HasDiscardedMessages), CancellationToken.None).ConfigureAwait(false);
 
                 // Wait until the consumer has acknowledged everything. The drain timeout interrupts this wait.
                 await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
                 _isDrained = true;
                 await _link.CloseAsync(CloseCode.GracefulShutdown).ConfigureAwait(false);
-                End(CloseCode.GracefulShutdown);
+                Close(CloseCode.GracefulShutdown);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
             // The connection has closed, and its close information gives the reason.
-            End(ReasonOf(_link.Connection.CloseInfo));
+            Close(GetCloseReason(_link.Connection.CloseInfo));
         }
         finally
         {
-            End(CloseCode.UnexpectedClose); // has an effect only if an unexpected exception is propagating
-            await watch.ConfigureAwait(false); // before disposing, because the watcher still reads from the link
+            Close(CloseCode.UnexpectedClose); // has an effect only if an unexpected exception is propagating
+            await watchTask.ConfigureAwait(false); // before disposing, because the watcher still reads from the link
             await _link.DisposeAsync().ConfigureAwait(false);
         }
     }
 
-    private async Task WriteAsync(Queue<byte[]> preamble)
+    private async Task RunWriteLoopAsync(Queue<byte[]> preamble)
     {
         var context = _producer.Context;
-        var start = StreamHandshake.Encode(
+        var startMessage = StreamHandshake.Encode(
             context.NetworkId, _requestedStreamId,
             context.Options.EmulatesRust ? []
-                : [.. Backlog.Filter == Backlog.NoFilter ? [] : CriteriaCodec.Mark, .. StreamHandshake.BackpressureMark,
-                    .. StreamHandshake.ProgressReportsMark, .. _producer.LayoutBlock]);
-        _preambleBytes = SharedFrame.HeaderLength + start.Length;
-        await _link.SendRawAsync(start, CancellationToken.None).ConfigureAwait(false);
+                : [.. Backlog.FilterIndex == Backlog.NoFilter ? [] : CriteriaCodec.Marker, .. StreamHandshake.BackpressureMarker,
+                    .. StreamHandshake.ProgressReportsMarker, .. _producer.LayoutBlock]);
+        _preambleBytes = SharedFrame.HeaderLength + startMessage.Length;
+        await _link.SendRawAsync(startMessage, CancellationToken.None).ConfigureAwait(false);
         while (preamble.TryDequeue(out var message))
         {
             _preambleBytes += SharedFrame.HeaderLength + message.Length;
@@ -217,7 +217,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
 
         _producer.OnSubscriptionConnected(_channel);
-        _framed?.OnConnected();
+        _framedConnection?.OnConnected();
         StreamsLog.ConsumerConnected(context.Logger, _producer.Name, _link.RemoteId);
         while (true)
         {
@@ -227,17 +227,17 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                 _hasInlineWrite = false;
                 await FinishWriteAsync(_inlineWrite).ConfigureAwait(false);
             }
-            else if (IsEnding)
+            else if (IsClosing)
             {
-                if (_producer.TryRetire(Backlog))
+                if (_producer.TryStopWriter(Backlog))
                     return;
                 await _wake.WaitAsync().ConfigureAwait(false);
             }
-            else if ((count = _producer.Take(Backlog, MaxBatchBytes)) > 0)
+            else if ((count = _producer.TakeBatch(Backlog, MaxBatchBytes)) > 0)
             {
                 await FinishWriteAsync(BeginWrite()).ConfigureAwait(false);
             }
-            else if (_draining && count != Backlog.InlineWritePending)
+            else if (_isDraining && count != Backlog.InlineWritePending)
             {
                 return;
             }
@@ -252,21 +252,21 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private ValueTask BeginWrite()
     {
         var batch = Backlog.Batch;
-        var (count, payload, bytes) = (batch.Count, batch.PayloadLength, batch.Join());
-        _channel.Count(count, payload);
-        _producer.Context.Metrics.Sent(_producer.Labels, count, payload);
-        return bytes.Length <= PartBytes
+        var (count, payloadBytes, bytes) = (batch.Count, batch.PayloadLength, batch.Join());
+        _channel.RecordBatch(count, payloadBytes);
+        _producer.Context.Metrics.RecordSent(_producer.Labels, count, payloadBytes);
+        return bytes.Length <= ChunkBytes
             ? _link.Sender.SendFramedAsync(bytes, count, CancellationToken.None)
-            : WritePartsAsync(bytes);
+            : WriteChunksAsync(bytes);
     }
 
     /// <summary>Writes a large message in chunks and reports progress after each, so that a slow path is not mistaken for a stall.</summary>
-    private async ValueTask WritePartsAsync(ReadOnlyMemory<byte> frame)
+    private async ValueTask WriteChunksAsync(ReadOnlyMemory<byte> frame)
     {
-        for (var offset = 0; offset < frame.Length; offset += PartBytes)
+        for (var offset = 0; offset < frame.Length; offset += ChunkBytes)
         {
-            var part = frame.Slice(offset, Math.Min(PartBytes, frame.Length - offset));
-            await _link.Sender.SendFramedAsync(part, offset == 0 ? 1 : 0, CancellationToken.None).ConfigureAwait(false);
+            var chunk = frame.Slice(offset, Math.Min(ChunkBytes, frame.Length - offset));
+            await _link.Sender.SendFramedAsync(chunk, offset == 0 ? 1 : 0, CancellationToken.None).ConfigureAwait(false);
             _producer.OnConsumerProgress(this);
         }
     }
@@ -298,31 +298,31 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                 if (message.IsEmpty)
                     _producer.OnConsumerProgress(this);
                 else
-                    _framed?.OnMessage(message.Span);
+                    _framedConnection?.OnMessage(message.Span);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
             // The connection has closed, and its close information gives the reason.
-            End(ReasonOf(await _link.Connection.WaitClosedAsync().ConfigureAwait(false)));
+            Close(GetCloseReason(await _link.Connection.WaitClosedAsync().ConfigureAwait(false)));
         }
         finally
         {
-            End(CloseCode.UnexpectedClose); // after an unexpected exception, nothing else would detect the connection's close
+            Close(CloseCode.UnexpectedClose); // after an unexpected exception, nothing else would detect the connection's close
         }
     }
 
     /// <summary>Returns the consumer's close code, or a fallback code if the consumer sent none.</summary>
-    private CloseCode ReasonOf(TransportCloseInfo? info) =>
-        info?.RemoteCode ?? (_draining ? CloseCode.GracefulShutdown : CloseCode.UnexpectedClose);
+    private CloseCode GetCloseReason(TransportCloseInfo? info) =>
+        info?.RemoteCode ?? (_isDraining ? CloseCode.GracefulShutdown : CloseCode.UnexpectedClose);
 
     /// <summary>
     /// Closes the subscription. Only the first call has an effect. The channel is terminated before the backlog is removed, because
     /// removing the backlog can unblock a sender. If this was the last consumer, that sender must already see the producer as offline.
     /// </summary>
-    private void End(CloseCode reason)
+    private void Close(CloseCode reason)
     {
-        if (Interlocked.Exchange(ref _ending, 1) != 0)
+        if (Interlocked.Exchange(ref _isClosing, 1) != 0)
             return;
         try
         {

@@ -18,52 +18,52 @@ internal readonly record struct PeerVerdict(bool IsAllowed, bool DependsOnRtt, E
 internal sealed class PeerRules
 {
     private readonly StreamContext _context;
-    private readonly string _stream;
+    private readonly string _streamName;
     private readonly Func<PeerInfo, bool>? _predicate;
-    private readonly ITicketValidator[] _tickets;
+    private readonly ITicketValidator[] _ticketValidators;
 
     public PeerRules(
-        StreamContext context, string stream, Func<PeerInfo, bool>? predicate, IReadOnlyList<ITicketValidator> tickets)
+        StreamContext context, string streamName, Func<PeerInfo, bool>? predicate, IReadOnlyList<ITicketValidator> tickets)
     {
         _context = context;
-        _stream = stream;
+        _streamName = streamName;
         _predicate = predicate;
         if (context.RejectsUnsafeTickets)
-            tickets.RejectUnsafe();
-        _tickets = [.. tickets.LogWarnings(context.Logger)];
+            tickets.ThrowIfUnsafe();
+        _ticketValidators = [.. tickets.LogWarnings(context.Logger)];
     }
 
     /// <summary>Whether there are no rules, so that all peers are allowed.</summary>
-    public bool AreEmpty => _predicate is null && _tickets.Length == 0;
+    public bool IsEmpty => _predicate is null && _ticketValidators.Length == 0;
 
     public PeerVerdict Evaluate(PeerEntry entry, TimeSpan? rtt)
     {
-        if (AreEmpty)
+        if (IsEmpty)
             return new PeerVerdict(true, false, Expiration.Never);
         var peer = new PeerInfo(entry, rtt);
         var expiration = Expiration.Never;
-        var allowed = false;
+        var isAllowed = false;
         try
         {
-            allowed = _predicate?.Invoke(peer) != false && HasTickets(entry, out expiration);
+            isAllowed = _predicate?.Invoke(peer) != false && HasValidTickets(entry, out expiration);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            if (_context.LogLimiter.TryPass(nameof(Evaluate), out _))
-                StreamsLog.PredicateFailed(_context.Logger, _stream, entry.Id, error);
+            if (_context.LogLimiter.ShouldLog(nameof(Evaluate), out _))
+                StreamsLog.PredicateFailed(_context.Logger, _streamName, entry.Id, error);
         }
 
-        return new PeerVerdict(allowed, peer.RttWasRead, allowed ? expiration : Expiration.Never);
+        return new PeerVerdict(isAllowed, peer.RttWasRead, isAllowed ? expiration : Expiration.Never);
     }
 
-    private bool HasTickets(PeerEntry entry, out Expiration expiration)
+    private bool HasValidTickets(PeerEntry entry, out Expiration expiration)
     {
         var now = _context.TimeProvider.GetUtcNow();
-        if (entry.ValidateTickets(_tickets, now, out expiration))
+        if (entry.ValidateTickets(_ticketValidators, now, out expiration))
             return true;
-        if (_context.Logger.IsEnabled(LogLevel.Information) && _context.LogLimiter.TryPass(nameof(HasTickets), out _)
-            && entry.ExplainTickets(_tickets, now) is { } reason)
-            StreamsLog.TicketRefused(_context.Logger, _stream, entry.Id, reason);
+        if (_context.Logger.IsEnabled(LogLevel.Information) && _context.LogLimiter.ShouldLog(nameof(HasValidTickets), out _)
+            && entry.ExplainTickets(_ticketValidators, now) is { } reason)
+            StreamsLog.TicketRefused(_context.Logger, _streamName, entry.Id, reason);
         return false;
     }
 }

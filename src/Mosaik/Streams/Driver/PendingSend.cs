@@ -9,10 +9,10 @@ namespace Mosaik.Streams.Driver;
 internal sealed class PendingSend<T>
 {
     /// <summary>Creates a pending send that takes ownership of the frame reference.</summary>
-    public PendingSend(T datum, SharedFrame frame, ProducerHandle handle, TaskScheduler scheduler)
+    public PendingSend(T message, SharedFrame frame, ProducerHandle handle, TaskScheduler scheduler)
         : this(handle, scheduler)
     {
-        Datum = datum;
+        Message = message;
         Frame = frame;
     }
 
@@ -24,7 +24,7 @@ internal sealed class PendingSend<T>
     }
 
     /// <summary>The original message. It is needed to evaluate filters and to report the message as undelivered.</summary>
-    public T? Datum { get; }
+    public T? Message { get; }
 
     /// <summary>The encoded message, or null if there is nothing to publish.</summary>
     public SharedFrame? Frame { get; set; }
@@ -36,7 +36,7 @@ internal sealed class PendingSend<T>
     public ProducerHandle Handle { get; }
 
     /// <summary>This send's element in the linked send queue. Null once the send has completed or been withdrawn.</summary>
-    public LinkedListNode<PendingSend<T>>? Node { get; set; }
+    public LinkedListNode<PendingSend<T>>? QueueNode { get; set; }
 
     public Completion Completion { get; }
 }

@@ -11,20 +11,20 @@ internal sealed partial class ProducerDriver<T>
     /// Sends a message to selected subscriptions, and completes once the message is buffered. The send may overtake queued sends to other
     /// recipients, so that a consumer with a full buffer does not block the other consumers.
     /// </summary>
-    public ValueTask SendToAsync(List<Backlog> recipients, T datum, ProducerHandle handle)
+    public ValueTask SendToAsync(List<Backlog> recipients, T message, ProducerHandle handle)
     {
-        if (_closed || handle.IsClosed)
-            return ValueTask.FromException(ClosedException());
+        if (_isClosed || handle.IsClosed)
+            return ValueTask.FromException(CreateClosedException());
         if (recipients.Count == 0)
             return ValueTask.CompletedTask;
         PublishEffects effects = default;
-        PendingSend<T>? pending = null;
-        var frame = Encode(datum);
+        PendingSend<T>? pendingSend = null;
+        var frame = Encode(message);
         bool isClosed;
         lock (_lock)
         {
-            isClosed = _closed || handle.IsClosed;
-            if (!isClosed && _sendQueue.Count == _queuedAddressedSends && !recipients.Exists(static backlog => backlog.QueuedSends > 0) && _core.HasCapacityFor(recipients))
+            isClosed = _isClosed || handle.IsClosed;
+            if (!isClosed && _sendQueue.Count == _queuedAddressedSends && !recipients.Exists(static backlog => backlog.QueuedSendCount > 0) && _core.HasCapacityFor(recipients))
             {
                 _core.PublishTo(recipients, frame, ref effects);
                 if (effects.HasWritersToWake)
@@ -32,28 +32,28 @@ internal sealed partial class ProducerDriver<T>
             }
             else if (!isClosed)
             {
-                pending = new PendingSend<T>(datum, frame, handle, _context.Scheduler) { Recipients = recipients };
-                pending.Node = _sendQueue.AddLast(pending);
+                pendingSend = new PendingSend<T>(message, frame, handle, _context.Scheduler) { Recipients = recipients };
+                pendingSend.QueueNode = _sendQueue.AddLast(pendingSend);
                 OnSendQueueChanged(recipients, 1);
                 OnSenderBlocked();
             }
         }
 
-        if (pending is not null)
-            return WaitInQueueAsync(pending, CancellationToken.None);
-        effects.Run();
+        if (pendingSend is not null)
+            return WaitInQueueAsync(pendingSend, CancellationToken.None);
+        effects.Apply();
         frame.Release();
-        return isClosed ? ValueTask.FromException(ClosedException()) : ValueTask.CompletedTask;
+        return isClosed ? ValueTask.FromException(CreateClosedException()) : ValueTask.CompletedTask;
     }
 
     /// <summary>Updates the counters after a send enters (+1) or leaves (-1) the send queue. The caller must hold the lock.</summary>
-    private void OnSendQueueChanged(List<Backlog>? recipients, int change)
+    private void OnSendQueueChanged(List<Backlog>? recipients, int delta)
     {
         if (recipients is not null)
         {
-            _queuedAddressedSends += change;
+            _queuedAddressedSends += delta;
             foreach (var backlog in recipients)
-                backlog.QueuedSends += change;
+                backlog.QueuedSendCount += delta;
         }
 
         _core.SetNextRecipients(_sendQueue.First?.Value.Recipients);

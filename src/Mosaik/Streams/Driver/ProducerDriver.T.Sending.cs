@@ -13,53 +13,53 @@ namespace Mosaik.Streams.Driver;
 internal sealed partial class ProducerDriver<T>
 {
     /// <summary>Accepts the message without waiting, or returns the reason why it was not accepted.</summary>
-    public SendResult TrySend(T datum, ProducerHandle handle)
+    public SendResult TrySend(T message, ProducerHandle handle)
     {
-        if (_closed || handle.IsClosed)
+        if (_isClosed || handle.IsClosed)
             return SendResult.Closed;
-        if (!_online)
+        if (!_isOnline)
             return SendResult.Offline;
         PublishEffects effects = default;
         SendResult result;
-        var frame = EncodeIfSubscribed(datum);
-        for (; ; frame = Encode(datum))
+        var frame = EncodeIfSubscribed(message);
+        for (; ; frame = Encode(message))
         {
             lock (_lock)
             {
-                result = Admit(handle);
+                result = CheckAdmission(handle);
                 if (result == SendResult.Full)
                     OnSenderBlocked();
-                if (result != SendResult.Accepted || TryPublish(datum, frame, ref effects))
+                if (result != SendResult.Accepted || TryPublish(message, frame, ref effects))
                     break;
             }
         }
 
-        ApplyEffects(ref effects, datum);
+        ApplyEffects(ref effects, message);
         frame?.Release();
         return result;
     }
 
     /// <summary>Completes once the message is accepted. Senders are served in FIFO order.</summary>
-    public ValueTask SendAsync(T datum, ProducerHandle handle, CancellationToken cancellationToken)
+    public ValueTask SendAsync(T message, ProducerHandle handle, CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         PublishEffects effects = default;
         PendingSend<T>? pending = null;
         SendResult result;
-        var frame = EncodeIfSubscribed(datum);
+        var frame = EncodeIfSubscribed(message);
         while (true)
         {
             lock (_lock)
             {
-                result = Admit(handle);
-                if (result == SendResult.Closed || (result == SendResult.Accepted && TryPublish(datum, frame, ref effects)))
+                result = CheckAdmission(handle);
+                if (result == SendResult.Closed || (result == SendResult.Accepted && TryPublish(message, frame, ref effects)))
                     break;
                 if (frame is not null)
                 {
                     // The send queue takes ownership of the frame.
-                    pending = new PendingSend<T>(datum, frame, handle, _context.Scheduler);
-                    pending.Node = _sendQueue.AddLast(pending);
+                    pending = new PendingSend<T>(message, frame, handle, _context.Scheduler);
+                    pending.QueueNode = _sendQueue.AddLast(pending);
                     OnSenderBlocked();
                     break;
                 }
@@ -67,7 +67,7 @@ internal sealed partial class ProducerDriver<T>
 
             try
             {
-                frame = Encode(datum);
+                frame = Encode(message);
             }
             catch (Exception error) when (error is DatumEncodingException or DatumTooLargeException)
             {
@@ -77,9 +77,9 @@ internal sealed partial class ProducerDriver<T>
 
         if (pending is not null)
             return WaitInQueueAsync(pending, cancellationToken);
-        ApplyEffects(ref effects, datum);
+        ApplyEffects(ref effects, message);
         frame?.Release();
-        return result == SendResult.Closed ? ValueTask.FromException(ClosedException()) : ValueTask.CompletedTask;
+        return result == SendResult.Closed ? ValueTask.FromException(CreateClosedException()) : ValueTask.CompletedTask;
     }
 
     /// <summary>Waits in the send queue until a message would be accepted, without sending one.</summary>
@@ -90,13 +90,13 @@ internal sealed partial class ProducerDriver<T>
         PendingSend<T> pending;
         lock (_lock)
         {
-            var result = Admit(handle);
+            var result = CheckAdmission(handle);
             if (result == SendResult.Closed)
-                return ValueTask.FromException(ClosedException());
+                return ValueTask.FromException(CreateClosedException());
             if (result == SendResult.Accepted)
                 return ValueTask.CompletedTask;
             pending = new PendingSend<T>(handle, _context.Scheduler);
-            pending.Node = _sendQueue.AddLast(pending);
+            pending.QueueNode = _sendQueue.AddLast(pending);
             OnSenderBlocked();
         }
 
@@ -104,24 +104,24 @@ internal sealed partial class ProducerDriver<T>
     }
 
     /// <summary>Fails the pending sends of a disposed handle.</summary>
-    public void FailWaitsOf(ProducerHandle handle)
+    public void FailPendingSends(ProducerHandle handle)
     {
-        List<PendingSend<T>> ended = [];
+        List<PendingSend<T>> failedSends = [];
         lock (_lock)
         {
             for (var node = _sendQueue.First; node is not null;)
             {
                 var next = node.Next;
                 if (node.Value.Handle == handle)
-                    ended.Add(Withdraw(node.Value));
+                    failedSends.Add(Withdraw(node.Value));
                 node = next;
             }
 
-            HasDiscardedMessages |= ended.Count > 0;
+            HasDiscardedMessages |= failedSends.Count > 0;
         }
 
-        foreach (var pending in ended)
-            pending.Completion.TrySetException(ClosedException());
+        foreach (var pending in failedSends)
+            pending.Completion.TrySetException(CreateClosedException());
         ProcessSendQueue();
     }
 
@@ -135,10 +135,10 @@ internal sealed partial class ProducerDriver<T>
             SharedFrame? frame;
             lock (_lock)
             {
-                if (_sendQueue.First is not { } first || !_online || !_core.HasCapacity)
+                if (_sendQueue.First is not { } first || !_isOnline || !_core.HasCapacity)
                 {
                     // Freeing space may have stopped the stall timer. Restart it for the senders that are still waiting.
-                    if (_sendQueue.Count > 0 && _online)
+                    if (_sendQueue.Count > 0 && _isOnline)
                         OnSenderBlocked();
                     return;
                 }
@@ -150,12 +150,12 @@ internal sealed partial class ProducerDriver<T>
                 if (frame is not null && pending.Recipients is { } recipients)
                     _core.PublishTo(recipients, frame, ref effects);
                 else if (frame is not null)
-                    Publish(pending.Datum!, frame, ref effects); // a send with a frame has a message
+                    Publish(pending.Message!, frame, ref effects); // a send with a frame has a message
             }
 
             // Complete this send first, because the effects may complete later sends.
             pending.Completion.TrySetResult();
-            ApplyEffects(ref effects, pending.Datum!); // the message is used only if one was published
+            ApplyEffects(ref effects, pending.Message!); // the message is used only if one was published
             frame?.Release();
         }
     }
@@ -164,9 +164,9 @@ internal sealed partial class ProducerDriver<T>
     /// Returns whether a message can be accepted now, which requires an empty send queue and free buffer space. The caller must hold the
     /// lock.
     /// </summary>
-    private SendResult Admit(ProducerHandle handle) =>
-        _closed || handle.IsClosed ? SendResult.Closed
-        : !_online ? SendResult.Offline
+    private SendResult CheckAdmission(ProducerHandle handle) =>
+        _isClosed || handle.IsClosed ? SendResult.Closed
+        : !_isOnline ? SendResult.Offline
         : _sendQueue.Count == 0 && _core.HasCapacity ? SendResult.Accepted
         : SendResult.Full;
 
@@ -174,11 +174,11 @@ internal sealed partial class ProducerDriver<T>
     /// Publishes on the sender's own thread. Returns false if encoding was skipped but a consumer has since subscribed. The caller must
     /// hold the lock.
     /// </summary>
-    private bool TryPublish(T datum, SharedFrame? frame, ref PublishEffects effects)
+    private bool TryPublish(T message, SharedFrame? frame, ref PublishEffects effects)
     {
         if (frame is null)
             return effects.IsUndelivered = _core.ActiveCount == 0;
-        Publish(datum, frame, ref effects);
+        Publish(message, frame, ref effects);
         if (effects.HasWritersToWake)
             effects.PreferInlineWrite(_context.Now);
         return true;
@@ -187,46 +187,46 @@ internal sealed partial class ProducerDriver<T>
     /// <summary>
     /// Adds a message to the backlog (outgoing queue) of each subscription whose filter matches. The caller must hold the lock.
     /// </summary>
-    private void Publish(T datum, SharedFrame frame, ref PublishEffects effects)
+    private void Publish(T message, SharedFrame frame, ref PublishEffects effects)
     {
-        effects.IsUndelivered = _core.Publish(frame, _criteria.Evaluate(datum), ref effects) == 0;
-        if (effects.Skipped > 0)
+        effects.IsUndelivered = _core.Publish(frame, _criteria.Evaluate(message), ref effects) == 0;
+        if (effects.SkippedCount > 0)
             foreach (var subscription in _subscriptions)
                 RecordMissed(subscription.ConsumerId, subscription.UpdateDropped());
     }
 
     /// <summary>Applies the side effects of a publish. The caller must not hold the lock.</summary>
-    private void ApplyEffects(ref PublishEffects effects, T datum)
+    private void ApplyEffects(ref PublishEffects effects, T message)
     {
-        effects.Run();
-        if (effects.Skipped > 0)
-            _context.Metrics.Dropped(Labels, effects.Skipped);
+        effects.Apply();
+        if (effects.SkippedCount > 0)
+            _context.Metrics.RecordDropped(Labels, effects.SkippedCount);
         if (effects.IsUndelivered)
-            OnUndelivered(datum);
+            OnUndelivered(message);
     }
 
     /// <summary>Handles a message that no consumer received.</summary>
-    private void OnUndelivered(T datum)
+    private void OnUndelivered(T message)
     {
-        _context.Metrics.Undelivered(Labels);
+        _context.Metrics.RecordUndelivered(Labels);
         if (_options.UndeliveredSink is not { } sink)
             return;
         try
         {
-            if (!sink.TryWrite(datum) && _undeliveredLog.TryPass("full", out var suppressed))
+            if (!sink.TryWrite(message) && _undeliveredLogLimiter.ShouldLog("full", out var suppressed))
                 StreamsLog.UndeliveredDiscarded(_context.Logger, Name, suppressed);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // The sink is user code. The message was already accepted, so the sender must not see this failure.
-            if (_undeliveredLog.TryPass("failed", out _))
+            if (_undeliveredLogLimiter.ShouldLog("failed", out _))
                 StreamsLog.UndeliveredFailed(_context.Logger, Name, error);
         }
     }
 
-    private SharedFrame? EncodeIfSubscribed(T datum) => _core.ActiveCount > 0 ? Encode(datum) : null;
+    private SharedFrame? EncodeIfSubscribed(T message) => _core.ActiveCount > 0 ? Encode(message) : null;
 
-    private SharedFrame Encode(T datum) => _context.Frames.Encode(datum, _codec, _maxDatumBytes);
+    private SharedFrame Encode(T message) => _context.Frames.Encode(message, _codec, _maxMessageBytes);
 
     private async ValueTask WaitInQueueAsync(PendingSend<T> pending, CancellationToken cancellationToken)
     {
@@ -236,15 +236,15 @@ internal sealed partial class ProducerDriver<T>
         }
         catch (OperationCanceledException)
         {
-            bool withdrawn;
+            bool isWithdrawn;
             lock (_lock)
             {
-                withdrawn = pending.Node is not null;
-                if (withdrawn)
+                isWithdrawn = pending.QueueNode is not null;
+                if (isWithdrawn)
                     Withdraw(pending);
             }
 
-            if (withdrawn)
+            if (isWithdrawn)
             {
                 ProcessSendQueue();
                 throw;
@@ -258,19 +258,19 @@ internal sealed partial class ProducerDriver<T>
     /// <summary>Removes a send from the queue and releases its frame. The caller must hold the lock.</summary>
     private PendingSend<T> Withdraw(PendingSend<T> pending)
     {
-        if (pending.Node is { } node)
+        if (pending.QueueNode is { } node)
         {
             _sendQueue.Remove(node);
             OnSendQueueChanged(pending.Recipients, -1);
         }
 
-        pending.Node = null;
+        pending.QueueNode = null;
         pending.Frame?.Release();
         pending.Frame = null;
         return pending;
     }
 
-    private readonly LagHistory _lags = new();
+    private readonly LagHistory _lagHistory = new();
 
     /// <inheritdoc/>
     public override IReadOnlyList<ConsumerLag> Lags
@@ -278,14 +278,27 @@ internal sealed partial class ProducerDriver<T>
         get
         {
             lock (_lock)
-                return _lags.Read(_subscriptions.Select(static s => (s.ConsumerId, (long)s.Backlog.Count)), _context.Now);
+                return _lagHistory.GetLags(_subscriptions.Select(static s => (s.ConsumerId, (long)s.Backlog.Count)), _context.Now);
         }
     }
 
     /// <summary>Records messages that a slow consumer missed. The caller must hold the lock.</summary>
-    private void RecordMissed(PeerId consumer, long missed)
+    private void RecordMissed(PeerId consumer, long missedCount)
     {
-        if (missed > 0 && _lags.Add(consumer, missed, _context.Now))
+        if (missedCount > 0 && _lagHistory.Add(consumer, missedCount, _context.Now))
             _context.RecordEvent(new NodeEvent(NodeEventKind.TooSlow, consumer) { Subject = StreamId, SubjectName = StreamId.Name ?? "" });
+    }
+
+    /// <summary>The encoded message layout that is appended to the handshake. It is empty if the codec has no layout.</summary>
+    public byte[] LayoutBlock => field ??= EncodeLayout();
+
+    private byte[] EncodeLayout()
+    {
+        if (_codec is not ILayoutSource { Layout: { } layout })
+            return [];
+        if (StreamLayout.Encode(layout) is { } block)
+            return block;
+        StreamsLog.LayoutTooLarge(Context.Logger, Name, layout.Encoded.Length);
+        return [];
     }
 }

@@ -27,22 +27,22 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private readonly StreamContext _context;
     private readonly ProducerOptions<T> _options;
     private readonly IDatumCodec<T> _codec;
-    private readonly int _maxDatumBytes;
-    private readonly ChannelTally _onlineWhen;
+    private readonly int _maxMessageBytes;
+    private readonly ChannelCounter _onlineCounter;
     private readonly ConditionSource _onlineSource;
     private readonly FanOutCore _core;
     private readonly CriteriaTable<T> _criteria = new();
     private readonly ConsumerGate? _gate;
-    private readonly LogLimiter _undeliveredLog;
+    private readonly LogLimiter _undeliveredLogLimiter;
     private readonly LinkedList<PendingSend<T>> _sendQueue = [];
     private readonly List<OutgoingSubscription<T>> _subscriptions = [];
     private readonly Signal _wake;
     private readonly Completion _whenClosed;
-    private readonly Task _watch;
+    private readonly Task _backgroundLoop;
 
-    private volatile bool _online;
-    private volatile bool _closed;
-    private int _handles = 1;
+    private volatile bool _isOnline;
+    private volatile bool _isClosed;
+    private int _handleCount = 1;
     private (long Datums, long Bytes, long Missed) _closedTotals;
 
     /// <summary>Creates a stream with one open handle.</summary>
@@ -50,8 +50,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         _context = context;
         _options = options;
-        _codec = StreamContext.CodecOf(options.Codec);
-        _maxDatumBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
+        _codec = StreamContext.GetCodecOrDefault(options.Codec);
+        _maxMessageBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
         StreamId = streamId;
         Name = streamId.Describe();
         Alias = alias;
@@ -59,18 +59,18 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             options.BufferSize, options.MaxBufferedBytes, options.Lagging, options.StallTimeout);
         _wake = new Signal(context.Scheduler, context.TimeProvider);
         _whenClosed = new Completion(context.Scheduler);
-        Labels = context.Metrics.LabelsOf(streamId);
-        (Channels, _onlineSource) = context.NewConditions(Name);
-        Entries = new ConsumerEntries(context, Channels, _wake);
-        _undeliveredLog = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
-        var fresh = new ChannelCondition(Channels);
-        _onlineWhen = (options.OnlineWhen?.Invoke(fresh) ?? fresh).NewTally();
+        Labels = context.Metrics.CreateLabels(streamId);
+        (Channels, _onlineSource) = context.CreateConditions(Name);
+        EntryTracker = new ConsumerEntryTracker(context, Channels, _wake);
+        _undeliveredLogLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
+        var defaultCondition = new ChannelCondition(Channels);
+        _onlineCounter = (options.OnlineWhen?.Invoke(defaultCondition) ?? defaultCondition).CreateCounter();
         When = new StreamWhen(Channels, _onlineSource);
-        Channels.Observe(_onlineWhen, OnChannelsChanged);
+        Channels.Observe(_onlineCounter, OnChannelsChanged);
         var rules = new PeerRules(context, Name, options.AcceptIf, options.Tickets);
-        _gate = rules.AreEmpty ? null : new ConsumerGate(context, rules, Revoke);
-        context.Metrics.BeginProducing(streamId, Labels); // after everything that can throw
-        _watch = context.Scheduler.Start(WatchAsync);
+        _gate = rules.IsEmpty ? null : new ConsumerGate(context, rules, Revoke);
+        context.Metrics.InitializeProducerSeries(streamId, Labels); // after everything that can throw
+        _backgroundLoop = context.Scheduler.Start(RunBackgroundLoopAsync);
     }
 
     /// <inheritdoc/>
@@ -83,7 +83,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public override StreamId? Alias { get; }
 
     /// <inheritdoc/>
-    public override Type ElementType => typeof(T);
+    public override Type MessageType => typeof(T);
 
     /// <inheritdoc/>
     public override StreamTrafficCounters Counters
@@ -92,20 +92,20 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         {
             lock (_lock)
             {
-                var (datums, bytes, missed) = _closedTotals;
+                var (messageCount, bytes, missedCount) = _closedTotals;
                 foreach (var subscription in _subscriptions)
-                    (datums, bytes, missed) = subscription.AddTo(datums, bytes, missed);
-                return new StreamTrafficCounters(StreamId, typeof(T), IsProducer: true, Channels.ConnectedCount, datums, bytes, missed);
+                    (messageCount, bytes, missedCount) = subscription.AddToTotals(messageCount, bytes, missedCount);
+                return new StreamTrafficCounters(StreamId, typeof(T), IsProducer: true, Channels.ConnectedCount, messageCount, bytes, missedCount);
             }
         }
     }
 
     public ChannelSet Channels { get; }
 
-    public bool IsOnline => _online;
+    public bool IsOnline => _isOnline;
 
     /// <summary>Tracks the consumers' peer entries for channel conditions.</summary>
-    internal ConsumerEntries Entries { get; }
+    internal ConsumerEntryTracker EntryTracker { get; }
 
     internal TagList Labels { get; }
 
@@ -120,9 +120,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         lock (_lock)
         {
-            if (_closed || _handles == 0)
+            if (_isClosed || _handleCount == 0)
                 return false;
-            _handles++;
+            _handleCount++;
             return true;
         }
     }
@@ -131,7 +131,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public bool CloseHandle()
     {
         lock (_lock)
-            return --_handles == 0;
+            return --_handleCount == 0;
     }
 
     /// <inheritdoc/>
@@ -139,14 +139,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         CriteriaMatcher<T>? matcher = null;
         var refusal = _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity : CompileFilter(criteria, out matcher);
-        if (refusal is null && _gate?.Enter(peer) == false)
+        if (refusal is null && _gate?.TryEnter(peer) == false)
             refusal = CloseCode.NotAllowed;
         else if (refusal is null)
             refusal = await ServeAllowedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
         if (refusal is not { } code)
             return;
-        _context.Metrics.SubscriptionRejected(Labels);
-        if (_context.LogLimiter.TryPass(code.Name, out var suppressed))
+        _context.Metrics.OnSubscriptionRejected(Labels);
+        if (_context.LogLimiter.ShouldLog(code.Name, out var suppressed))
             StreamsLog.ConsumerRefused(_context.Logger, Name, link.RemoteId, code, suppressed);
         await link.CloseAsync(code).ConfigureAwait(false);
     }
@@ -161,12 +161,12 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public bool HasDiscardedMessages { get; private set; }
 
     /// <summary>Whether the last handle was disposed or the network has stopped.</summary>
-    public bool IsClosed => _closed;
+    public bool IsClosed => _isClosed;
 
     /// <summary>Completes when a closed stream has drained and all its links are closed.</summary>
     public ValueTask WhenClosedAsync() => _whenClosed.WaitAsync();
 
-    public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, Name, _context.IsStopping, _context.Failure());
+    public ChannelClosedException CreateClosedException() => StreamClosedException.CreateChannelClosedException(StreamId, Name, _context.IsStopping, _context.GetFailure());
 
     /// <summary>Waits until the current consumers have acknowledged all messages accepted before the call.</summary>
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
@@ -175,7 +175,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         lock (_lock)
         {
             foreach (var subscription in _subscriptions)
-                waits.Add((subscription, subscription.Backlog.Count > 0 ? subscription.Flushes.WaitFor(subscription.Backlog.TotalEnqueued) : null));
+                waits.Add((subscription, subscription.Backlog.Count > 0 ? subscription.Flushes.GetOrAddWaiter(subscription.Backlog.TotalEnqueued) : null));
         }
 
         foreach (var (subscription, written) in waits)
@@ -189,22 +189,22 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <inheritdoc/>
     public override void MarkClosed()
     {
-        List<PendingSend<T>> waiting = [];
+        List<PendingSend<T>> pendingSends = [];
         lock (_lock)
         {
-            if (_closed)
+            if (_isClosed)
                 return;
-            _closed = true;
-            _online = false;
+            _isClosed = true;
+            _isOnline = false;
             _onlineSource.Set(false);
-            _onlineSource.Fail(ClosedException);
+            _onlineSource.Fail(CreateClosedException);
             HasDiscardedMessages |= _sendQueue.Count > 0;
             while (_sendQueue.First is { } first)
-                waiting.Add(Withdraw(first.Value));
+                pendingSends.Add(Withdraw(first.Value));
         }
 
-        foreach (var pending in waiting)
-            pending.Completion.TrySetException(ClosedException());
+        foreach (var pending in pendingSends)
+            pending.Completion.TrySetException(CreateClosedException());
     }
 
     /// <inheritdoc/>
@@ -222,17 +222,17 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     /// <summary>Fills the next batch for a subscription's writer.</summary>
-    internal int Take(Backlog backlog, int maxBytes)
+    internal int TakeBatch(Backlog backlog, int maxBytes)
     {
         lock (_lock)
-            return backlog.Take(maxBytes);
+            return backlog.TakeBatch(maxBytes);
     }
 
     /// <summary>Marks a writer as stopped. Returns false while a sender is writing inline.</summary>
-    internal bool TryRetire(Backlog backlog)
+    internal bool TryStopWriter(Backlog backlog)
     {
         lock (_lock)
-            return backlog.TryRetire();
+            return backlog.TryStopWriter();
     }
 
     /// <summary>Called when the transport has accepted a batch, which may free space for queued sends.</summary>
@@ -263,7 +263,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     internal void OnSubscriptionConnected(ChannelInfo channel)
     {
         if (Channels.SetState(channel, ChannelState.Connected) is not null)
-            _context.Metrics.ConsumersConnected(StreamId, Labels, 1);
+            _context.Metrics.AdjustConsumerCount(StreamId, Labels, 1);
     }
 
     /// <summary>
@@ -271,38 +271,38 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// </summary>
     internal void OnSubscriptionClosed(OutgoingSubscription<T> subscription, ChannelInfo channel, CloseCode reason)
     {
-        var before = Channels.SetState(channel, ChannelState.Terminated, reason);
-        long missed;
+        var previousState = Channels.SetState(channel, ChannelState.Terminated, reason);
+        long missedCount;
         lock (_lock)
         {
-            missed = _core.Remove(subscription.Backlog);
+            missedCount = _core.Remove(subscription.Backlog);
             if (_options.Lagging != LagPolicy.Skip)
-                missed += subscription.Backlog.Dropped; // with LagPolicy.Skip, these were counted when they were skipped
-            var lost = reason == CloseCode.TooSlow ? subscription.Backlog.Unacknowledged() : default;
-            channel.SetUndelivered(lost.Count, lost.Bytes);
-            missed += lost.Count;
-            _criteria.Remove(subscription.Backlog.Filter);
+                missedCount += subscription.Backlog.DroppedCount; // with LagPolicy.Skip, these were counted when they were skipped
+            var lostMessages = reason == CloseCode.TooSlow ? subscription.Backlog.GetUnacknowledged() : default;
+            channel.SetUndelivered(lostMessages.Count, lostMessages.Bytes);
+            missedCount += lostMessages.Count;
+            _criteria.Remove(subscription.Backlog.FilterIndex);
             _subscriptions.Remove(subscription);
-            channel.SetDropped(reason == CloseCode.TooSlow ? missed : subscription.Backlog.Dropped);
-            _closedTotals = subscription.AddTo(_closedTotals.Datums + lost.Count, _closedTotals.Bytes + lost.Bytes, _closedTotals.Missed); // totals must never decrease
+            channel.SetDropped(reason == CloseCode.TooSlow ? missedCount : subscription.Backlog.DroppedCount);
+            _closedTotals = subscription.AddToTotals(_closedTotals.Datums + lostMessages.Count, _closedTotals.Bytes + lostMessages.Bytes, _closedTotals.Missed); // totals must never decrease
             subscription.Flushes.CompleteAll();
             if (reason == CloseCode.TooSlow)
-                RecordMissed(channel.ConsumerId, missed);
+                RecordMissed(channel.ConsumerId, missedCount);
         }
 
         _gate?.Leave(channel.ConsumerId);
-        if (before == ChannelState.Connected)
-            _context.Metrics.ConsumersConnected(StreamId, Labels, -1);
+        if (previousState == ChannelState.Connected)
+            _context.Metrics.AdjustConsumerCount(StreamId, Labels, -1);
         StreamsLog.ConsumerLeft(_context.Logger, Name, channel.ConsumerId, reason);
         if (reason == CloseCode.TooSlow)
         {
-            _context.Metrics.Dropped(Labels, missed);
-            StreamsLog.ConsumerLagging(_context.Logger, Name, channel.ConsumerId, missed);
+            _context.Metrics.RecordDropped(Labels, missedCount);
+            StreamsLog.ConsumerLagging(_context.Logger, Name, channel.ConsumerId, missedCount);
         }
         else if (subscription.IsDrainIncomplete(reason))
         {
-            _context.Metrics.Abandoned(Labels, missed);
-            StreamsLog.DrainCutShort(_context.Logger, Name, channel.ConsumerId, missed, DrainTimeout);
+            _context.Metrics.RecordAbandoned(Labels, missedCount);
+            StreamsLog.DrainTimedOut(_context.Logger, Name, channel.ConsumerId, missedCount, DrainTimeout);
         }
 
         ProcessSendQueue();
@@ -321,18 +321,18 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             try
             {
                 foreach (var subscription in subscriptions)
-                    await subscription.EndedAsync(deadline.Token).ConfigureAwait(false);
+                    await subscription.WhenClosedAsync(deadline.Token).ConfigureAwait(false);
             }
             catch (OperationCanceledException)
             {
                 // The drain timed out. Close the remaining subscriptions with GracefulShutdown.
                 foreach (var subscription in subscriptions)
-                    subscription.EndDrain();
+                    subscription.AbortDrain();
             }
         }
 
         foreach (var subscription in subscriptions)
-            await subscription.EndedAsync().ConfigureAwait(false);
+            await subscription.WhenClosedAsync().ConfigureAwait(false);
     }
 
     /// <summary>Stops the loops and completes all waits, even if draining failed.</summary>
@@ -341,14 +341,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         try
         {
             _wake.Set();
-            Channels.Close(CloseCode.GracefulShutdown, ClosedException);
+            Channels.Close(CloseCode.GracefulShutdown, CreateClosedException);
             if (_gate is not null)
                 await _gate.StopAsync().ConfigureAwait(false);
-            await _watch.ConfigureAwait(false);
+            await _backgroundLoop.ConfigureAwait(false);
         }
         finally
         {
-            Entries.Dispose();
+            EntryTracker.Dispose();
             _whenClosed.TrySetResult();
         }
     }
@@ -361,7 +361,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         matcher = null;
         return !criteria.MatchesAll
-            && CriteriaMatcher<T>.TryPrepare(criteria, out matcher, out _) == CriteriaOutcome.Malformed
+            && CriteriaMatcher<T>.TryCompile(criteria, out matcher, out _) == CriteriaOutcome.Malformed
             ? CloseCode.ProtocolViolation
             : null;
     }
@@ -374,7 +374,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         lock (_lock)
         {
             // Check the state and the capacity again, this time under the lock.
-            CloseCode? refusal = _closed ? CloseCode.StreamNotFound
+            CloseCode? refusal = _isClosed ? CloseCode.StreamNotFound
                 : _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity
                 : null;
             if (refusal is not null)
@@ -387,7 +387,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _subscriptions.Add(subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filter));
         }
 
-        _context.Metrics.SubscriptionAccepted(Labels);
+        _context.Metrics.OnSubscriptionAccepted(Labels);
         if (_gate?.IsRevoked(link.RemoteId) == true)
             subscription.Revoke(); // revoked between the authorization and the registration
         ProcessSendQueue(); // the new subscription has buffer space
@@ -398,22 +398,22 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>Closes the subscriptions of a peer that is no longer authorized, with code 10403 (NotAllowed).</summary>
     private void Revoke(PeerId peer)
     {
-        OutgoingSubscription<T>[] revoked;
+        OutgoingSubscription<T>[] revokedSubscriptions;
         lock (_lock)
-            revoked = [.. _subscriptions.Where(s => s.ConsumerId == peer)];
-        foreach (var subscription in revoked)
+            revokedSubscriptions = [.. _subscriptions.Where(s => s.ConsumerId == peer)];
+        foreach (var subscription in revokedSubscriptions)
             subscription.Revoke();
     }
 
     /// <summary>Called by the channel set, under its lock, after every change.</summary>
     private void OnChannelsChanged()
     {
-        var isMet = _context.IsMet(_onlineWhen, Name);
+        var isMet = _context.IsMet(_onlineCounter, Name);
         lock (_lock)
         {
-            if (_closed || isMet == _online)
+            if (_isClosed || isMet == _isOnline)
                 return;
-            _online = isMet;
+            _isOnline = isMet;
             _onlineSource.Set(isMet);
         }
 
@@ -435,22 +435,22 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>
     /// The background loop. It processes the send queue when the producer comes online, handles stalls, and applies peer entry updates.
     /// </summary>
-    private async Task WatchAsync()
+    private async Task RunBackgroundLoopAsync()
     {
-        while (!_closed)
+        while (!_isClosed)
         {
-            Entries.ApplyUpdates();
+            EntryTracker.ApplyUpdates();
             PublishEffects effects = default;
-            TimeSpan? wait;
+            TimeSpan? delay;
             lock (_lock)
             {
                 _core.OnStallCheck(_context.Now, ref effects);
-                wait = _core.StallDeadline - _context.Now;
+                delay = _core.StallDeadline - _context.Now;
             }
 
-            effects.Run();
+            effects.Apply();
             ProcessSendQueue();
-            if (wait is { } remaining)
+            if (delay is { } remaining)
                 await _wake.WaitAsync(remaining > TimeSpan.Zero ? remaining : TimeSpan.FromMilliseconds(1)).ConfigureAwait(false);
             else
                 await _wake.WaitAsync().ConfigureAwait(false);

@@ -20,7 +20,7 @@ internal abstract class ProducerDriver
     public StreamId[] Ids => Alias is { } alias ? [StreamId, alias] : [StreamId];
 
     /// <summary>The message type, for detecting a type mismatch.</summary>
-    public abstract Type ElementType { get; }
+    public abstract Type MessageType { get; }
 
     /// <summary>The stream's counters, including consumers that have left.</summary>
     public abstract StreamTrafficCounters Counters { get; }
@@ -32,7 +32,7 @@ internal abstract class ProducerDriver
     /// <param name="peer">The consumer's node.</param>
     /// <param name="requestedStreamId">The stream id that the consumer requested, which the response must repeat.</param>
     /// <param name="criteria">The consumer's filter.</param>
-    /// <param name="isAddressable">Whether the consumer sent <see cref="StreamHandshake.AddressedMark"/>.</param>
+    /// <param name="isAddressable">Whether the consumer sent <see cref="StreamHandshake.AddressingMarker"/>.</param>
     public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable);
 
     /// <summary>Rejects further messages and consumers, and fails all waiting sends.</summary>

@@ -33,10 +33,10 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     public FailureDetector FailureDetector => LazyInitializer.EnsureInitialized(ref field, () => new FailureDetector(this));
 
     /// <summary>Returns the error that stopped the node, or null.</summary>
-    public required Func<Exception?> Failure { get; init; }
+    public required Func<Exception?> GetFailure { get; init; }
 
     /// <summary>Cancelled when the node stops.</summary>
-    public required CancellationToken Stopping { get; init; }
+    public required CancellationToken StoppingToken { get; init; }
 
     /// <summary>Whether streams are closing because the node is stopping.</summary>
     public bool IsStopping
@@ -47,11 +47,11 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
 
     /// <summary>Returns the given codec, or the type's default codec if none is given.</summary>
     /// <exception cref="NotSupportedException">The type cannot be serialized.</exception>
-    public static IDatumCodec<T> CodecOf<T>(IDatumCodec<T>? given)
+    public static IDatumCodec<T> GetCodecOrDefault<T>(IDatumCodec<T>? codec)
     {
         try
         {
-            return given ?? DatumCodec.Default<T>();
+            return codec ?? DatumCodec.CreateDefault<T>();
         }
         catch (NotSupportedException error) when (error.Message.Contains(nameof(PostcardConverter), StringComparison.Ordinal))
         {
@@ -61,12 +61,12 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     }
 
     /// <summary>Returns the delay until a time on the <see cref="ModuleContext.Now"/> clock, or an infinite delay for null.</summary>
-    public TimeSpan TimeUntil(TimeSpan? moment)
+    public TimeSpan GetTimeUntil(TimeSpan? deadline)
     {
-        if (moment is not { } at)
+        if (deadline is not { } dueAt)
             return Timeout.InfiniteTimeSpan;
         var now = Now;
-        return at <= now ? TimeSpan.Zero : at - now;
+        return dueAt <= now ? TimeSpan.Zero : dueAt - now;
     }
 
     /// <summary>Converts a ticket's expiration to the <see cref="ModuleContext.Now"/> clock. Returns null if it never expires.</summary>
@@ -79,25 +79,25 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// Looks up a peer or this node, for evaluating access rules. Peers that exceed the round-trip time limit are included. Returns null if
     /// the id is unknown.
     /// </summary>
-    public PeerInfo? Find(PeerId id) =>
+    public PeerInfo? FindPeer(PeerId id) =>
         id == LocalId ? new PeerInfo(Discovery.Driver.Local.Entry, TimeSpan.Zero) : Discovery.Catalog.GetKnown(id);
 
     /// <summary>Creates the channel set and the online condition source of a producer or consumer.</summary>
-    public (ChannelSet Channels, ConditionSource Online) NewConditions(string stream) => (
+    public (ChannelSet Channels, ConditionSource Online) CreateConditions(string stream) => (
         new ChannelSet(Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" },
-        new ConditionSource(met: false, Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" });
+        new ConditionSource(isMet: false, Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" });
 
     /// <summary>Creates a channel with a generation number that is unique within the node.</summary>
-    public ChannelInfo NewChannel(StreamId stream, PeerId producer, PeerId consumer, PeerEntry peer, Criteria criteria) =>
+    public ChannelInfo CreateChannel(StreamId stream, PeerId producer, PeerId consumer, PeerEntry peer, Criteria criteria) =>
         new(Interlocked.Increment(ref _generation), stream, producer, consumer, peer, TimeProvider, Scheduler, criteria);
 
     /// <summary>
     /// Returns whether an online condition is met. A predicate that threw is logged and treated as not met, so user code cannot crash the
     /// loop that changed the channels.
     /// </summary>
-    public bool IsMet(ChannelTally condition, string stream)
+    public bool IsMet(ChannelCounter condition, string stream)
     {
-        if (condition.Error is { } error && LogLimiter.TryPass(nameof(IsMet), out _))
+        if (condition.Error is { } error && LogLimiter.ShouldLog(nameof(IsMet), out _))
             StreamsLog.ConditionFailed(Logger, stream, error);
         return condition.IsMet;
     }

@@ -13,29 +13,29 @@ namespace Mosaik.Streams.Driver;
 /// </param>
 internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Codec, FormatMismatch Mismatch)
 {
-    private const int FormatBytes = 8;
+    private const int FormatHashBytes = 8;
 
     /// <summary>Resolves the format of a stream.</summary>
     /// <param name="stream">The stream id that the application specified.</param>
-    /// <param name="given">The format specified in the stream's options, if any.</param>
+    /// <param name="explicitFormat">The format specified in the stream's options, if any.</param>
     /// <param name="nodeFormat">The node's default format, which does not apply to a type that encodes itself.</param>
-    public static StreamFormat<T> Of(StreamId stream, DatumFormat? given, DatumFormat nodeFormat)
+    public static StreamFormat<T> Resolve(StreamId stream, DatumFormat? explicitFormat, DatumFormat nodeFormat)
     {
-        var format = given ?? (typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? DatumFormat.Postcard : nodeFormat);
-        var other = format.IsPostcard ? DatumFormat.Json() : DatumFormat.Postcard;
-        var mismatch = new FormatMismatch(IdOf(stream, other), other.Name, format.Name, UsesNodeFormat: given is null && format == nodeFormat);
-        return new(IdOf(stream, format), format.IsPostcard ? null : format.GetCodec<T>(), mismatch);
+        var format = explicitFormat ?? (typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? DatumFormat.Postcard : nodeFormat);
+        var otherFormat = format.IsPostcard ? DatumFormat.Json() : DatumFormat.Postcard;
+        var mismatch = new FormatMismatch(DeriveWireId(stream, otherFormat), otherFormat.Name, format.Name, UsesNodeFormat: explicitFormat is null && format == nodeFormat);
+        return new(DeriveWireId(stream, format), format.IsPostcard ? null : format.GetCodec<T>(), mismatch);
     }
 
     /// <summary>
     /// Derives the wire id by replacing the last bytes of the stream id with a hash of the format name. The operation is idempotent, so the
     /// <c>StreamId</c> of a producer or consumer can be used to open the same stream again.
     /// </summary>
-    private static StreamId IdOf(StreamId stream, DatumFormat format)
+    private static StreamId DeriveWireId(StreamId stream, DatumFormat format)
     {
         if (format.WireName is not { } name)
             return stream;
-        var id = StreamId.FromRaw([.. stream.AsSpan()[..^FormatBytes], .. UniqueId.From(name).AsSpan()[..FormatBytes]]);
+        var id = StreamId.FromRaw([.. stream.AsSpan()[..^FormatHashBytes], .. UniqueId.From(name).AsSpan()[..FormatHashBytes]]);
         if (stream.Name is { } text)
             RecentNames.Add(id, text);
         return id;

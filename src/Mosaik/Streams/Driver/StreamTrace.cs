@@ -8,15 +8,15 @@ namespace Mosaik.Streams.Driver;
 internal static class StreamTrace
 {
     /// <summary>Starts a span that lasts until the message is accepted.</summary>
-    public static Activity? Publish<T>(ProducerDriver<T> producer) =>
-        Begin("publish", ActivityKind.Producer, producer.Context.NetworkId, producer.StreamId, typeof(T));
+    public static Activity? StartPublishSpan<T>(ProducerDriver<T> producer) =>
+        StartSpan("publish", ActivityKind.Producer, producer.Context.NetworkId, producer.StreamId, typeof(T));
 
     /// <summary>Records an instantaneous span when the application reads a message.</summary>
-    public static void Consume(NetworkId network, StreamId stream, Type datum, int bytes) =>
-        Tracing.End(Begin("consume", ActivityKind.Consumer, network, stream, datum)?.SetTag("mosaik.bytes", bytes));
+    public static void RecordConsumeSpan(NetworkId network, StreamId stream, Type messageType, int bytes) =>
+        Tracing.StopSpan(StartSpan("consume", ActivityKind.Consumer, network, stream, messageType)?.SetTag("mosaik.bytes", bytes));
 
-    private static Activity? Begin(string verb, ActivityKind kind, NetworkId network, StreamId stream, Type datum) =>
-        Tracing.Begin($"{verb} {datum.Name}", kind)?
+    private static Activity? StartSpan(string verb, ActivityKind kind, NetworkId network, StreamId stream, Type messageType) =>
+        Tracing.StartSpan($"{verb} {messageType.Name}", kind)?
             .SetTag("mosaik.network", network.ToString("S", null))
             .SetTag("mosaik.stream", stream.ToString("S", null))
             .SetTag("mosaik.name", stream.Name);

@@ -7,20 +7,20 @@ namespace Mosaik.Streams.Driver;
 /// <param name="Stream">The stream.</param>
 /// <param name="MessageType">The message type.</param>
 /// <param name="IsProducer">True for a producer, false for a consumer.</param>
-/// <param name="Connected">The number of connected channels.</param>
-/// <param name="Datums">The messages sent (counted once per consumer), or read by the application.</param>
+/// <param name="ConnectedCount">The number of connected channels.</param>
+/// <param name="MessageCount">The messages sent (counted once per consumer), or read by the application.</param>
 /// <param name="Bytes">The payload bytes of those messages.</param>
-/// <param name="Missed">The messages that a producer's consumers missed because they lagged.</param>
+/// <param name="MissedCount">The messages that a producer's consumers missed because they lagged.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct StreamTrafficCounters(
-    StreamId Stream, Type MessageType, bool IsProducer, int Connected, long Datums, long Bytes, long Missed)
+    StreamId Stream, Type MessageType, bool IsProducer, int ConnectedCount, long MessageCount, long Bytes, long MissedCount)
 {
     /// <summary>Sums the counters of two producers or two consumers.</summary>
     public static StreamTrafficCounters Add(StreamTrafficCounters left, StreamTrafficCounters right) => left with
     {
-        Connected = left.Connected + right.Connected,
-        Datums = left.Datums + right.Datums,
+        ConnectedCount = left.ConnectedCount + right.ConnectedCount,
+        MessageCount = left.MessageCount + right.MessageCount,
         Bytes = left.Bytes + right.Bytes,
-        Missed = left.Missed + right.Missed,
+        MissedCount = left.MissedCount + right.MissedCount,
     };
 }

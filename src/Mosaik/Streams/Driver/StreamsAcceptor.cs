@@ -34,17 +34,17 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             return;
         try
         {
-            Task served;
+            Task serveTask;
             try
             {
-                served = DispatchAsync(inbound, link, payload); // validates synchronously, so the slot can then be released
+                serveTask = DispatchAsync(inbound, link, payload); // validates synchronously, so the slot can then be released
             }
             finally
             {
                 _handshakeSlots.TryRead(out _);
             }
 
-            await served.ConfigureAwait(false);
+            await serveTask.ConfigureAwait(false);
         }
         catch (LinkException error)
         {
@@ -61,11 +61,11 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     private async Task DispatchAsync(InboundConnection inbound, Link link, ReadOnlyMemory<byte> payload)
     {
         var refusal = CheckHandshake(payload, out var producer, out var requestedStreamId, out var criteria);
-        if (producer is not null && context.Find(inbound.RemoteId) is { } peer)
+        if (producer is not null && context.FindPeer(inbound.RemoteId) is { } peer)
         {
-            context.Metrics.ConnectionAccepted();
-            peer = new PeerInfo(peer.Entry, context.Discovery.RttWith(peer.Id, inbound.Connection.Rtt));
-            var isAddressable = payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressedMark);
+            context.Metrics.OnConnectionAccepted();
+            peer = new PeerInfo(peer.Entry, context.Discovery.PreviewSmoothedRtt(peer.Id, inbound.Connection.Rtt));
+            var isAddressable = payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressingMarker);
             await producer.ServeAsync(link, peer, requestedStreamId, criteria, isAddressable).ConfigureAwait(false);
         }
         else
@@ -99,7 +99,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         {
             if (holdsSlot)
                 _handshakeSlots.TryRead(out _);
-            context.Metrics.ConnectionRejected();
+            context.Metrics.OnConnectionRejected();
             StreamsLog.HandshakeFailed(context.Logger, inbound.RemoteId, error.Message);
             if (link is not null)
                 await link.DisposeAsync().ConfigureAwait(false);
@@ -111,21 +111,21 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
 
     private void RecordRefusal(PeerId peer, CloseCode code)
     {
-        context.Metrics.ConnectionRejected();
+        context.Metrics.OnConnectionRejected();
         StreamsLog.SubscriptionRefused(context.Logger, peer, code);
     }
 
     private CloseCode? CheckPeer(InboundConnection inbound)
     {
-        if (context.Find(inbound.RemoteId) is null)
+        if (context.FindPeer(inbound.RemoteId) is null)
             return CloseCode.UnknownPeer;
         if (inbound.Connection.Rtt is not { } rtt)
             return null;
 
         // Include this connection's sample in the smoothed round-trip time before checking the limit.
-        var smoothed = context.Discovery.RttWith(inbound.RemoteId, rtt);
-        context.Discovery.SampleRtt(inbound.RemoteId, rtt);
-        return smoothed > context.MaxRtt ? CloseCode.NotAllowed : null;
+        var smoothedRtt = context.Discovery.PreviewSmoothedRtt(inbound.RemoteId, rtt);
+        context.Discovery.RecordRttSample(inbound.RemoteId, rtt);
+        return smoothedRtt > context.MaxRtt ? CloseCode.NotAllowed : null;
     }
 
     private CloseCode? CheckHandshake(
@@ -141,7 +141,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         if (handshake.Network != context.NetworkId)
             return CloseCode.DifferentNetwork;
         requestedStreamId = handshake.Stream;
-        producer = streams.Find(requestedStreamId);
+        producer = streams.FindProducer(requestedStreamId);
         return producer is null ? CloseCode.StreamNotFound : null;
     }
 }

@@ -45,8 +45,8 @@ internal static partial class StreamsLog
     [LoggerMessage(3009, LogLevel.Warning,
         "Stream {Stream}: the stream closed before consumer {Peer:N} had received everything. {Datums} messages were "
         + "not sent, and the last sent messages may be lost. Raise DrainTimeout (currently {DrainTimeout}) to allow "
-        + "more time.")]
-    public static partial void DrainCutShort(
+        + "more time.", EventName = "DrainCutShort")]
+    public static partial void DrainTimedOut(
         ILogger logger, string stream, PeerId peer, long datums, TimeSpan drainTimeout);
 
     [LoggerMessage(3011, LogLevel.Information, "Stream {Stream}: subscribed to producer {Peer:N}.")]
@@ -55,7 +55,7 @@ internal static partial class StreamsLog
     [LoggerMessage(EventId = 3012, Message =
         "Stream {Stream}: the subscription to {Peer:N} was closed ({End}, code {Code}). The next attempt is in {Delay}.")]
     public static partial void ProducerLost(
-        ILogger logger, LogLevel level, string stream, PeerId peer, AttemptEnd end, CloseCode? code, TimeSpan delay);
+        ILogger logger, LogLevel level, string stream, PeerId peer, SubscriptionEndReason end, CloseCode? code, TimeSpan delay);
 
     [LoggerMessage(3013, LogLevel.Warning,
         "Stream {Stream}: closing the subscription to producer {Peer:N}, because a message cannot be decoded and "
@@ -77,8 +77,8 @@ internal static partial class StreamsLog
         ILogger logger, string stream, PeerId peer, string problem, long refused, long received, int suppressed);
 
     [LoggerMessage(3017, LogLevel.Debug,
-        "Stream {Stream}: producer {Peer:N} no longer satisfies the access rules now that its round-trip time is known.")]
-    public static partial void ProducerUnsuitable(ILogger logger, string stream, PeerId peer);
+        "Stream {Stream}: producer {Peer:N} no longer satisfies the access rules now that its round-trip time is known.", EventName = "ProducerUnsuitable")]
+    public static partial void ProducerIneligible(ILogger logger, string stream, PeerId peer);
 
     [LoggerMessage(3018, LogLevel.Warning,
         "Stream {Stream}: skipped a message from producer {Peer:N}: {Problem} ({Suppressed} similar warnings suppressed)")]
@@ -100,13 +100,13 @@ internal static partial class StreamsLog
 
     [LoggerMessage(3023, LogLevel.Information,
         "Stream {Stream}: this node both produces and consumes the stream, but the consumer does not receive the "
-        + "local producer's messages. To receive them, set IncludeOwnNode in the consumer's options.")]
-    public static partial void NotFromOwnNode(ILogger logger, string stream);
+        + "local producer's messages. To receive them, set IncludeOwnNode in the consumer's options.", EventName = "NotFromOwnNode")]
+    public static partial void LocalProducerIgnored(ILogger logger, string stream);
 
     [LoggerMessage(3024, LogLevel.Warning,
         "Stream {Stream}: this node already produces the stream with different options, which stay in effect. "
-        + "Ignored: {Settings}. Pass the same options to every Produce call, or none after the first.")]
-    public static partial void ProducedAgain(ILogger logger, string stream, string settings);
+        + "Ignored: {Settings}. Pass the same options to every Produce call, or none after the first.", EventName = "ProducedAgain")]
+    public static partial void ProducerOptionsIgnored(ILogger logger, string stream, string settings);
 
     [LoggerMessage(3025, LogLevel.Warning,
         "A stream's name is an empty string, which is treated as a distinct stream. Check for a missing configuration value.")]
@@ -114,8 +114,8 @@ internal static partial class StreamsLog
 
     [LoggerMessage(3041, LogLevel.Warning,
         "Stream {Stream}: producer {Peer:N} uses the format {Theirs}, and this node uses {Ours}, so this node does not receive its messages. "
-        + "Set the same Format on both nodes.")]
-    public static partial void OtherFormat(ILogger logger, string stream, PeerId peer, string theirs, string ours);
+        + "Set the same Format on both nodes.", EventName = "OtherFormat")]
+    public static partial void FormatMismatchDetected(ILogger logger, string stream, PeerId peer, string theirs, string ours);
 
     [LoggerMessage(3200, LogLevel.Error, "Stream {Stream}: this node receives nothing from {Peer:N}, whose release has an incompatible type. {Conflict}")]
     public static partial void ProducerIncompatible(ILogger logger, string stream, PeerId peer, string conflict);

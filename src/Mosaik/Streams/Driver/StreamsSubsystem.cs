@@ -38,6 +38,6 @@ internal sealed class StreamsSubsystem : ISubsystem
     public async ValueTask DisposeAsync()
     {
         await Streams.StopAsync().ConfigureAwait(false);
-        await _context.InProcessLinks.WhenEndedAsync().ConfigureAwait(false);
+        await _context.InProcessLinks.WhenServersCompletedAsync().ConfigureAwait(false);
     }
 }

@@ -9,7 +9,7 @@ namespace Mosaik.Streams.Protocol;
 /// which grows up to twice the producer's buffer size, and the batch being written. It also tracks which thread may write.
 /// </summary>
 /// <remarks>
-/// Only one thread writes at a time. Normally this is the subscription's writer loop (<see cref="Take"/>). While the writer is idle, the
+/// Only one thread writes at a time. Normally this is the subscription's writer loop (<see cref="TakeBatch"/>). While the writer is idle, the
 /// thread that publishes a message (the sender) may write it directly, which avoids a thread switch. This is called an inline write
 /// (<see cref="TryBeginInlineWrite"/>). During an inline write, the writer gets no batch and sleeps until woken. The writing thread sends
 /// <see cref="Batch"/>, releases it, and calls <see cref="OnBatchWritten"/>. The caller must serialize all calls, but the writing thread
@@ -17,20 +17,20 @@ namespace Mosaik.Streams.Protocol;
 /// </remarks>
 internal sealed class Backlog
 {
-    /// <summary>The <see cref="Filter"/> of a subscription without criteria.</summary>
+    /// <summary>The <see cref="FilterIndex"/> of a subscription without criteria.</summary>
     public const int NoFilter = -1;
 
-    /// <summary>The result of <see cref="Take"/> while a sender is writing inline.</summary>
+    /// <summary>The result of <see cref="TakeBatch"/> while a sender is writing inline.</summary>
     public const int InlineWritePending = -1;
 
-    private const int InitialRing = 64;
+    private const int InitialRingCapacity = 64;
     private const int MaxBatchFrames = 256;
 
     /// <summary>The maximum size of an inline write: a few packets.</summary>
     private const int MaxInlineBytes = 4 * 1024;
 
     /// <summary>The weight of one message in the moving average <see cref="MatchRate"/>.</summary>
-    private const float Weight = 1f / 1024;
+    private const float MatchRateWeight = 1f / 1024;
 
     /// <summary>
     /// The minimum average interval between inline writes. Encrypting and sending a packet takes about half of this time, so at higher
@@ -44,34 +44,34 @@ internal sealed class Backlog
     /// </summary>
     private static readonly TimeSpan InlineBurst = InlineInterval * 8;
 
-    private readonly int _maxRing;
+    private readonly int _maxRingCapacity;
     private readonly InFlightFrames _inFlight = new();
-    private readonly SmallFrameRing _copies = new();
+    private readonly SmallFrameRing _smallFrames = new();
     private (SharedFrame? Frame, int Length)[] _ring; // an entry without a frame is stored in _smallFrames
     private int _head;
-    private int _waiting;
-    private int _taken;
-    private long _takenBytes;
+    private int _waitingCount;
+    private int _batchCount;
+    private long _batchBytes;
     private long _waitingBytes;
     private bool _isIdle; // the writer found no messages, and sleeps until woken
     private bool _isWritingInline; // a sender is writing instead of the writer
-    private bool _isRetired; // the writer has stopped, so no more writes are allowed
+    private bool _isWriterStopped; // the writer has stopped, so no more writes are allowed
     private TimeSpan _nextInlineAt; // rate limiter: advances by one interval per inline write
 
-    public Backlog(int bufferSize, IBacklogOwner owner, int filter = NoFilter)
+    public Backlog(int bufferSize, IBacklogOwner owner, int filterIndex = NoFilter)
     {
         Owner = owner;
-        Filter = filter;
-        MatchRate = filter == NoFilter ? 1 : 0;
-        _maxRing = (int)Math.Min(2L * bufferSize, Array.MaxLength);
-        _ring = new (SharedFrame?, int)[Math.Min(InitialRing, _maxRing)];
+        FilterIndex = filterIndex;
+        MatchRate = filterIndex == NoFilter ? 1 : 0;
+        _maxRingCapacity = (int)Math.Min(2L * bufferSize, Array.MaxLength);
+        _ring = new (SharedFrame?, int)[Math.Min(InitialRingCapacity, _maxRingCapacity)];
     }
 
     /// <summary>The writer that empties this backlog.</summary>
     public IBacklogOwner Owner { get; }
 
     /// <summary>The index of this subscription's filter in a message's match results.</summary>
-    public int Filter { get; }
+    public int FilterIndex { get; }
 
     /// <summary>The fraction, from 0 to 1, of recently published messages that matched this subscription.</summary>
     public float MatchRate { get; private set; }
@@ -80,46 +80,46 @@ internal sealed class Backlog
     public FrameBatch Batch { get; } = new();
 
     /// <summary>The number of messages not yet moved into a batch.</summary>
-    public int Waiting => _waiting;
+    public int WaitingCount => _waitingCount;
 
     /// <summary>The number of sends addressed to this subscription that are waiting for buffer space.</summary>
-    public int QueuedSends { get; set; }
+    public int QueuedSendCount { get; set; }
 
     /// <summary>The number of messages that the transport has not yet accepted.</summary>
-    public int Count => _waiting + _taken;
+    public int Count => _waitingCount + _batchCount;
 
     /// <summary>The total size in bytes, including headers, of the messages in <see cref="Count"/>.</summary>
-    public long Bytes => _waitingBytes + _takenBytes;
+    public long Bytes => _waitingBytes + _batchBytes;
 
     /// <summary>The number of messages ever added. Subtracting <see cref="Count"/> gives the number written.</summary>
     public long TotalEnqueued { get; private set; }
 
     /// <summary>The time of the consumer's last known progress, or zero if there was none.</summary>
-    public TimeSpan LastProgress { get; private set; }
+    public TimeSpan LastProgressAt { get; private set; }
 
     /// <summary>The number of messages that this subscription missed because it lagged.</summary>
-    public long Dropped { get; private set; }
+    public long DroppedCount { get; private set; }
 
     /// <summary>Returns the number and payload bytes of the batched messages that the consumer has not acknowledged.</summary>
-    public (long Count, long Bytes) Unacknowledged() => _inFlight.Acknowledge(Owner.AcknowledgedBytes);
+    public (long Count, long Bytes) GetUnacknowledged() => _inFlight.Acknowledge(Owner.AcknowledgedBytes);
 
     /// <summary>Updates <see cref="MatchRate"/> for a published message.</summary>
-    public void RecordPublish(bool isMatch) => MatchRate += ((isMatch ? 1 : 0) - MatchRate) * Weight;
+    public void RecordPublish(bool isMatch) => MatchRate += ((isMatch ? 1 : 0) - MatchRate) * MatchRateWeight;
 
-    public void RecordMissed() => Dropped++;
+    public void RecordMissed() => DroppedCount++;
 
-    public void RecordProgress(TimeSpan now) => LastProgress = now;
+    public void RecordProgress(TimeSpan now) => LastProgressAt = now;
 
     /// <summary>Appends a copy of a frame or a new reference to it. Returns true if the caller must wake the writer.</summary>
     public bool Push(SharedFrame frame)
     {
-        if (_waiting == _ring.Length)
+        if (_waitingCount == _ring.Length)
             Grow();
-        ref var entry = ref _ring[(_head + _waiting) % _ring.Length];
+        ref var entry = ref _ring[(_head + _waitingCount) % _ring.Length];
         entry.Length = frame.Length;
-        if (!_copies.TryAdd(frame.Bytes.Span))
+        if (!_smallFrames.TryAdd(frame.Bytes.Span))
             (entry.Frame = frame).AddReference();
-        _waiting++;
+        _waitingCount++;
         TotalEnqueued++;
         _waitingBytes += frame.Length;
         var wasIdle = _isIdle;
@@ -134,11 +134,11 @@ internal sealed class Backlog
     /// <see cref="OnBatchWritten"/>. Returns 0 if no frame is waiting, in which case the next publish wakes the writer. Returns
     /// <see cref="InlineWritePending"/> during an inline write, in which case the sender wakes the writer if necessary.
     /// </summary>
-    public int Take(int maxBytes)
+    public int TakeBatch(int maxBytes)
     {
         if (_isWritingInline)
             return InlineWritePending;
-        var count = Fill(maxBytes);
+        var count = FillBatch(maxBytes);
         _isIdle = count == 0;
         CheckInvariants();
         return count;
@@ -150,9 +150,9 @@ internal sealed class Backlog
     /// </summary>
     public bool TryBeginInlineWrite(TimeSpan now)
     {
-        if (_isRetired || _taken > 0 || _waitingBytes > MaxInlineBytes || _nextInlineAt > now + InlineBurst)
+        if (_isWriterStopped || _batchCount > 0 || _waitingBytes > MaxInlineBytes || _nextInlineAt > now + InlineBurst)
             return false;
-        _isWritingInline = Fill(MaxInlineBytes) > 0;
+        _isWritingInline = FillBatch(MaxInlineBytes) > 0;
         _nextInlineAt = (_nextInlineAt > now ? _nextInlineAt : now) + InlineInterval;
         CheckInvariants();
         return _isWritingInline;
@@ -164,79 +164,79 @@ internal sealed class Backlog
     /// </summary>
     public bool OnBatchWritten()
     {
-        (_taken, _takenBytes) = (0, 0);
-        _copies.Free();
+        (_batchCount, _batchBytes) = (0, 0);
+        _smallFrames.Free();
         if (_isWritingInline)
-            (_isWritingInline, _isIdle) = (false, _waiting == 0);
+            (_isWritingInline, _isIdle) = (false, _waitingCount == 0);
         CheckInvariants();
-        return _waiting > 0;
+        return _waitingCount > 0;
     }
 
     /// <summary>Marks the writer as stopped. Returns false during an inline write, after which the sender wakes the writer.</summary>
-    public bool TryRetire() => _isRetired = !_isWritingInline;
+    public bool TryStopWriter() => _isWriterStopped = !_isWritingInline;
 
     /// <summary>Releases the frames that have not been moved into a batch.</summary>
     public void ReleaseWaiting()
     {
-        while (_waiting > 0)
+        while (_waitingCount > 0)
         {
             _ring[_head].Frame?.Release();
             _ring[_head] = default;
             _head = (_head + 1) % _ring.Length;
-            _waiting--;
+            _waitingCount--;
         }
 
         _waitingBytes = 0;
-        _copies.Clear();
+        _smallFrames.Clear();
         CheckInvariants();
     }
 
-    private int Fill(int maxBytes)
+    private int FillBatch(int maxBytes)
     {
-        var (count, bytes, copies, copiedBytes) = (0, 0L, 0, 0);
+        var (count, bytes, copiedCount, copiedBytes) = (0, 0L, 0, 0);
         _inFlight.Acknowledge(Owner.AcknowledgedBytes);
-        while (_waiting > 0 && count < MaxBatchFrames)
+        while (_waitingCount > 0 && count < MaxBatchFrames)
         {
             ref var entry = ref _ring[_head];
             if (count > 0 && bytes + entry.Length > maxBytes)
                 break;
             _head = _head + 1 == _ring.Length ? 0 : _head + 1;
-            _waiting--;
+            _waitingCount--;
             count++;
             bytes += entry.Length;
             _inFlight.Add(entry.Length);
             if (entry.Frame is null)
             {
-                (copies, copiedBytes) = (copies + 1, copiedBytes + entry.Length);
+                (copiedCount, copiedBytes) = (copiedCount + 1, copiedBytes + entry.Length);
                 continue;
             }
 
-            _copies.Take(copies, copiedBytes, Batch);
+            _smallFrames.Take(copiedCount, copiedBytes, Batch);
             Batch.Add(entry.Frame);
-            (copies, copiedBytes, entry.Frame) = (0, 0, null);
+            (copiedCount, copiedBytes, entry.Frame) = (0, 0, null);
         }
 
-        _copies.Take(copies, copiedBytes, Batch);
-        _taken += count;
-        _takenBytes += bytes;
+        _smallFrames.Take(copiedCount, copiedBytes, Batch);
+        _batchCount += count;
+        _batchBytes += bytes;
         _waitingBytes -= bytes;
         return count;
     }
 
     private void Grow()
     {
-        var larger = new (SharedFrame?, int)[(int)Math.Min((long)_ring.Length * 2, Math.Max(_maxRing, _ring.Length + 1L))];
-        for (var i = 0; i < _waiting; i++)
-            larger[i] = _ring[(_head + i) % _ring.Length];
-        (_ring, _head) = (larger, 0);
+        var newRing = new (SharedFrame?, int)[(int)Math.Min((long)_ring.Length * 2, Math.Max(_maxRingCapacity, _ring.Length + 1L))];
+        for (var i = 0; i < _waitingCount; i++)
+            newRing[i] = _ring[(_head + i) % _ring.Length];
+        (_ring, _head) = (newRing, 0);
     }
 
     [Conditional("CHECKED")]
     private void CheckInvariants()
     {
-        Invariant.Holds(_waiting <= _ring.Length && Count <= TotalEnqueued);
-        Invariant.Holds(_waiting == 0 == (_waitingBytes == 0) && _taken == 0 == (_takenBytes == 0));
-        Invariant.Holds(!_isIdle || _waiting == 0, "an idle writer has no waiting frames");
-        Invariant.Holds(!_isWritingInline || (_taken > 0 && !_isRetired), "an inline write has a batch and a running writer");
+        Invariant.Holds(_waitingCount <= _ring.Length && Count <= TotalEnqueued);
+        Invariant.Holds(_waitingCount == 0 == (_waitingBytes == 0) && _batchCount == 0 == (_batchBytes == 0));
+        Invariant.Holds(!_isIdle || _waitingCount == 0, "an idle writer has no waiting frames");
+        Invariant.Holds(!_isWritingInline || (_batchCount > 0 && !_isWriterStopped), "an inline write has a batch and a running writer");
     }
 }

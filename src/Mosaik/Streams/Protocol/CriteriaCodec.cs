@@ -20,11 +20,11 @@ namespace Mosaik.Streams.Protocol;
 /// </remarks>
 internal static class CriteriaCodec
 {
-    private const uint Forms = 2;
-    private const uint AnyOf = 0;
+    private const uint VariantCount = 2;
+    private const uint AnyOfVariant = 0;
 
     /// <summary>The prefix of a block. A producer sends the prefix alone to confirm the filter.</summary>
-    public static ReadOnlySpan<byte> Mark => "crit\x01"u8;
+    public static ReadOnlySpan<byte> Marker => "crit\x01"u8;
 
     /// <summary>Encodes the block. It is empty if there are no conditions.</summary>
     public static byte[] Encode(ImmutableArray<Criterion> conditions)
@@ -32,22 +32,22 @@ internal static class CriteriaCodec
         if (conditions.IsEmpty)
             return [];
         var writer = new PostcardWriter(stackalloc byte[512]);
-        writer.WriteRaw(Mark);
+        writer.WriteRaw(Marker);
         writer.WriteCount(conditions.Length);
         foreach (var condition in conditions)
             Write(ref writer, condition);
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
     /// <summary>Decodes the bytes after the handshake's ids. Returns false if the block is malformed.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> extension, out Criteria criteria)
     {
         criteria = Criteria.Default;
-        if (!extension.StartsWith(Mark))
+        if (!extension.StartsWith(Marker))
             return true;
         if (extension.Length > Criteria.MaxBytes)
             return false;
-        var reader = new PostcardReader(extension[Mark.Length..]);
+        var reader = new PostcardReader(extension[Marker.Length..]);
         var conditions = reader.ReadList(Criteria.MaxConditions, ReadCondition, minItemBytes: 2);
         if (!reader.Require(conditions.Length > 0))
             return false;
@@ -58,7 +58,7 @@ internal static class CriteriaCodec
     private static void Write(ref PostcardWriter writer, Criterion condition)
     {
         writer.WriteString(condition.Member);
-        writer.WriteVariant(condition.AnyOf.IsEmpty ? 1u : AnyOf);
+        writer.WriteVariant(condition.AnyOf.IsEmpty ? 1u : AnyOfVariant);
         if (condition.AnyOf.IsEmpty)
         {
             WriteBound(ref writer, condition.From);
@@ -83,7 +83,7 @@ internal static class CriteriaCodec
         var start = reader.Position;
         var member = reader.ReadString(int.MaxValue);
         reader.Require(reader.Position - start <= Criteria.MaxMemberBytes + 2);
-        var condition = reader.ReadUInt32(Forms - 1) == AnyOf
+        var condition = reader.ReadUInt32(VariantCount - 1) == AnyOfVariant
             ? new Criterion { Member = member, AnyOf = [.. reader.ReadList(Criteria.MaxValues, ReadValue)] }
             : new Criterion { Member = member, From = ReadBound(ref reader), To = ReadBound(ref reader) };
         reader.Require(condition is not { AnyOf.IsEmpty: true, From: null, To: null });

@@ -8,7 +8,7 @@ namespace Mosaik.Streams.Protocol;
 internal enum CriteriaOutcome
 {
     /// <summary>The filter can be evaluated.</summary>
-    Prepared,
+    Compiled,
 
     /// <summary>The message type has no such field or property (member), or the member's type does not support the comparison.</summary>
     Unsupported,
@@ -30,7 +30,7 @@ internal sealed class CriteriaMatcher<T>
     /// <param name="criteria">The filter, which may come from an untrusted peer.</param>
     /// <param name="matcher">The compiled filter, on success.</param>
     /// <param name="problem">On failure, a phrase that follows the option name "Criteria" in an error message.</param>
-    public static CriteriaOutcome TryPrepare(
+    public static CriteriaOutcome TryCompile(
         Criteria criteria, [NotNullWhen(true)] out CriteriaMatcher<T>? matcher, out string problem)
     {
         matcher = null;
@@ -38,28 +38,28 @@ internal sealed class CriteriaMatcher<T>
         var members = new MemberMatcher<T>[criteria.Conditions.Length];
         for (var i = 0; i < members.Length; i++)
         {
-            var preparation = new CriterionPreparation<T>(criteria.Conditions[i]);
-            preparation.Run();
-            if (preparation.Matcher is not { } member)
+            var compiler = new CriterionCompiler<T>(criteria.Conditions[i]);
+            compiler.Run();
+            if (compiler.Matcher is not { } member)
             {
-                problem = preparation.Problem;
-                return preparation.Outcome;
+                problem = compiler.Problem;
+                return compiler.Outcome;
             }
 
             members[i] = member;
         }
 
         matcher = new CriteriaMatcher<T>(criteria, members);
-        return CriteriaOutcome.Prepared;
+        return CriteriaOutcome.Compiled;
     }
 
     /// <summary>Returns whether all conditions are true. A member whose getter throws does not match.</summary>
-    public bool Matches(T datum)
+    public bool Matches(T message)
     {
         try
         {
             foreach (var member in _members)
-                if (!member.Matches(ref datum))
+                if (!member.Matches(ref message))
                     return false;
             return true;
         }
@@ -72,7 +72,7 @@ internal sealed class CriteriaMatcher<T>
 }
 
 /// <summary>Resolves the member that one condition refers to, and creates its matcher.</summary>
-internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVisitor
+internal sealed class CriterionCompiler<T>(Criterion criterion) : TypeShapeVisitor
 {
     /// <summary>The matcher, or null on failure.</summary>
     public MemberMatcher<T>? Matcher { get; private set; }
@@ -86,7 +86,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
     {
         if (criterion.Member.Length == 0)
         {
-            Prepare(static (ref T datum) => datum, PostcardSerializer.Default.GetConverter<T>());
+            Compile(static (ref T message) => message, PostcardSerializer.Default.GetConverter<T>());
             return;
         }
 
@@ -102,7 +102,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         }
 
         if (member is null)
-            Problem = $"refers to {criterion.Member}, which is not a serialized field or property of {typeof(T).DisplayName()}";
+            Problem = $"refers to {criterion.Member}, which is not a serialized field or property of {typeof(T).GetDisplayName()}";
         else
             member.Accept(this);
     }
@@ -112,28 +112,28 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null)
     {
         if (propertyShape.GetGetter() is Getter<T, TPropertyType> getter)
-            Prepare(getter, PostcardSerializer.Default.GetConverter(propertyShape.PropertyType));
+            Compile(getter, PostcardSerializer.Default.GetConverter(propertyShape.PropertyType));
         else
-            Problem = $"refers to {criterion.Member}, which {typeof(T).DisplayName()} inherits; only fields and properties that the "
+            Problem = $"refers to {criterion.Member}, which {typeof(T).GetDisplayName()} inherits; only fields and properties that the "
                 + "type declares can be filtered";
         return null;
     }
 
-    private void Prepare<TValue>(Getter<T, TValue> getter, PostcardConverter<TValue> converter)
+    private void Compile<TValue>(Getter<T, TValue> getter, PostcardConverter<TValue> converter)
     {
         if (criterion.ValueType is { } type && type != typeof(TValue))
-            Problem = $"compares {criterion.Member} with {type.DisplayName()}, but its type is {typeof(TValue).DisplayName()}";
+            Problem = $"compares {criterion.Member} with {type.GetDisplayName()}, but its type is {typeof(TValue).GetDisplayName()}";
         else if (criterion.AnyOf.IsEmpty)
-            PrepareRange(getter, converter);
+            CompileRange(getter, converter);
         else
-            PrepareAnyOf(getter, converter);
+            CompileAnyOf(getter, converter);
     }
 
-    private void PrepareAnyOf<TValue>(Getter<T, TValue> getter, PostcardConverter<TValue> converter)
+    private void CompileAnyOf<TValue>(Getter<T, TValue> getter, PostcardConverter<TValue> converter)
     {
         if (!IsComparable(typeof(TValue), typeof(IEquatable<TValue>)))
         {
-            Problem = $"compares {criterion.Member} for equality, but its type {typeof(TValue).DisplayName()} has no value equality";
+            Problem = $"compares {criterion.Member} for equality, but its type {typeof(TValue).GetDisplayName()} has no value equality";
             return;
         }
 
@@ -141,14 +141,14 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         for (var i = 0; i < values.Length; i++)
             if (!TryDecode(converter, criterion.AnyOf[i], out values[i]!)) // the array is used only if all values decode
                 return;
-        Done(new AnyOfMatcher<T, TValue>(getter, values));
+        SetMatcher(new AnyOfMatcher<T, TValue>(getter, values));
     }
 
-    private void PrepareRange<TValue>(Getter<T, TValue> getter, PostcardConverter<TValue> converter)
+    private void CompileRange<TValue>(Getter<T, TValue> getter, PostcardConverter<TValue> converter)
     {
         if (!IsComparable(typeof(TValue), typeof(IComparable<TValue>)))
         {
-            Problem = $"applies a range to {criterion.Member}, but its type {typeof(TValue).DisplayName()} has no ordering";
+            Problem = $"applies a range to {criterion.Member}, but its type {typeof(TValue).GetDisplayName()} has no ordering";
             return;
         }
 
@@ -159,7 +159,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         var comparer = typeof(TValue) == typeof(string)
             ? (IComparer<TValue>)(object)StringComparer.Ordinal
             : Comparer<TValue>.Default;
-        Done(new RangeMatcher<T, TValue>(
+        SetMatcher(new RangeMatcher<T, TValue>(
             getter, (criterion.From is not null, from!), (criterion.To is not null, to!), comparer)); // a bound is read only if it exists
     }
 
@@ -169,12 +169,12 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         if (result.IsSuccess && result.Offset == bytes.Length && value is not (null or double.NaN or float.NaN))
             return true;
         Outcome = CriteriaOutcome.Malformed;
-        Problem = $"compares {criterion.Member} with a value that is not of type {typeof(TValue).DisplayName()}";
+        Problem = $"compares {criterion.Member} with a value that is not of type {typeof(TValue).GetDisplayName()}";
         return false;
     }
 
-    private void Done(MemberMatcher<T> matcher) => (Matcher, Outcome) = (matcher, CriteriaOutcome.Prepared);
+    private void SetMatcher(MemberMatcher<T> matcher) => (Matcher, Outcome) = (matcher, CriteriaOutcome.Compiled);
 
-    private static bool IsComparable(Type type, Type contract) =>
-        type.IsEnum || Nullable.GetUnderlyingType(type) is not null || type.IsAssignableTo(contract);
+    private static bool IsComparable(Type type, Type requiredInterface) =>
+        type.IsEnum || Nullable.GetUnderlyingType(type) is not null || type.IsAssignableTo(requiredInterface);
 }

@@ -6,17 +6,17 @@ internal sealed class CriteriaTable<T>
 {
     private readonly List<Slot> _slots = [];
     private bool[] _results = [];
-    private int _inUse;
+    private int _totalReferenceCount;
 
     /// <summary>Adds a consumer's filter and returns its index in the results, or <see cref="Backlog.NoFilter"/> for null.</summary>
     public int Add(CriteriaMatcher<T>? matcher)
     {
         if (matcher is null)
             return Backlog.NoFilter;
-        _inUse++;
-        var index = _slots.FindIndex(slot => slot.Uses > 0 && slot.Matcher.Criteria.Equals(matcher.Criteria));
+        _totalReferenceCount++;
+        var index = _slots.FindIndex(slot => slot.ReferenceCount > 0 && slot.Matcher.Criteria.Equals(matcher.Criteria));
         if (index < 0)
-            index = _slots.FindIndex(static slot => slot.Uses == 0);
+            index = _slots.FindIndex(static slot => slot.ReferenceCount == 0);
         if (index < 0)
         {
             index = _slots.Count;
@@ -24,9 +24,9 @@ internal sealed class CriteriaTable<T>
             _results = new bool[_slots.Count];
         }
 
-        var found = _slots[index];
-        if (found.Uses++ == 0)
-            found.Matcher = matcher;
+        var selectedSlot = _slots[index];
+        if (selectedSlot.ReferenceCount++ == 0)
+            selectedSlot.Matcher = matcher;
         return index;
     }
 
@@ -35,17 +35,17 @@ internal sealed class CriteriaTable<T>
     {
         if (index == Backlog.NoFilter)
             return;
-        _inUse--;
-        _slots[index].Uses--;
+        _totalReferenceCount--;
+        _slots[index].ReferenceCount--;
     }
 
     /// <summary>Returns whether the message matches each filter, by index. The result is valid until the next call.</summary>
-    public ReadOnlySpan<bool> Evaluate(T datum)
+    public ReadOnlySpan<bool> Evaluate(T message)
     {
-        if (_inUse == 0)
+        if (_totalReferenceCount == 0)
             return [];
         for (var i = 0; i < _slots.Count; i++)
-            _results[i] = _slots[i].Uses > 0 && _slots[i].Matcher.Matches(datum);
+            _results[i] = _slots[i].ReferenceCount > 0 && _slots[i].Matcher.Matches(message);
         return _results;
     }
 
@@ -53,6 +53,6 @@ internal sealed class CriteriaTable<T>
     {
         public CriteriaMatcher<T> Matcher { get; set; } = matcher;
 
-        public int Uses { get; set; }
+        public int ReferenceCount { get; set; }
     }
 }

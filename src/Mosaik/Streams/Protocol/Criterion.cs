@@ -26,8 +26,8 @@ internal sealed class Criterion : IEquatable<Criterion>
 
     /// <inheritdoc/>
     public bool Equals(Criterion? other) =>
-        other is not null && Member == other.Member && Same(From, other.From) && Same(To, other.To)
-        && AnyOf.Length == other.AnyOf.Length && AnyOf.Zip(other.AnyOf, Same).All(static same => same);
+        other is not null && Member == other.Member && BytesEqual(From, other.From) && BytesEqual(To, other.To)
+        && AnyOf.Length == other.AnyOf.Length && AnyOf.Zip(other.AnyOf, BytesEqual).All(static isEqual => isEqual);
 
     /// <inheritdoc/>
     public override bool Equals(object? obj) => Equals(obj as Criterion);
@@ -40,11 +40,11 @@ internal sealed class Criterion : IEquatable<Criterion>
     {
         var member = Member.Length == 0 ? "datum" : Member;
         return AnyOf.IsEmpty
-            ? $"{(From is null ? "" : Hex(From) + " ≤ ")}{member}{(To is null ? "" : " ≤ " + Hex(To))}"
-            : $"{member} = {string.Join(" | ", AnyOf.Select(Hex))}";
+            ? $"{(From is null ? "" : ToHex(From) + " ≤ ")}{member}{(To is null ? "" : " ≤ " + ToHex(To))}"
+            : $"{member} = {string.Join(" | ", AnyOf.Select(ToHex))}";
     }
 
-    private static bool Same(byte[]? x, byte[]? y) => x is null ? y is null : y is not null && x.AsSpan().SequenceEqual(y);
+    private static bool BytesEqual(byte[]? x, byte[]? y) => x is null ? y is null : y is not null && x.AsSpan().SequenceEqual(y);
 
-    private static string Hex(byte[] value) => "0x" + Convert.ToHexStringLower(value);
+    private static string ToHex(byte[] value) => "0x" + Convert.ToHexStringLower(value);
 }

@@ -12,7 +12,7 @@ namespace Mosaik.Streams.Protocol;
 /// backlog has reached twice the buffer size when a message is published, or if it blocks senders without making progress for the stall
 /// timeout. Depending on the policy, a lagging subscription is disconnected or misses the message.</para> <para>Call order per
 /// subscription: <see cref="Add"/>; then any number of <see cref="Publish(SharedFrame, ref PublishEffects)"/>,
-/// <see cref="OnConsumerProgress"/>, and <see cref="Backlog.Take"/> followed by <see cref="OnBatchWritten"/>; then <see cref="Remove"/>.
+/// <see cref="OnConsumerProgress"/>, and <see cref="Backlog.TakeBatch"/> followed by <see cref="OnBatchWritten"/>; then <see cref="Remove"/>.
 /// The caller serializes all calls, passes the current time, and handles encoding, waiting senders, links and conditions.</para>
 /// </remarks>
 internal sealed class FanOutCore
@@ -27,10 +27,10 @@ internal sealed class FanOutCore
     private readonly long _maxBufferedBytes;
     private readonly LagPolicy _policy;
     private readonly TimeSpan _stallTimeout;
-    private readonly List<Backlog> _active = [];
+    private readonly List<Backlog> _activeBacklogs = [];
 
     private TimeSpan? _blockedSince;
-    private bool _stalled;
+    private bool _isStalled;
     private List<Backlog>? _nextRecipients;
 
     public FanOutCore(int bufferSize, long maxBufferedBytes, LagPolicy policy, TimeSpan stallTimeout)
@@ -44,7 +44,7 @@ internal sealed class FanOutCore
     }
 
     /// <summary>The number of subscriptions that currently receive messages.</summary>
-    public int ActiveCount => _active.Count;
+    public int ActiveCount => _activeBacklogs.Count;
 
     /// <summary>
     /// Whether a message may be published: there are no subscriptions, the policy allows it, or stalled subscriptions are being skipped.
@@ -53,7 +53,7 @@ internal sealed class FanOutCore
     {
         get
         {
-            if (_stalled)
+            if (_isStalled)
                 return true;
             if (_nextRecipients is not null)
                 return HasCapacityFor(_nextRecipients);
@@ -64,7 +64,7 @@ internal sealed class FanOutCore
             // continues only if the subscriptions with free space together match at least half as many messages as the busiest full
             // subscription.
             var (availableRate, maxFullRate) = (0f, 0f);
-            foreach (var backlog in _active)
+            foreach (var backlog in _activeBacklogs)
             {
                 if (!IsBelowLimit(backlog))
                     maxFullRate = Math.Max(maxFullRate, backlog.MatchRate);
@@ -81,14 +81,14 @@ internal sealed class FanOutCore
     {
         get
         {
-            if (_blockedSince is not { } since || _stallTimeout == Never)
+            if (_blockedSince is not { } blockedSince || _stallTimeout == Never)
                 return null;
             TimeSpan? deadline = null;
-            foreach (var backlog in _active)
+            foreach (var backlog in _activeBacklogs)
             {
                 if (IsBelowLimit(backlog) || _nextRecipients?.Contains(backlog) == false)
                     continue;
-                var stalledAt = StalledAt(backlog, since);
+                var stalledAt = GetStallDeadline(backlog, blockedSince);
 
                 // With SlowProducer, the first subscription to stall sets the deadline. Otherwise, progress by any subscription postpones
                 // it.
@@ -102,13 +102,13 @@ internal sealed class FanOutCore
 
     /// <summary>Adds a subscription, which receives all later messages.</summary>
     /// <param name="owner">The subscription's writer.</param>
-    /// <param name="filter">
+    /// <param name="filterIndex">
     /// The subscription's index in the match results passed to <see cref="Publish(SharedFrame, ReadOnlySpan{bool}, ref PublishEffects)"/>.
     /// </param>
-    public Backlog Add(IBacklogOwner owner, int filter = Backlog.NoFilter)
+    public Backlog Add(IBacklogOwner owner, int filterIndex = Backlog.NoFilter)
     {
-        var backlog = new Backlog(_bufferSize, owner, filter);
-        _active.Add(backlog);
+        var backlog = new Backlog(_bufferSize, owner, filterIndex);
+        _activeBacklogs.Add(backlog);
         StopStallTimerIfUnblocked();
         CheckInvariants();
         return backlog;
@@ -120,12 +120,12 @@ internal sealed class FanOutCore
     /// </summary>
     public int Remove(Backlog backlog)
     {
-        _active.Remove(backlog);
+        _activeBacklogs.Remove(backlog);
         StopStallTimerIfUnblocked();
-        var pending = backlog.Waiting;
+        var waitingCount = backlog.WaitingCount;
         backlog.ReleaseWaiting();
         CheckInvariants();
-        return pending;
+        return waitingCount;
     }
 
     /// <summary>
@@ -142,37 +142,37 @@ internal sealed class FanOutCore
     /// <returns>The number of intended recipients. Zero means that the message is undelivered.</returns>
     public int Publish(SharedFrame frame, ReadOnlySpan<bool> matches, ref PublishEffects effects)
     {
-        var matched = 0;
-        for (var i = _active.Count - 1; i >= 0; i--)
+        var matchCount = 0;
+        for (var i = _activeBacklogs.Count - 1; i >= 0; i--)
         {
-            var backlog = _active[i];
-            var isMatch = backlog.Filter == Backlog.NoFilter || matches[backlog.Filter];
+            var backlog = _activeBacklogs[i];
+            var isMatch = backlog.FilterIndex == Backlog.NoFilter || matches[backlog.FilterIndex];
             backlog.RecordPublish(isMatch);
             if (!isMatch)
                 continue;
-            matched++;
-            if (IsLagging(backlog) || (_stalled && !IsBelowLimit(backlog)))
+            matchCount++;
+            if (IsLagging(backlog) || (_isStalled && !IsBelowLimit(backlog)))
             {
                 backlog.RecordMissed();
                 if (_policy == LagPolicy.Disconnect)
                 {
-                    _active.RemoveAt(i);
-                    effects.Drop(backlog.Owner);
+                    _activeBacklogs.RemoveAt(i);
+                    effects.AddWriterToDisconnect(backlog.Owner);
                 }
                 else
                 {
-                    effects.Skipped++;
+                    effects.SkippedCount++;
                 }
 
                 continue;
             }
 
             if (backlog.Push(frame))
-                effects.Wake(backlog);
+                effects.AddWriterToWake(backlog);
         }
 
         CheckInvariants();
-        return matched;
+        return matchCount;
     }
 
     /// <summary>
@@ -184,7 +184,7 @@ internal sealed class FanOutCore
         var isBlocked = false;
         foreach (var backlog in recipients)
         {
-            if (!_active.Contains(backlog))
+            if (!_activeBacklogs.Contains(backlog))
                 continue;
             if (IsBelowLimit(backlog))
                 return true;
@@ -209,18 +209,18 @@ internal sealed class FanOutCore
         Invariant.Holds(_policy == LagPolicy.Disconnect);
         foreach (var recipient in recipients)
         {
-            if (!_active.Contains(recipient))
+            if (!_activeBacklogs.Contains(recipient))
                 continue;
             if (IsLagging(recipient))
             {
                 recipient.RecordMissed();
-                _active.Remove(recipient);
-                effects.Drop(recipient.Owner);
+                _activeBacklogs.Remove(recipient);
+                effects.AddWriterToDisconnect(recipient.Owner);
                 continue;
             }
 
             if (recipient.Push(frame))
-                effects.Wake(recipient);
+                effects.AddWriterToWake(recipient);
         }
 
         CheckInvariants();
@@ -241,8 +241,8 @@ internal sealed class FanOutCore
     public void OnConsumerProgress(Backlog backlog, TimeSpan now)
     {
         backlog.RecordProgress(now);
-        if (_stalled && CanClearStall(backlog))
-            _stalled = false;
+        if (_isStalled && CanClearStall(backlog))
+            _isStalled = false;
         CheckInvariants();
     }
 
@@ -260,21 +260,21 @@ internal sealed class FanOutCore
     /// </summary>
     public void OnStallCheck(TimeSpan now, ref PublishEffects effects)
     {
-        if (StallDeadline is not { } deadline || now < deadline || _blockedSince is not { } since)
+        if (StallDeadline is not { } deadline || now < deadline || _blockedSince is not { } blockedSince)
             return;
         if (_policy == LagPolicy.Skip)
         {
-            _stalled = true;
+            _isStalled = true;
         }
         else
         {
-            for (var i = _active.Count - 1; i >= 0; i--)
+            for (var i = _activeBacklogs.Count - 1; i >= 0; i--)
             {
-                var backlog = _active[i];
-                if (IsBelowLimit(backlog) || now < StalledAt(backlog, since))
+                var backlog = _activeBacklogs[i];
+                if (IsBelowLimit(backlog) || now < GetStallDeadline(backlog, blockedSince))
                     continue;
-                _active.RemoveAt(i);
-                effects.Drop(backlog.Owner);
+                _activeBacklogs.RemoveAt(i);
+                effects.AddWriterToDisconnect(backlog.Owner);
             }
         }
 
@@ -282,14 +282,14 @@ internal sealed class FanOutCore
         CheckInvariants();
     }
 
-    private TimeSpan StalledAt(Backlog backlog, TimeSpan blockedSince) =>
-        (backlog.LastProgress > blockedSince ? backlog.LastProgress : blockedSince) + _stallTimeout;
+    private TimeSpan GetStallDeadline(Backlog backlog, TimeSpan blockedSince) =>
+        (backlog.LastProgressAt > blockedSince ? backlog.LastProgressAt : blockedSince) + _stallTimeout;
 
     private bool AllHaveCapacity
     {
         get
         {
-            foreach (var backlog in _active)
+            foreach (var backlog in _activeBacklogs)
                 if (!IsBelowLimit(backlog))
                     return false;
             return true;
@@ -302,7 +302,7 @@ internal sealed class FanOutCore
     /// </summary>
     private bool CanClearStall(Backlog backlog)
     {
-        foreach (var other in _active)
+        foreach (var other in _activeBacklogs)
             if (!IsBelowLimit(other) && backlog.MatchRate < other.MatchRate / 2)
                 return false;
         return true;
@@ -327,8 +327,8 @@ internal sealed class FanOutCore
     [Conditional("CHECKED")]
     private void CheckInvariants()
     {
-        Invariant.Holds(!_stalled || _policy == LagPolicy.Skip, "only the Skip policy suspends backpressure on a stall");
-        foreach (var backlog in _active)
+        Invariant.Holds(!_isStalled || _policy == LagPolicy.Skip, "only the Skip policy suspends backpressure on a stall");
+        foreach (var backlog in _activeBacklogs)
             Invariant.Holds(backlog.Count <= 2L * _bufferSize && backlog.MatchRate is >= 0 and <= 1);
     }
 }

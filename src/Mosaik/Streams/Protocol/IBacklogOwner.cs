@@ -13,5 +13,5 @@ internal interface IBacklogOwner
     void WriteInline();
 
     /// <summary>Disconnects a subscription that was removed from the active set for lagging.</summary>
-    void DropLagging();
+    void DisconnectLagging();
 }

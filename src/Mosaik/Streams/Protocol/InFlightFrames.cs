@@ -10,53 +10,53 @@ namespace Mosaik.Streams.Protocol;
 internal sealed class InFlightFrames
 {
     private readonly Queue<(int Length, int Count)> _runs = new();
-    private (int Length, int Count) _newest;
-    private long _begin; // the stream offset of the oldest run
-    private long _end;
+    private (int Length, int Count) _newestRun;
+    private long _startOffset; // the stream offset of the oldest run
+    private long _endOffset;
     private long _count;
 
     public void Add(int length)
     {
-        if (length != _newest.Length && _newest.Count > 0)
+        if (length != _newestRun.Length && _newestRun.Count > 0)
         {
-            _runs.Enqueue(_newest);
-            _newest = default;
+            _runs.Enqueue(_newestRun);
+            _newestRun = default;
         }
 
-        _newest = (length, _newest.Count + 1);
-        _end += length;
+        _newestRun = (length, _newestRun.Count + 1);
+        _endOffset += length;
         _count++;
     }
 
     /// <summary>
-    /// Removes the frames that lie within the first <paramref name="acknowledged"/> bytes of the stream. Returns the count and total
+    /// Removes the frames that lie within the first <paramref name="acknowledgedBytes"/> bytes of the stream. Returns the count and total
     /// payload size of the remaining frames.
     /// </summary>
-    public (long Count, long Bytes) Acknowledge(long acknowledged)
+    public (long Count, long Bytes) Acknowledge(long acknowledgedBytes)
     {
-        while (_runs.TryPeek(out var oldest) && CountAcknowledged(oldest, acknowledged) == oldest.Count)
+        while (_runs.TryPeek(out var oldest) && CountAcknowledged(oldest, acknowledgedBytes) == oldest.Count)
             RemoveRun(_runs.Dequeue());
 
         // A queue's head cannot be modified, so a partly acknowledged run is kept whole and its acknowledged frames are subtracted below.
-        var run = _runs.Count > 0 ? _runs.Peek() : _newest;
-        run.Count = CountAcknowledged(run, acknowledged);
+        var run = _runs.Count > 0 ? _runs.Peek() : _newestRun;
+        run.Count = CountAcknowledged(run, acknowledgedBytes);
         if (_runs.Count == 0)
         {
             RemoveRun(run);
-            _newest.Count -= run.Count;
+            _newestRun.Count -= run.Count;
             run.Count = 0;
         }
 
         var count = _count - run.Count;
-        return (count, _end - _begin - ((long)run.Length * run.Count) - (count * SharedFrame.HeaderLength));
+        return (count, _endOffset - _startOffset - ((long)run.Length * run.Count) - (count * SharedFrame.HeaderLength));
     }
 
-    private int CountAcknowledged((int Length, int Count) run, long acknowledged) =>
-        run.Count == 0 || acknowledged <= _begin ? 0 : (int)Math.Min(run.Count, (acknowledged - _begin) / run.Length);
+    private int CountAcknowledged((int Length, int Count) run, long acknowledgedBytes) =>
+        run.Count == 0 || acknowledgedBytes <= _startOffset ? 0 : (int)Math.Min(run.Count, (acknowledgedBytes - _startOffset) / run.Length);
 
     private void RemoveRun((int Length, int Count) run)
     {
-        _begin += (long)run.Length * run.Count;
+        _startOffset += (long)run.Length * run.Count;
         _count -= run.Count;
     }
 }

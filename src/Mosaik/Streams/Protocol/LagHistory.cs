@@ -7,7 +7,7 @@ namespace Mosaik.Streams.Protocol;
 /// </summary>
 internal sealed class LagHistory
 {
-    private const int Capacity = 64;
+    private const int MaxConsumers = 64;
 
     /// <summary>Misses that are closer together than this belong to one episode.</summary>
     private static readonly TimeSpan EpisodeGap = TimeSpan.FromMinutes(1);
@@ -16,32 +16,32 @@ internal sealed class LagHistory
 
     /// <summary>Records that a consumer missed messages.</summary>
     /// <returns>True if this starts a new episode.</returns>
-    public bool Add(PeerId consumer, long missed, TimeSpan now)
+    public bool Add(PeerId consumer, long missedCount, TimeSpan now)
     {
         var isKnown = _lags.TryGetValue(consumer, out var lag);
-        if (!isKnown && _lags.Count == Capacity)
-            _lags.Remove(_lags.MinBy(static known => (known.Value.Last, known.Key)).Key);
+        if (!isKnown && _lags.Count == MaxConsumers)
+            _lags.Remove(_lags.MinBy(static entry => (entry.Value.Last, entry.Key)).Key);
         var isNewEpisode = !isKnown || now - lag.Last >= EpisodeGap;
-        _lags[consumer] = (lag.Missed + missed, isNewEpisode ? now : lag.First, now);
+        _lags[consumer] = (lag.Missed + missedCount, isNewEpisode ? now : lag.First, now);
         return isNewEpisode;
     }
 
     /// <summary>Returns the lag of the subscribed consumers and of those recently disconnected for lagging, worst first.</summary>
-    public IReadOnlyList<ConsumerLag> Read(IEnumerable<(PeerId Peer, long Behind)> subscribed, TimeSpan now) =>
+    public IReadOnlyList<ConsumerLag> GetLags(IEnumerable<(PeerId Peer, long Behind)> subscribers, TimeSpan now) =>
     [
-        .. subscribed.Concat(_lags.Where(lag => now - lag.Value.Last < EpisodeGap).Select(static lag => (Peer: lag.Key, Behind: 0L)))
+        .. subscribers.Concat(_lags.Where(lag => now - lag.Value.Last < EpisodeGap).Select(static lag => (Peer: lag.Key, Behind: 0L)))
             .GroupBy(static consumer => consumer.Peer, static consumer => consumer.Behind)
             .Select(consumer => _lags.TryGetValue(consumer.Key, out var lag)
                 ? new ConsumerLag(consumer.Key, consumer.Max(), lag.Missed, now - lag.First, now - lag.Last)
                 : new ConsumerLag(consumer.Key, consumer.Max(), 0, default, default))
-            .OrderByDescending(static lag => (lag.Missed > 0, lag.Behind)).ThenBy(static lag => lag.Peer),
+            .OrderByDescending(static lag => (lag.MissedCount > 0, lag.BacklogCount)).ThenBy(static lag => lag.Peer),
     ];
 }
 
 /// <summary>A consumer's lag, as measured by its producer.</summary>
 /// <param name="Peer">The consumer's node.</param>
-/// <param name="Behind">The number of messages in its backlog.</param>
-/// <param name="Missed">The total number of messages that it has missed.</param>
-/// <param name="MissingFor">The time since the latest episode of misses started.</param>
-/// <param name="MissedAgo">The time since the last miss.</param>
-internal sealed record ConsumerLag(PeerId Peer, long Behind, long Missed, TimeSpan MissingFor, TimeSpan MissedAgo);
+/// <param name="BacklogCount">The number of messages in its backlog.</param>
+/// <param name="MissedCount">The total number of messages that it has missed.</param>
+/// <param name="TimeSinceEpisodeStart">The time since the latest episode of misses started.</param>
+/// <param name="TimeSinceLastMiss">The time since the last miss.</param>
+internal sealed record ConsumerLag(PeerId Peer, long BacklogCount, long MissedCount, TimeSpan TimeSinceEpisodeStart, TimeSpan TimeSinceLastMiss);

@@ -6,18 +6,18 @@ namespace Mosaik.Streams.Protocol;
 internal abstract class MemberMatcher<T>
 {
     /// <summary>Returns whether the message satisfies the condition. The member's getter is user code and may throw.</summary>
-    public abstract bool Matches(ref T datum);
+    public abstract bool Matches(ref T message);
 }
 
 /// <summary>Matches if the member equals any of the values.</summary>
 internal sealed class AnyOfMatcher<T, TValue>(Getter<T, TValue> getter, TValue[] values) : MemberMatcher<T>
 {
     /// <inheritdoc/>
-    public override bool Matches(ref T datum)
+    public override bool Matches(ref T message)
     {
-        var value = getter(ref datum);
-        foreach (var wanted in values)
-            if (EqualityComparer<TValue>.Default.Equals(value, wanted))
+        var value = getter(ref message);
+        foreach (var candidate in values)
+            if (EqualityComparer<TValue>.Default.Equals(value, candidate))
                 return true;
         return false;
     }
@@ -25,15 +25,15 @@ internal sealed class AnyOfMatcher<T, TValue>(Getter<T, TValue> getter, TValue[]
 
 /// <summary>Matches if the member lies in an inclusive range. Both bounds are optional.</summary>
 internal sealed class RangeMatcher<T, TValue>(
-    Getter<T, TValue> getter, (bool Exists, TValue Value) from, (bool Exists, TValue Value) to, IComparer<TValue> comparer)
+    Getter<T, TValue> getter, (bool Exists, TValue Value) lowerBound, (bool Exists, TValue Value) upperBound, IComparer<TValue> comparer)
     : MemberMatcher<T>
 {
     /// <inheritdoc/>
-    public override bool Matches(ref T datum)
+    public override bool Matches(ref T message)
     {
-        var value = getter(ref datum);
+        var value = getter(ref message);
         return value is not (null or double.NaN or float.NaN)
-            && (!from.Exists || comparer.Compare(value, from.Value) >= 0)
-            && (!to.Exists || comparer.Compare(value, to.Value) <= 0);
+            && (!lowerBound.Exists || comparer.Compare(value, lowerBound.Value) >= 0)
+            && (!upperBound.Exists || comparer.Compare(value, upperBound.Value) <= 0);
     }
 }

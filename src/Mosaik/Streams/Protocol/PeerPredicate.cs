@@ -15,9 +15,9 @@ internal static class PeerPredicate
     /// <summary>Returns the logical AND of all predicates, or null if the list is empty.</summary>
     public static Func<PeerInfo, bool>? All(IReadOnlyList<Func<PeerInfo, bool>> predicates)
     {
-        Func<PeerInfo, bool>? all = null;
+        Func<PeerInfo, bool>? combinedPredicate = null;
         foreach (var predicate in predicates)
-            all = And(all, predicate);
-        return all;
+            combinedPredicate = And(combinedPredicate, predicate);
+        return combinedPredicate;
     }
 }

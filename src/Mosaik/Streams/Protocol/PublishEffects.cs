@@ -11,67 +11,67 @@ internal struct PublishEffects
 {
     private const int InitialOverflowCapacity = 16;
 
-    private Backlog? _first;
+    private Backlog? _firstBacklog;
     private bool _writesInline;
-    private IBacklogOwner[]? _wakeMore;
-    private int _wakeMoreCount;
-    private List<IBacklogOwner>? _drop;
+    private IBacklogOwner[]? _otherWriters;
+    private int _otherWriterCount;
+    private List<IBacklogOwner>? _writersToDisconnect;
 
     /// <summary>The number of lagging subscriptions that miss the message but stay connected.</summary>
-    public int Skipped { get; set; }
+    public int SkippedCount { get; set; }
 
     /// <summary>Whether the message had no recipient.</summary>
     public bool IsUndelivered { get; set; }
 
-    public readonly bool HasWritersToWake => _first is not null;
+    public readonly bool HasWritersToWake => _firstBacklog is not null;
 
-    public void Wake(Backlog backlog)
+    public void AddWriterToWake(Backlog backlog)
     {
-        if (_first is null)
+        if (_firstBacklog is null)
         {
-            _first = backlog;
+            _firstBacklog = backlog;
             return;
         }
 
-        _wakeMore ??= ArrayPool<IBacklogOwner>.Shared.Rent(InitialOverflowCapacity);
-        if (_wakeMoreCount == _wakeMore.Length)
+        _otherWriters ??= ArrayPool<IBacklogOwner>.Shared.Rent(InitialOverflowCapacity);
+        if (_otherWriterCount == _otherWriters.Length)
         {
-            var larger = ArrayPool<IBacklogOwner>.Shared.Rent(_wakeMoreCount * 2);
-            _wakeMore.AsSpan().CopyTo(larger);
-            ArrayPool<IBacklogOwner>.Shared.Return(_wakeMore, clearArray: true);
-            _wakeMore = larger;
+            var newArray = ArrayPool<IBacklogOwner>.Shared.Rent(_otherWriterCount * 2);
+            _otherWriters.AsSpan().CopyTo(newArray);
+            ArrayPool<IBacklogOwner>.Shared.Return(_otherWriters, clearArray: true);
+            _otherWriters = newArray;
         }
 
-        _wakeMore[_wakeMoreCount++] = backlog.Owner;
+        _otherWriters[_otherWriterCount++] = backlog.Owner;
     }
 
     /// <summary>
     /// Tries to let the publishing thread write the first backlog itself (inline), instead of waking that backlog's writer. The caller must
     /// hold the producer's lock.
     /// </summary>
-    public void PreferInlineWrite(TimeSpan now) => _writesInline = _first?.TryBeginInlineWrite(now) == true;
+    public void PreferInlineWrite(TimeSpan now) => _writesInline = _firstBacklog?.TryBeginInlineWrite(now) == true;
 
-    public void Drop(IBacklogOwner owner) => (_drop ??= []).Add(owner);
+    public void AddWriterToDisconnect(IBacklogOwner owner) => (_writersToDisconnect ??= []).Add(owner);
 
     /// <summary>Applies the effects. The caller must not hold the producer's lock.</summary>
-    public void Run()
+    public void Apply()
     {
         // Wake the other writers first, so that they run in parallel with an inline write.
-        if (_wakeMore is { } more)
+        if (_otherWriters is { } otherWriters)
         {
-            foreach (var owner in more.AsSpan(0, _wakeMoreCount))
+            foreach (var owner in otherWriters.AsSpan(0, _otherWriterCount))
                 owner.Wake();
-            ArrayPool<IBacklogOwner>.Shared.Return(more, clearArray: true);
-            _wakeMore = null;
+            ArrayPool<IBacklogOwner>.Shared.Return(otherWriters, clearArray: true);
+            _otherWriters = null;
         }
 
         if (_writesInline)
-            _first?.Owner.WriteInline();
+            _firstBacklog?.Owner.WriteInline();
         else
-            _first?.Owner.Wake();
-        if (_drop is null)
+            _firstBacklog?.Owner.Wake();
+        if (_writersToDisconnect is null)
             return;
-        foreach (var owner in _drop)
-            owner.DropLagging();
+        foreach (var owner in _writersToDisconnect)
+            owner.DisconnectLagging();
     }
 }

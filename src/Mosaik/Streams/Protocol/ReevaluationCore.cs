@@ -5,11 +5,11 @@ namespace Mosaik.Streams.Protocol;
 
 /// <summary>Schedules the re-evaluation of access rules, so that each peer is evaluated only when its result may have changed.</summary>
 /// <remarks>
-/// <para>A peer becomes due for re-evaluation in three cases. An update (<see cref="Mark"/>) makes it due immediately. A change of its
+/// <para>A peer becomes due for re-evaluation in three cases. An update (<see cref="MarkDue"/>) makes it due immediately. A change of its
 /// round-trip time (<see cref="OnRttChanged"/>) makes it due at most once per second, provided that the rules read that time. A ticket's
 /// expiration makes it due at the time passed to <see cref="OnEvaluated"/>. A peer that was never evaluated is never due.</para> <para>The
 /// caller passes the current time and runs the rules. Call <see cref="TryTakeDue"/> until it returns false, call <see cref="OnEvaluated"/>
-/// after each evaluation, and then wait until <see cref="NextDue"/>. Each call costs O(log n).</para>
+/// after each evaluation, and then wait until <see cref="NextDueAt"/>. Each call costs O(log n).</para>
 /// </remarks>
 internal sealed class ReevaluationCore<TKey>
     where TKey : notnull
@@ -17,12 +17,12 @@ internal sealed class ReevaluationCore<TKey>
     private static readonly TimeSpan RttInterval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<TKey, Peer> _peers = [];
-    private readonly SortedSet<(TimeSpan At, long Order, TKey Key)> _timed = new(ByTime.Instance);
-    private readonly Queue<TKey> _marked = new();
-    private long _order;
+    private readonly SortedSet<(TimeSpan At, long Order, TKey Key)> _schedule = new(DueTimeComparer.Instance);
+    private readonly Queue<TKey> _immediateQueue = new();
+    private long _nextOrder;
 
     /// <summary>The time at which the next peer is due, or null if none is scheduled.</summary>
-    public TimeSpan? NextDue => _marked.Count > 0 ? TimeSpan.MinValue : _timed.Count > 0 ? _timed.Min.At : null;
+    public TimeSpan? NextDueAt => _immediateQueue.Count > 0 ? TimeSpan.MinValue : _schedule.Count > 0 ? _schedule.Min.At : null;
 
     /// <summary>Records an evaluation, replacing any re-evaluation that was pending for the peer.</summary>
     /// <param name="key">The peer.</param>
@@ -48,19 +48,19 @@ internal sealed class ReevaluationCore<TKey>
     }
 
     /// <summary>Makes a peer due immediately.</summary>
-    public void Mark(TKey key)
+    public void MarkDue(TKey key)
     {
         if (!_peers.TryGetValue(key, out var peer) || peer.IsMarked)
             return;
         peer.IsMarked = true;
-        _marked.Enqueue(key);
+        _immediateQueue.Enqueue(key);
     }
 
     /// <summary>Makes all peers due immediately.</summary>
-    public void MarkAll()
+    public void MarkAllDue()
     {
         foreach (var key in _peers.Keys)
-            Mark(key);
+            MarkDue(key);
     }
 
     /// <summary>Schedules a rate-limited re-evaluation if the peer's result depends on its round-trip time.</summary>
@@ -68,25 +68,25 @@ internal sealed class ReevaluationCore<TKey>
     {
         if (!_peers.TryGetValue(key, out var peer) || !peer.DependsOnRtt || peer.IsMarked)
             return;
-        var at = peer.EvaluatedAt + RttInterval;
-        if (peer.Scheduled is not { } scheduled || at < scheduled.At)
-            Schedule(key, peer, at);
+        var dueAt = peer.EvaluatedAt + RttInterval;
+        if (peer.Scheduled is not { } scheduled || dueAt < scheduled.At)
+            Schedule(key, peer, dueAt);
         CheckInvariants();
     }
 
     /// <summary>Dequeues a peer that is due. The caller must evaluate or remove it.</summary>
     public bool TryTakeDue(TimeSpan now, out TKey key)
     {
-        while (_marked.TryDequeue(out var marked))
+        while (_immediateQueue.TryDequeue(out var markedKey))
         {
-            if (!_peers.TryGetValue(marked, out var peer) || !peer.IsMarked)
+            if (!_peers.TryGetValue(markedKey, out var peer) || !peer.IsMarked)
                 continue;
             peer.IsMarked = false;
-            key = marked;
+            key = markedKey;
             return true;
         }
 
-        if (_timed.Count > 0 && _timed.Min is var first && first.At <= now)
+        if (_schedule.Count > 0 && _schedule.Min is var first && first.At <= now)
         {
             Unschedule(first.Key, _peers[first.Key]); // every scheduled peer is in the table
             key = first.Key;
@@ -97,27 +97,27 @@ internal sealed class ReevaluationCore<TKey>
         return false;
     }
 
-    private void Schedule(TKey key, Peer peer, TimeSpan? at)
+    private void Schedule(TKey key, Peer peer, TimeSpan? dueAt)
     {
         Unschedule(key, peer);
-        if (at is not { } time)
+        if (dueAt is not { } time)
             return;
-        peer.Scheduled = (time, _order++);
-        _timed.Add((time, peer.Scheduled.Value.Order, key));
+        peer.Scheduled = (time, _nextOrder++);
+        _schedule.Add((time, peer.Scheduled.Value.Order, key));
     }
 
     private void Unschedule(TKey key, Peer peer)
     {
         if (peer.Scheduled is { } scheduled)
-            _timed.Remove((scheduled.At, scheduled.Order, key));
+            _schedule.Remove((scheduled.At, scheduled.Order, key));
         peer.Scheduled = null;
     }
 
     [Conditional("CHECKED")]
     private void CheckInvariants()
     {
-        Invariant.Holds(_timed.Count <= _peers.Count, "a peer is scheduled once");
-        Invariant.Holds(_timed.Count == 0 || _peers.GetValueOrDefault(_timed.Min.Key)?.Scheduled == (_timed.Min.At, _timed.Min.Order));
+        Invariant.Holds(_schedule.Count <= _peers.Count, "a peer is scheduled once");
+        Invariant.Holds(_schedule.Count == 0 || _peers.GetValueOrDefault(_schedule.Min.Key)?.Scheduled == (_schedule.Min.At, _schedule.Min.Order));
     }
 
     private sealed class Peer
@@ -131,9 +131,9 @@ internal sealed class ReevaluationCore<TKey>
         public (TimeSpan At, long Order)? Scheduled { get; set; }
     }
 
-    private sealed class ByTime : IComparer<(TimeSpan At, long Order, TKey Key)>
+    private sealed class DueTimeComparer : IComparer<(TimeSpan At, long Order, TKey Key)>
     {
-        public static readonly ByTime Instance = new();
+        public static readonly DueTimeComparer Instance = new();
 
         public int Compare((TimeSpan At, long Order, TKey Key) x, (TimeSpan At, long Order, TKey Key) y) =>
             x.At != y.At ? x.At.CompareTo(y.At) : x.Order.CompareTo(y.Order);

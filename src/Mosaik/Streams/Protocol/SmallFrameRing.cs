@@ -15,47 +15,47 @@ internal sealed class SmallFrameRing
     private byte[] _bytes = [];
 
     // Logical byte offsets, which IndexOf maps into the ring. The writer reads from _freedOffset to _takenOffset without the lock.
-    private long _freed, _taken, _end;
+    private long _freedOffset, _takenOffset, _endOffset;
 
     /// <summary>Appends a copy of a frame. Returns false if the frame is too large or the ring is full.</summary>
     public bool TryAdd(ReadOnlySpan<byte> frame)
     {
-        if (frame.Length > MaxFrameBytes || (_end - _freed + frame.Length > _bytes.Length && !TryGrow()))
+        if (frame.Length > MaxFrameBytes || (_endOffset - _freedOffset + frame.Length > _bytes.Length && !TryGrow()))
             return false;
-        var destination = _bytes.AsSpan(IndexOf(_end));
+        var destination = _bytes.AsSpan(IndexOf(_endOffset));
         if (!frame.TryCopyTo(destination))
         {
             frame[..destination.Length].CopyTo(destination);
             frame[destination.Length..].CopyTo(_bytes);
         }
 
-        _end += frame.Length;
+        _endOffset += frame.Length;
         return true;
     }
 
     /// <summary>Adds the oldest frames to a batch. Their memory stays valid until <see cref="Free"/>.</summary>
-    public void Take(int frames, int length, FrameBatch batch)
+    public void Take(int frameCount, int length, FrameBatch batch)
     {
-        if (frames == 0)
+        if (frameCount == 0)
             return;
         var (first, second) = Peek(length);
-        batch.Add(first, frames);
+        batch.Add(first, frameCount);
         if (!second.IsEmpty)
-            batch.Add(second, frames: 0);
-        _taken += length;
+            batch.Add(second, frameCount: 0);
+        _takenOffset += length;
     }
 
     /// <summary>Makes the memory of the taken frames available for reuse.</summary>
-    public void Free() => _freed = _taken;
+    public void Free() => _freedOffset = _takenOffset;
 
     /// <summary>Discards the frames that were not taken.</summary>
-    public void Clear() => _end = _taken;
+    public void Clear() => _endOffset = _takenOffset;
 
     private int IndexOf(long position) => (int)position & (_bytes.Length - 1);
 
     private (ReadOnlyMemory<byte> First, ReadOnlyMemory<byte> Second) Peek(int length)
     {
-        var start = IndexOf(_taken);
+        var start = IndexOf(_takenOffset);
         var first = Math.Min(length, _bytes.Length - start);
         return (_bytes.AsMemory(start, first), _bytes.AsMemory(0, length - first));
     }
@@ -65,11 +65,11 @@ internal sealed class SmallFrameRing
     {
         if (_bytes.Length == MaxBytes)
             return false;
-        var (first, second) = Peek((int)(_end - _taken));
+        var (first, second) = Peek((int)(_endOffset - _takenOffset));
         _bytes = new byte[Math.Max(MinBytes, 2 * _bytes.Length)];
         first.CopyTo(_bytes);
         second.CopyTo(_bytes.AsMemory(first.Length));
-        (_freed, _taken, _end) = (0, 0, _end - _taken);
+        (_freedOffset, _takenOffset, _endOffset) = (0, 0, _endOffset - _takenOffset);
         return true;
     }
 }

@@ -17,18 +17,18 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
     /// A producer extension: the producer buffers messages for a slow consumer and applies backpressure as configured. Rust producers omit
     /// it, so the consumer must keep reading from them.
     /// </summary>
-    public static ReadOnlySpan<byte> BackpressureMark => "keep\x01"u8;
+    public static ReadOnlySpan<byte> BackpressureMarker => "keep\x01"u8;
 
     /// <summary>
-    /// A producer extension that follows <see cref="BackpressureMark"/>: the producer accepts progress reports. These are empty frames that
+    /// A producer extension that follows <see cref="BackpressureMarker"/>: the producer accepts progress reports. These are empty frames that
     /// a slow consumer sends to show that its application is still reading.
     /// </summary>
-    public static ReadOnlySpan<byte> ProgressReportsMark => "took\x01"u8;
+    public static ReadOnlySpan<byte> ProgressReportsMarker => "took\x01"u8;
 
     /// <summary>
     /// A broadcast listener extension: the listener tolerates skipped sequence numbers, so messages for other nodes can be omitted.
     /// </summary>
-    public static ReadOnlySpan<byte> AddressedMark => "addr\x01"u8;
+    public static ReadOnlySpan<byte> AddressingMarker => "addr\x01"u8;
 
     /// <summary>Encodes the handshake without extensions.</summary>
     public byte[] Encode() => Encode(Network, Stream, []);
@@ -44,11 +44,11 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
     }
 
     /// <summary>Consumes a marker if the extension bytes start with it.</summary>
-    public static bool TryTake(ref ReadOnlySpan<byte> extension, ReadOnlySpan<byte> mark)
+    public static bool TryConsumeMarker(ref ReadOnlySpan<byte> extension, ReadOnlySpan<byte> marker)
     {
-        if (!extension.StartsWith(mark))
+        if (!extension.StartsWith(marker))
             return false;
-        extension = extension[mark.Length..];
+        extension = extension[marker.Length..];
         return true;
     }
 

@@ -13,19 +13,19 @@ internal static class StreamLayout
     // The space that remains within the 4,096-byte handshake limit.
     private const int MaxBytes = 3968;
 
-    private static ReadOnlySpan<byte> PlainMark => "type\x01"u8;
+    private static ReadOnlySpan<byte> PlainMarker => "type\x01"u8;
 
-    private static ReadOnlySpan<byte> CompressedMark => "type\x02"u8;
+    private static ReadOnlySpan<byte> CompressedMarker => "type\x02"u8;
 
     /// <summary>Encodes a layout block. Returns null if the layout does not fit even when it is compressed.</summary>
     public static byte[]? Encode(Layout layout)
     {
         var bytes = layout.Encoded.Span;
         if (bytes.Length <= MaxBytes)
-            return Block(PlainMark, bytes);
+            return CreateBlock(PlainMarker, bytes);
         var compressed = new byte[MaxBytes];
         return bytes.Length <= LayoutCodec.MaxBytes && BrotliEncoder.TryCompress(bytes, compressed, out var length, quality: 9, window: 16)
-            ? Block(CompressedMark, compressed.AsSpan(0, length))
+            ? CreateBlock(CompressedMarker, compressed.AsSpan(0, length))
             : null;
     }
 
@@ -35,18 +35,18 @@ internal static class StreamLayout
     /// </summary>
     public static Layout? Decode(ReadOnlySpan<byte> extension)
     {
-        var isCompressed = StreamHandshake.TryTake(ref extension, CompressedMark);
-        if (!isCompressed && !StreamHandshake.TryTake(ref extension, PlainMark))
+        var isCompressed = StreamHandshake.TryConsumeMarker(ref extension, CompressedMarker);
+        if (!isCompressed && !StreamHandshake.TryConsumeMarker(ref extension, PlainMarker))
             return null;
         var reader = new PostcardReader(extension);
         if (!reader.TryReadBytes(out var bytes))
             return null;
         if (!isCompressed)
             return Layout.Decode(bytes);
-        var plain = new byte[LayoutCodec.MaxBytes];
-        return BrotliDecoder.TryDecompress(bytes, plain, out var length) ? Layout.Decode(plain.AsSpan(0, length)) : null;
+        var decompressed = new byte[LayoutCodec.MaxBytes];
+        return BrotliDecoder.TryDecompress(bytes, decompressed, out var length) ? Layout.Decode(decompressed.AsSpan(0, length)) : null;
     }
 
-    private static byte[] Block(ReadOnlySpan<byte> mark, ReadOnlySpan<byte> bytes) =>
-        [.. mark, .. PostcardSerializer.Default.Encode(bytes.ToArray())];
+    private static byte[] CreateBlock(ReadOnlySpan<byte> marker, ReadOnlySpan<byte> bytes) =>
+        [.. marker, .. PostcardSerializer.Default.Encode(bytes.ToArray())];
 }

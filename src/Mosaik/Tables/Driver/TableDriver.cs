@@ -19,14 +19,14 @@ namespace Mosaik.Tables.Driver;
 [SuppressMessage("Design", "CA1001", Justification = "The CancellationTokenSource has no timer, and calls may use its token after shutdown.")]
 internal sealed class TableDriver
 {
-    private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(100), ReleaseTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100), ReleaseTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly CollectionInstance _instance;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
-    private readonly UpkeepCore _expiration = new();
-    private readonly Action<long> _countExpired;
+    private readonly TableExpirationCore _expiration = new();
+    private readonly Action<long> _recordExpiredRows;
     private TableCore _core;
     private CancellationTokenSource _historyDiscarded = new();
     private bool _wasSuspended;
@@ -36,33 +36,33 @@ internal sealed class TableDriver
     {
         var context = services.Groups.Context;
         (_instance, _context, _logger) = (instance, context, logger);
-        Session = context.Random.NextUInt64() | 1; // never 0, which marks a row without an owner
+        SessionId = context.Random.NextUInt64() | 1; // never 0, which marks a row without an owner
         Writer = new TableWriter(this, instance, context);
-        Contention = new Contention(context);
+        Contention = new ContentionManager(context);
         Outbox = new TableOutboxStore(this, instance, services, logger);
-        _core = NewCore();
-        _countExpired = instance.Metrics.AddCounter(
+        _core = CreateCore();
+        _recordExpiredRows = instance.Metrics.AddCounter(
             context.Meter.CreateCounter<long>("mosaik.collections.table.expired", null, "Rows that expired on this replica."));
-        CountConflicts = instance.Metrics.AddCounter(context.Meter.CreateCounter<long>(
+        RecordConflicts = instance.Metrics.AddCounter(context.Meter.CreateCounter<long>(
             "mosaik.collections.table.conflicts", null, "Attempts of this node's transactions that were rejected because of a conflict."));
     }
 
-    public ulong Session { get; }
+    public ulong SessionId { get; }
 
     public TableWriter Writer { get; }
 
-    public Contention Contention { get; }
+    public ContentionManager Contention { get; }
 
     public TableOutboxStore Outbox { get; }
 
-    public bool HasJobs => Read(static core => !core.Outbox.IsEmpty);
+    public bool HasOutboxJobs => ReadLocked(static core => !core.Outbox.IsEmpty);
 
     /// <inheritdoc cref="TableCore.CopiedValues"/>
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
 
-    public Action<long> CountConflicts { get; }
+    public Action<long> RecordConflicts { get; }
 
-    public TableLimits Limits => _instance.Options.MachineSettings as TableLimits ?? TableLimits.Default;
+    public TableLimits Limits => _instance.Options.StateMachineSettings as TableLimits ?? TableLimits.Default;
 
     /// <summary>
     /// A token that is canceled when the table's history is discarded and replaced. Revisions that were read earlier are then invalid,
@@ -76,7 +76,7 @@ internal sealed class TableDriver
     /// <summary>Call this after the group has been created.</summary>
     public void Start() => Writer.Start(_instance.Group);
 
-    public T Read<T>(Func<TableCore, T> read)
+    public T ReadLocked<T>(Func<TableCore, T> read)
     {
         lock (_lock)
             return read(_core);
@@ -87,23 +87,23 @@ internal sealed class TableDriver
     {
         lock (_lock)
         {
-            var (revision, expiry, expired, hadLeases) = (_core.Revision, _core.NextExpiry, _core.ExpiredRows, _core.Leases.Count > 0);
-            var time = _core.Time;
+            var (revision, previousExpiry, previousExpiredCount, hadLeases) = (_core.Revision, _core.NextExpiry, _core.ExpiredRowCount, _core.Leases.Count > 0);
+            var previousTime = _core.Time;
             foreach (var command in commands)
                 _core.Apply(command, context.Term.Value, context.Time.ToUnixTimeMilliseconds());
-            if (_core.Time < time)
+            if (_core.Time < previousTime)
             {
-                TablesLog.TimeRewound(_logger, _instance.StoreId, DateTimeOffset.FromUnixTimeMilliseconds(time), context.Time);
-                _expiration.Ttls.OnRewound(_core, _context.Now);
+                TablesLog.TimeRewound(_logger, _instance.StoreId, DateTimeOffset.FromUnixTimeMilliseconds(previousTime), context.Time);
+                _expiration.Ttls.OnClockRewound(_core, _context.Now);
                 Writer.Wake();
             }
 
             _expiration.Ttls.Prune(_core);
             if (_core.Revision != revision)
                 _instance.Publish(_core.Freeze());
-            if (_core.ExpiredRows != expired)
-                _countExpired(_core.ExpiredRows - expired);
-            if (_core.NextExpiry >= expiry && !hadLeases && _core.Leases.Count == 0 && _core.Outbox.IsEmpty)
+            if (_core.ExpiredRowCount != previousExpiredCount)
+                _recordExpiredRows(_core.ExpiredRowCount - previousExpiredCount);
+            if (_core.NextExpiry >= previousExpiry && !hadLeases && _core.Leases.Count == 0 && _core.Outbox.IsEmpty)
                 return;
         }
 
@@ -111,9 +111,9 @@ internal sealed class TableDriver
     }
 
     /// <summary>Replaces the replica with a snapshot, or with an empty table if the snapshot is null. Runs on the group's event loop.</summary>
-    public void Replace(Queue<ReadOnlyMemory<byte>>? snapshot)
+    public void ReplaceState(Queue<ReadOnlyMemory<byte>>? snapshot)
     {
-        var core = NewCore();
+        var core = CreateCore();
         if (snapshot is not null)
             core.Load(snapshot);
         _instance.Publish(core.Freeze());
@@ -154,19 +154,19 @@ internal sealed class TableDriver
     {
         if (!OwnsRows())
             return;
-        using var limit = new CancellationTokenSource(ReleaseTimeout, _context.TimeProvider);
-        var (release, retry) = (new TableCommand.Release(Session).Encode(), new CallOptions { Retry = RetryPolicy.Idempotent });
+        using var timeoutSource = new CancellationTokenSource(ReleaseTimeout, _context.TimeProvider);
+        var (releaseCommand, retryOptions) = (new TableCommand.Release(SessionId).Encode(), new CallOptions { Retry = RetryPolicy.Idempotent });
         try
         {
             while (OwnsRows())
-                await Writer.Group.ExecuteAsync(release, retry, limit.Token).ConfigureAwait(false);
+                await Writer.Group.ExecuteAsync(releaseCommand, retryOptions, timeoutSource.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException or ObjectDisposedException)
         {
             TablesLog.ExpirationFailed(_logger, _instance.StoreId, error.Message);
         }
 
-        bool OwnsRows() => Read(core => core.Leases.ContainsKey(Session));
+        bool OwnsRows() => ReadLocked(core => core.Leases.ContainsKey(SessionId));
     }
 
     /// <summary>
@@ -178,34 +178,34 @@ internal sealed class TableDriver
         var status = _instance.Group.When.Status.Current;
         lock (_lock)
         {
-            var isSuspended = _core.HasSuspendedRows(Session);
+            var isSuspended = _core.HasSuspendedRows(SessionId);
             if (isSuspended && !_wasSuspended)
                 TablesLog.LeaseExpired(_logger, _instance.StoreId);
-            (_wasSuspended, needsLease) = (isSuspended, isSuspended || _core.Leases.ContainsKey(Session));
+            (_wasSuspended, needsLease) = (isSuspended, isSuspended || _core.Leases.ContainsKey(SessionId));
             if (!status.IsLeader || _isSweeping)
                 return TimeSpan.MaxValue;
 
             // Pause expiration during a migration. The source table is sealed (read-only) and rejects all commands. The target table must
             // not lose rows during the copy, because the migration tracks its progress by the row count.
-            if (status.Core.IsSealed || _instance.Gate is { IsOpen: false, IsCopied: false })
+            if (status.Core.IsSealed || _instance.Gate is { IsOpen: false, IsCopyComplete: false })
             {
-                _expiration.Pause();
+                _expiration.ResetLeaseTimeouts();
                 return _context.Now + TimeSpan.FromSeconds(1);
             }
 
-            _expiration.SetSoleHolder(Writer.IsSoleMember ? Session : null);
-            var command = _expiration.TakeCommand(_core, status.Core.Term.Value, _instance.Group.Time.NextStamp, _context.Now, out var next);
+            _expiration.SetSoleHolder(Writer.IsSoleMember ? SessionId : null);
+            var command = _expiration.GetNextCommand(_core, status.Core.Term.Value, _instance.Group.Time.NextTimestamp, _context.Now, out var nextRunAt);
             if (command is not null)
                 _ = SweepAsync(command, status.Core.Term); // not awaited, so that a mass expiration does not delay writes
-            return next;
+            return nextRunAt;
         }
     }
 
-    private TableCore NewCore() => new(Limits)
+    private TableCore CreateCore() => new(Limits)
     {
         CopiedValues = CopiedValues,
-        Rejected = (proposal, condition) => Contention.OnRejected(proposal, condition, Writer.RoundTrip),
-        Scheduled = (revision, isRelative) => _expiration.Ttls.OnScheduled(revision, isRelative, _core.Time, _context.Now),
+        OnRejected = (proposal, condition) => Contention.OnRejected(proposal, condition, Writer.LastCommitLatency),
+        OnExpirationScheduled = (revision, isRelative) => _expiration.Ttls.OnExpirationScheduled(revision, isRelative, _core.Time, _context.Now),
     };
 
     private async Task SweepAsync(TableCommand command, Term term)
@@ -219,7 +219,7 @@ internal sealed class TableDriver
         {
             // Do not retry the command. Whichever node leads next decides again what to expire.
             TablesLog.ExpirationFailed(_logger, _instance.StoreId, error.Message);
-            await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(FailurePause).ConfigureAwait(false);
+            await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(RetryDelay).ConfigureAwait(false);
         }
 
         _isSweeping = false;

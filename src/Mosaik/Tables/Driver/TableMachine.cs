@@ -15,17 +15,17 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomMachine, IFollowsCalendar, ISnapshotable, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<byte[]>
+    : ICustomStateMachine, IWallClockStateMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
 
     public int MaxFeatureLevel => TableOutbox.FeatureLevel;
 
-    public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.RetainedCommands };
+    public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.MaxRetainedCommands };
 
-    public long StateBytes => driver.Read(static core => core.HeapBytes);
+    public long StateBytes => driver.ReadLocked(static core => core.HeapBytes);
 
-    public long TombstoneBytes => driver.Read(static core => core.TombstoneHeapBytes);
+    public long TombstoneBytes => driver.ReadLocked(static core => core.TombstoneHeapBytes);
 
     public bool RequiresExtendedPeers => true;
 
@@ -33,7 +33,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public List<ReadOnlyMemory<byte>> CopiedValues => driver.CopiedValues;
 
-    public ulong? Revision => driver.Read(static core => core.Revision);
+    public ulong? Revision => driver.ReadLocked(static core => core.Revision);
 
     public void SkipNumbers(NumberSkip skip) => driver.SkipNumbers(skip);
 
@@ -43,13 +43,13 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public Task Completion => driver.Completion;
 
-    public bool HasJobs => driver.HasJobs;
+    public bool HasOutboxJobs => driver.HasOutboxJobs;
 
     public void Start() => driver.Start();
 
     public Task BeforeLeavingAsync() => driver.ReleaseRowsAsync();
 
-    public Func<byte[], int> CreateScratch()
+    public Func<byte[], int> CreateScratchReplica()
     {
         var table = new TableCore(TableLimits.Default);
         return command =>
@@ -76,21 +76,21 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
         _ => 1,
     };
 
-    public void OnRewindDue() => driver.Writer.Wake();
+    public void OnClockRewindRequired() => driver.Writer.Wake();
 
     public bool IsWellFormed(ReadOnlySpan<byte> command) => TableCommand.Decode(command) is not null;
 
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
     {
         TableCommand.Batch batch => Array.TrueForAll(batch.Proposals, static proposal => proposal.Writes.Length == 0),
-        var other => other is TableCommand.Expire or TableCommand.ExpireRows or TableCommand.Revoke or TableCommand.Release,
+        var otherCommand => otherCommand is TableCommand.Expire or TableCommand.ExpireRows or TableCommand.Revoke or TableCommand.Release,
     };
 
-    public IEnumerable<ReadOnlyMemory<byte>> Save() => driver.Read(static core => core.Save());
+    public IEnumerable<ReadOnlyMemory<byte>> Save() => driver.ReadLocked(static core => core.Save());
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
 
-    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.Replace(pieces);
+    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.ReplaceState(pieces);
 
-    public void Reset() => driver.Replace(snapshot: null);
+    public void Reset() => driver.ReplaceState(snapshot: null);
 }

@@ -16,7 +16,7 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance instance, ServiceRegistry services, ILogger logger) : IOutboxStore
 {
-    private static readonly CallOptions Idempotent = new() { Retry = RetryPolicy.Idempotent };
+    private static readonly CallOptions IdempotentRetry = new() { Retry = RetryPolicy.Idempotent };
 
     private readonly Lock _lock = new();
     private OutboxForwarder? _forwarder;
@@ -38,10 +38,10 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
     /// <summary>Deletes the rows that the local replica has for an address, and returns whether there were any.</summary>
     public async ValueTask<bool> DiscardAsync(string address, CancellationToken cancellationToken)
     {
-        if (services.List<QueueInstance>().Exists(open => IsAddressedTo(address, open.Driver)))
+        if (services.GetInstances<QueueInstance>().Exists(queueInstance => IsAddressedTo(address, queueInstance.Driver)))
             throw new InvalidOperationException($"The work queue {address} is open on this node, so its jobs are still forwarded. Purge the jobs in the queue instead.");
         var hadRows = false;
-        while (driver.Read(core => core.Outbox.Read(address, OutboxBatch.MaxJobs)) is { } page)
+        while (driver.ReadLocked(core => core.Outbox.Read(address, OutboxBatch.MaxJobs)) is { } page)
         {
             // The cursor keeps its token, so that the cursor still matches the queue's receipt if the queue is opened again.
             var ack = new OutboxAck(address, page.Cursor, [.. page.Rows.Select(static row => row.Id)], page.Cursor.Token, FollowsCursor: true);
@@ -75,31 +75,31 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
     public void OnCommitted(Proposal proposal)
     {
         foreach (var write in proposal.Writes.Where(static write => write.Kind == WriteKind.Enqueue))
-            StartForwarder().OnCommitted(TableOutbox.GetQueue(write));
+            StartForwarder().OnCommitted(TableOutbox.GetQueueAddress(write));
     }
 
     // Report no jobs while offline, because the replica may hold jobs that were rolled back or forwarded long ago. The status report
     // already shows the outage.
     public ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken) =>
-        new(instance.Group.IsOnline ? driver.Read(static core => core.Outbox.ListOldest()) : []);
+        new(instance.Group.IsOnline ? driver.ReadLocked(static core => core.Outbox.GetOldestJobTimes()) : []);
 
     public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) =>
-        new(instance.Group.IsOnline ? driver.Read(core => core.Outbox.Read(queue, maxRows)) : null);
+        new(instance.Group.IsOnline ? driver.ReadLocked(core => core.Outbox.Read(queue, maxRows)) : null);
 
     public async ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken)
     {
-        await driver.Writer.Group.ExecuteAsync(new TableCommand.Acknowledge(ack).Encode(), Idempotent, cancellationToken).ConfigureAwait(false);
-        return driver.Read(core => core.Outbox.HasShownRestore(ack));
+        await driver.Writer.Group.ExecuteAsync(new TableCommand.Acknowledge(ack).Encode(), IdempotentRetry, cancellationToken).ConfigureAwait(false);
+        return driver.ReadLocked(core => core.Outbox.WasRestoreDetected(ack));
     }
 
     private static string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId);
 
     private async Task RunUntilClosedAsync(OutboxForwarder forwarder)
     {
-        using var stop = new CancellationTokenSource();
-        var running = forwarder.RunAsync(stop.Token);
+        using var stopSource = new CancellationTokenSource();
+        var forwarderTask = forwarder.RunAsync(stopSource.Token);
         await instance.Group.Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its own failure
-        stop.Cancel();
-        await running.ConfigureAwait(false);
+        stopSource.Cancel();
+        await forwarderTask.ConfigureAwait(false);
     }
 }

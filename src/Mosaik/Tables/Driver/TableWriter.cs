@@ -17,44 +17,44 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 internal sealed class TableWriter(TableDriver driver, CollectionInstance instance, GroupsContext context) : SessionDriver<byte[], Unit>(context)
 {
-    public const int BatchBytes = 256 * 1024;
+    public const int MaxBatchBytes = 256 * 1024;
 
     private static readonly Proposal NoOp = new([], []);
 
-    private CommandNumber _number;
+    private CommandNumber _commandNumber;
     private int _proposalCount;
-    private Term _sentIn;
-    private TimeSpan _renewAt;
+    private Term _sentInTerm;
+    private TimeSpan _renewLeaseAt;
     private bool _isRetrying, _needsLease;
 
     /// <summary>
     /// A sentinel proposal for <see cref="TableCommand.Clear"/>. It is queued in order with the transactions, but is sent as a separate
     /// command.
     /// </summary>
-    public static Proposal ClearAll { get; } = new([], []);
+    public static Proposal ClearSentinel { get; } = new([], []);
 
-    public TimeSpan RoundTrip { get; private set; }
+    public TimeSpan LastCommitLatency { get; private set; }
 
-    protected override TimeSpan NextBatchAt => Calls.WaitingCount > 0 ? TimeSpan.Zero : _needsLease ? _renewAt : TimeSpan.MaxValue;
+    protected override TimeSpan NextBatchAt => Calls.WaitingCount > 0 ? TimeSpan.Zero : _needsLease ? _renewLeaseAt : TimeSpan.MaxValue;
 
-    private SessionCore<Call> Calls => field ??= new(Fail);
+    private SessionCore<PendingCall> Calls => field ??= new(Fail);
 
     /// <summary>
     /// Whether progress has stopped: the group is offline or sealed (read-only), or the batch in flight is being retried or was sent in an
     /// earlier term. Calls time out only while stalled, and not while they wait behind batches that are committing normally.
     /// </summary>
-    private bool IsStalled => !Group.IsOnline || Group.IsSealed || (IsSending && (_isRetrying || Group.When.Status.Current.Core.Term != _sentIn));
+    private bool IsStalled => !Group.IsOnline || Group.IsSealed || (IsSending && (_isRetrying || Group.When.Status.Current.Core.Term != _sentInTerm));
 
     /// <summary>Submits a transaction. Returns null if it was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     /// <remarks>
-    /// The caller must obtain <paramref name="discarded"/> from <see cref="TableDriver.HistoryDiscarded"/> before the transaction reads any row.
+    /// The caller must obtain <paramref name="historyDiscarded"/> from <see cref="TableDriver.HistoryDiscarded"/> before the transaction reads any row.
     /// With a <paramref name="chain"/>, the chain's proposals are sent, and <paramref name="proposal"/> must list all their conditions and writes.
     /// </remarks>
-    public ValueTask<ulong?> SubmitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
+    public ValueTask<ulong?> SubmitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
         var hasRevisions = Array.Exists(proposal.Conditions, static condition => condition.Revision > 0);
-        var call = new Call(proposal, chain, Context.Scheduler, cancellationToken, hasRevisions ? discarded : default) { StartedAt = Context.Now, Timeout = timeout };
-        lock (Gate)
+        var call = new PendingCall(proposal, chain, Context.Scheduler, cancellationToken, hasRevisions ? historyDiscarded : default) { StartedAt = Context.Now, Timeout = timeout };
+        lock (SyncRoot)
         {
             Calls.Add(call);
             if (IsClosed)
@@ -81,96 +81,96 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     protected override TimeSpan Advance()
     {
-        if (driver.HasJobs)
+        if (driver.HasOutboxJobs)
             driver.Outbox.StartForwarder();
         var next = driver.RunExpiration(out _needsLease);
-        lock (Gate)
+        lock (SyncRoot)
         {
-            Calls.Postpone(Group.Loop.TimeoutsStartAt);
-            return IsStalled ? TimeMath.Min(next, Calls.Expire(Context.Now)) : next;
+            Calls.PostponeTimeouts(Group.Loop.TimeoutsStartAt);
+            return IsStalled ? TimeMath.Min(next, Calls.ExpireRequests(Context.Now)) : next;
         }
     }
 
     protected override async ValueTask SendAsync()
     {
-        var (start, number) = (Context.Now, driver.Read(core => core.Sessions.CreateCommandNumber(driver.Session, _number.Number + 1)));
-        Call? clear = null;
-        lock (Gate)
+        var (startedAt, commandNumber) = (Context.Now, driver.ReadLocked(core => core.Sessions.CreateCommandNumber(driver.SessionId, _commandNumber.Number + 1)));
+        PendingCall? clearCall = null;
+        lock (SyncRoot)
         {
-            (_number, _sentIn, _renewAt) = (number, Group.When.Status.Current.Core.Term, start + (TableLimits.Lease / 10));
+            (_commandNumber, _sentInTerm, _renewLeaseAt) = (commandNumber, Group.When.Status.Current.Core.Term, startedAt + (TableLimits.LeaseDuration / 10));
             _proposalCount = 0;
-            for (long bytes = 0, rows = 0; Calls.Next is { Proposal: var next } head && _proposalCount + head.Proposals.Length <= TableLimits.BatchProposals;)
+            for (long bytes = 0, rows = 0; Calls.NextRequest is { Proposal: var next } nextCall && _proposalCount + nextCall.Proposals.Length <= TableLimits.MaxBatchProposals;)
             {
-                (bytes, rows) = (bytes + next.CountBytes(), rows + next.CountRead() + next.Writes.Length);
-                if (Calls.BatchCount > 0 && (bytes > BatchBytes || rows > TableLimits.TransactionRows || clear is not null || ReferenceEquals(next, ClearAll)))
+                (bytes, rows) = (bytes + next.CountBytes(), rows + next.CountReadRows() + next.Writes.Length);
+                if (Calls.BatchCount > 0 && (bytes > MaxBatchBytes || rows > TableLimits.MaxTransactionRows || clearCall is not null || ReferenceEquals(next, ClearSentinel)))
                     break;
-                clear = ReferenceEquals(next, ClearAll) ? head : null;
-                var taken = Calls.BatchCount;
-                Calls.TakeNext();
-                if (Calls.BatchCount > taken)
-                    (head.Position, _proposalCount) = (_proposalCount, _proposalCount + head.Proposals.Length);
+                clearCall = ReferenceEquals(next, ClearSentinel) ? nextCall : null;
+                var previousBatchCount = Calls.BatchCount;
+                Calls.MoveNextToBatch();
+                if (Calls.BatchCount > previousBatchCount)
+                    (nextCall.FirstProposalIndex, _proposalCount) = (_proposalCount, _proposalCount + nextCall.Proposals.Length);
             }
         }
 
         try
         {
             // Unlike batches, clear commands are not deduplicated, so retry a clear only if it is known not to have been executed.
-            var options = clear is null ? UntilApplied : UntilApplied with { Retry = RetryPolicy.IfNotExecuted, Timeout = clear.Timeout };
-            await Group.ExecuteAsync(Build(isRetry: false).Encode(), options).ConfigureAwait(false);
-            var reply = clear is not null ? null : driver.Read(core => core.Sessions.ReplyTo(number)) ?? throw Offline(OfflineOutcome.Unknown, OfflineReason.Overwritten);
-            RoundTrip = Context.Now - start;
-            lock (Gate)
+            var options = clearCall is null ? RetryUntilAppliedOptions : RetryUntilAppliedOptions with { Retry = RetryPolicy.IfNotExecuted, Timeout = clearCall.Timeout };
+            await Group.ExecuteAsync(BuildCommand(isRetry: false).Encode(), options).ConfigureAwait(false);
+            var reply = clearCall is not null ? null : driver.ReadLocked(core => core.Sessions.FindReply(commandNumber)) ?? throw CreateOfflineException(OfflineOutcome.Unknown, OfflineReason.Overwritten);
+            LastCommitLatency = Context.Now - startedAt;
+            lock (SyncRoot)
             {
-                Calls.Postpone(start + RoundTrip);
-                Calls.Complete((call, _) => call.Outcome.TrySetResult(reply is null ? 0 : call.ReadOutcome(reply)));
+                Calls.PostponeTimeouts(startedAt + LastCommitLatency);
+                Calls.CompleteBatch((call, _) => call.Outcome.TrySetResult(reply is null ? 0 : call.ReadOutcome(reply)));
             }
         }
         catch (Exception error)
         {
-            lock (Gate)
-                Calls.Complete((call, _) => call.Outcome.TrySetException(TranslateError(error)));
+            lock (SyncRoot)
+                Calls.CompleteBatch((call, _) => call.Outcome.TrySetException(TranslateError(error)));
         }
     }
 
-    protected override byte[][] Rebuild()
+    protected override byte[][] RebuildBatch()
     {
-        var batch = Build(isRetry: true);
+        var batch = BuildCommand(isRetry: true);
         Wake();
         return [batch.Encode()];
     }
 
-    protected override void OnClosed() => Calls.Expire(TimeSpan.MaxValue);
+    protected override void OnClosed() => Calls.ExpireRequests(TimeSpan.MaxValue);
 
-    private TableCommand Build(bool isRetry)
+    private TableCommand BuildCommand(bool isRetry)
     {
-        lock (Gate)
+        lock (SyncRoot)
         {
             _isRetrying = isRetry;
             var proposals = new Proposal[_proposalCount];
             Array.Fill(proposals, NoOp);
-            foreach (var live in Calls.Build<Call?>(static call => call.Chain?.IsWithdrawn() == true ? null : call, null))
-                live?.Proposals.CopyTo(proposals, live.Position);
-            var batch = new TableCommand.Batch(_number, proposals);
-            return proposals is [var only] && ReferenceEquals(only, ClearAll) ? new TableCommand.Clear()
-                : batch.HasJobs() ? new TableCommand.BatchWithJobs(_number, proposals)
+            foreach (var activeCall in Calls.BuildBatch<PendingCall?>(static call => call.Chain?.IsWithdrawn() == true ? null : call, null))
+                activeCall?.Proposals.CopyTo(proposals, activeCall.FirstProposalIndex);
+            var batch = new TableCommand.Batch(_commandNumber, proposals);
+            return proposals is [var singleProposal] && ReferenceEquals(singleProposal, ClearSentinel) ? new TableCommand.Clear()
+                : batch.HasJobs() ? new TableCommand.BatchWithJobs(_commandNumber, proposals)
                 : batch;
         }
     }
 
-    private void Fail(Call call, OfflineOutcome outcome) => call.Outcome.TrySetException(TranslateError(
+    private void Fail(PendingCall call, OfflineOutcome outcome) => call.Outcome.TrySetException(TranslateError(
         call.Token.IsCancellationRequested ? new OperationCanceledException(call.Token)
         : IsClosed ? new GroupTerminatedException(Group.Id, "the table was closed.", Failure, outcome)
-        : Offline(outcome, call.IsCanceled ? OfflineReason.Overwritten : null)));
+        : CreateOfflineException(outcome, call.IsCanceled ? OfflineReason.Overwritten : null)));
 
     private Exception TranslateError(Exception error) => error switch
     {
         GroupOfflineException offline => new CollectionOfflineException<Unit>(instance.StoreId, default, offline),
-        GroupTerminatedException ended => new CollectionClosedException(instance.StoreId, ended),
+        GroupTerminatedException termination => new CollectionClosedException(instance.StoreId, termination),
         ObjectDisposedException => new CollectionClosedException(instance.StoreId),
         _ => error,
     };
 
-    private sealed class Call(Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken token, CancellationToken discarded) : SessionRequest
+    private sealed class PendingCall(Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken token, CancellationToken historyDiscarded) : SessionRequest
     {
         public Proposal Proposal { get; } = proposal;
 
@@ -178,16 +178,16 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
         public Proposal[] Proposals { get; } = chain?.CreateProposals() ?? [proposal];
 
-        public int Position { get; set; }
+        public int FirstProposalIndex { get; set; }
 
         public CancellationToken Token => token;
 
         public Completion<ulong?> Outcome { get; } = new(scheduler);
 
-        public override bool IsAnswered => Outcome.IsCompleted;
+        public override bool IsCompleted => Outcome.IsCompleted;
 
-        public override bool IsCanceled => token.IsCancellationRequested || discarded.IsCancellationRequested;
+        public override bool IsCanceled => token.IsCancellationRequested || historyDiscarded.IsCancellationRequested;
 
-        public ulong? ReadOutcome(byte[] reply) => Chain is null ? TableCore.OutcomeOf(reply, Position) : Chain.Complete(reply, Position);
+        public ulong? ReadOutcome(byte[] reply) => Chain is null ? TableCore.ReadOutcome(reply, FirstProposalIndex) : Chain.Complete(reply, FirstProposalIndex);
     }
 }

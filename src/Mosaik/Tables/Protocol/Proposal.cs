@@ -15,14 +15,14 @@ internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, u
     /// <summary>An upper bound on the encoded size of a condition or a write, excluding its byte arrays.</summary>
     public const int OverheadBytes = 24;
 
-    public long CountRead() => Conditions.Sum(static condition => Math.Max(1L, condition.Count));
+    public long CountReadRows() => Conditions.Sum(static condition => Math.Max(1L, condition.Count));
 
     public long CountBytes() => Conditions.Sum(static condition => condition.CountBytes()) + Writes.Sum(static write => write.CountBytes());
 
     public bool HasJobs() => Array.Exists(Writes, static write => write.Kind == WriteKind.Enqueue);
 
     public bool IsValid() =>
-        CountRead() <= TableLimits.TransactionRows && Writes.Length <= TableLimits.TransactionRows && Array.TrueForAll(Writes, static write => write.IsValid());
+        CountReadRows() <= TableLimits.MaxTransactionRows && Writes.Length <= TableLimits.MaxTransactionRows && Array.TrueForAll(Writes, static write => write.IsValid());
 }
 
 /// <summary>The condition that a key, or a range of keys, has not changed since it was read.</summary>
@@ -34,7 +34,7 @@ internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, u
 /// </param>
 internal readonly record struct ReadCondition(byte[] From, byte[]? To, uint Count, ulong Revision)
 {
-    public static ReadCondition OfKey(byte[] sortKey, ulong revision) => new(sortKey, null, 0, revision);
+    public static ReadCondition FromKey(byte[] sortKey, ulong revision) => new(sortKey, null, 0, revision);
 
     public long CountBytes() => From.Length + (To?.Length ?? 0) + Proposal.OverheadBytes;
 
@@ -57,9 +57,9 @@ internal readonly record struct RowWrite(WriteKind Kind, byte[] SortKey, byte[] 
     public bool IsValid()
     {
         var reader = new PostcardReader(Content, PostcardForm.Canonical);
-        return SortKey.Length <= TableLimits.SortKeyBytes && Milliseconds is >= 0 and <= AgreedClock.MaxTimestamp
-            && (Kind != WriteKind.Set || (reader.TryReadBytes(TableLimits.KeyBytes, out _) && reader.TryReadBytes(TableLimits.ValueBytes, out _)))
-            && (Kind == WriteKind.Enqueue ? Content.Length is > TableOutbox.IdBytes and <= TableLimits.ValueBytes : reader.IsAtEnd);
+        return SortKey.Length <= TableLimits.MaxSortKeyBytes && Milliseconds is >= 0 and <= AgreedClock.MaxTimestamp
+            && (Kind != WriteKind.Set || (reader.TryReadBytes(TableLimits.MaxKeyBytes, out _) && reader.TryReadBytes(TableLimits.MaxValueBytes, out _)))
+            && (Kind == WriteKind.Enqueue ? Content.Length is > TableOutbox.IdBytes and <= TableLimits.MaxValueBytes : reader.IsAtEnd);
     }
 }
 

@@ -32,7 +32,7 @@ internal abstract partial record TableCommand
             Acknowledge acknowledge => acknowledge.Ack.Ids.Length <= OutboxBatch.MaxJobs,
             Copy copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Unlimited } && copy.Write.IsValid(),
             CopyExpiring copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Until } && copy.Write.IsValid(),
-            ExpireRows expire => expire.Rows.Length <= TableLimits.TransactionRows,
+            ExpireRows expire => expire.Rows.Length <= TableLimits.MaxTransactionRows,
             _ => true,
         } ? command : null;
 
@@ -44,7 +44,7 @@ internal abstract partial record TableCommand
     internal sealed record Batch(CommandNumber Number, Proposal[] Proposals) : TableCommand
     {
         public bool IsValid() =>
-            Number.Session != 0 && Proposals.Length <= TableLimits.BatchProposals && Array.TrueForAll(Proposals, static proposal => proposal.IsValid());
+            Number.Session != 0 && Proposals.Length <= TableLimits.MaxBatchProposals && Array.TrueForAll(Proposals, static proposal => proposal.IsValid());
 
         public bool HasJobs() => Array.Exists(Proposals, static proposal => proposal.HasJobs());
     }

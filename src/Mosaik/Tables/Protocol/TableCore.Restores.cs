@@ -9,10 +9,10 @@ internal sealed partial class TableCore
     public void SkipNumbers(NumberSkip skip)
     {
         // The current epoch must end before the gap. Otherwise the change feed would accept the checkpoints of discarded writes.
-        BeginEpoch(skip.Last.Term.Value, skip.StartedAt);
-        Revision = skip.Apply(Revision);
+        BeginEpoch(skip.RecoveryEntry.Term.Value, skip.StartedAt);
+        Revision = skip.AdvanceCounter(Revision);
     }
 
     private void BeginEpoch(ulong term, long time) =>
-        _epochs = [.. _epochs.TakeLast(TableLimits.Epochs - 1), new Epoch((term << 48) ^ (ulong)time, term, Revision)];
+        _epochs = [.. _epochs.TakeLast(TableLimits.MaxEpochs - 1), new Epoch((term << 48) ^ (ulong)time, term, Revision)];
 }

@@ -17,16 +17,16 @@ internal sealed partial class TableCore
     /// Returns how many bytes a transaction would add to the table. If <paramref name="rows"/> is omitted, replaced rows are not
     /// subtracted, so the result is an upper bound.
     /// </summary>
-    public static long GrowthOf(Proposal proposal, Tree<StoredItem> rows = default)
+    public static long EstimateGrowth(Proposal proposal, Tree<StoredItem> rows = default)
     {
         long growth = 0;
-        var replaced = rows.Count == 0 ? null : new HashSet<TableItem>();
+        var replacedRows = rows.Count == 0 ? null : new HashSet<TableItem>();
         foreach (var write in proposal.Writes)
         {
             if (write.Kind is WriteKind.Set or WriteKind.Enqueue)
                 growth += write.SortKey.Length + write.Content.Length + RowOverhead;
-            if (replaced is not null && write.Kind is WriteKind.Set or WriteKind.Remove && rows.Find(write.SortKey) is { } old && replaced.Add(old))
-                growth -= old.Size + RowOverhead;
+            if (replacedRows is not null && write.Kind is WriteKind.Set or WriteKind.Remove && rows.Find(write.SortKey) is { } oldRow && replacedRows.Add(oldRow))
+                growth -= oldRow.Size + RowOverhead;
         }
 
         return growth;

@@ -16,9 +16,9 @@ internal sealed partial class TableCore
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         var header = new SavedTable(
-            Revision, _horizon, Time, (uint)(Count + _tombstones.Count), [.. _epochs], [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
+            Revision, _tombstoneHorizon, Time, (uint)(Count + _tombstones.Count), [.. _epochs], [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
         return Sessions.Save().Append(PostcardSerializer.Default.Encode(header)).Concat(Outbox.Save())
-            .Concat(ChunksOf(_rows.Tree.Freeze())).Concat(ChunksOf(_tombstonesByAge.Tree.Freeze()));
+            .Concat(EncodeChunks(_rows.Tree.Freeze())).Concat(EncodeChunks(_tombstonesByAge.Tree.Freeze()));
     }
 
     /// <summary>
@@ -29,23 +29,23 @@ internal sealed partial class TableCore
     {
         try
         {
-            for (var read = LoadSessions(chunks); read > 0; read--)
+            for (var sessionChunkCount = LoadSessions(chunks); sessionChunkCount > 0; sessionChunkCount--)
                 chunks.Dequeue();
-            var header = PostcardSerializer.Default.Decode<SavedTable>(chunks.TryDequeue(out var first) ? first.Span : [], PostcardForm.Canonical);
-            (Revision, _horizon, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
-            while (chunks.TryPeek(out var next) && next.Span is [TableOutbox.ChunkMarker, ..])
+            var header = PostcardSerializer.Default.Decode<SavedTable>(chunks.TryDequeue(out var headerChunk) ? headerChunk.Span : [], PostcardForm.Canonical);
+            (Revision, _tombstoneHorizon, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
+            while (chunks.TryPeek(out var nextChunk) && nextChunk.Span is [TableOutbox.ChunkMarker, ..])
                 Outbox.Load(chunks.Dequeue().Span);
             foreach (var row in Enumerable.Range(0, chunks.Count)
                 .SelectMany(_ => PostcardSerializer.Default.Decode<SavedRows>(chunks.Dequeue().Span, PostcardForm.Canonical).Rows))
             {
                 Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision
                     && new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid());
-                Store(TableItem.Of(row));
+                Store(TableItem.Create(row));
             }
 
             foreach (var (owner, renewal) in header.Leases)
                 _leases[owner] = renewal;
-            Require(_epochs.Length > 0 && header.Items == Count + _tombstones.Count && _leases.Keys.All(owner => _byOwner.FirstOf(owner) is not null));
+            Require(_epochs.Length > 0 && header.Items == Count + _tombstones.Count && _leases.Keys.All(owner => _byOwner.FindFirstByRank(owner) is not null));
         }
         catch (PostcardDecodeException error)
         {
@@ -59,7 +59,7 @@ internal sealed partial class TableCore
     /// </summary>
     public void Unload()
     {
-        foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _suspended, _tombstonesByAge])
+        foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _suspendedRows, _tombstonesByAge])
             index.Tree.Clear();
         _tombstones.Clear();
         (_tombstoneBytes, Outbox) = (0, new());
@@ -75,15 +75,15 @@ internal sealed partial class TableCore
             throw new InvalidDataException("The snapshot of the table is incomplete, or has an invalid row.");
     }
 
-    private static IEnumerable<ReadOnlyMemory<byte>> ChunksOf(Tree<StoredItem> items)
+    private static IEnumerable<ReadOnlyMemory<byte>> EncodeChunks(Tree<StoredItem> items)
     {
-        var (rows, bytes, left) = (new List<SavedRow>(), 0, items.Count);
+        var (rows, bytes, remainingCount) = (new List<SavedRow>(), 0, items.Count);
         foreach (var item in items)
         {
             var row = (TableItem)item;
-            rows.Add(row.Saved);
+            rows.Add(row.SnapshotRow);
             bytes += row.Size + Proposal.OverheadBytes;
-            if (--left > 0 && bytes < ChunkBytes)
+            if (--remainingCount > 0 && bytes < ChunkBytes)
                 continue;
             yield return PostcardSerializer.Default.Encode(new SavedRows([.. rows]));
             rows.Clear();

@@ -15,15 +15,15 @@ namespace Mosaik.Tables.Protocol;
 /// </summary>
 internal sealed partial class TableCore(TableLimits limits)
 {
-    private readonly RowIndex _rows = RowIndex.ByKey();
+    private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
     private readonly RowIndex _byExpiry = new(static row => row.ExpiresAt == 0 ? null : (ulong)row.ExpiresAt);
-    private readonly RowIndex _byOwner = new(OwnerOf);
-    private readonly Dictionary<byte[], TableItem> _tombstones = new(KeyBytes.Comparer);
+    private readonly RowIndex _byOwner = new(GetOwner);
+    private readonly Dictionary<byte[], TableItem> _tombstones = new(EncodedKeyComparer.Instance);
     private readonly RowIndex _tombstonesByAge = new(static row => row.Revision);
-    private readonly RowIndex _suspended = new(OwnerOf);
+    private readonly RowIndex _suspendedRows = new(GetOwner);
     private readonly SortedDictionary<ulong, ulong> _leases = [];
     private ImmutableArray<Epoch> _epochs = [Epoch.First];
-    private ulong _horizon, _term;
+    private ulong _tombstoneHorizon, _term;
     private long _tombstoneBytes;
 
     public SessionTable Sessions { get; } = new();
@@ -31,13 +31,13 @@ internal sealed partial class TableCore(TableLimits limits)
     public TableOutbox Outbox { get; private set; } = new();
 
     /// <summary>Called for each rejected transaction, with the condition that failed.</summary>
-    public Action<Proposal, ReadCondition>? Rejected { get; init; }
+    public Action<Proposal, ReadCondition>? OnRejected { get; init; }
 
     /// <summary>
     /// Called for each write that sets an expiration time. The arguments are the row's revision, and whether the lifetime is a duration
     /// (true) or an absolute time (false).
     /// </summary>
-    public Action<ulong, bool>? Scheduled { get; init; }
+    public Action<ulong, bool>? OnExpirationScheduled { get; init; }
 
     public ulong Revision { get; private set; }
 
@@ -47,7 +47,7 @@ internal sealed partial class TableCore(TableLimits limits)
     public long Time { get; private set; }
 
     /// <summary>How many rows this instance has expired. It is not part of the replicated state.</summary>
-    public long ExpiredRows { get; private set; }
+    public long ExpiredRowCount { get; private set; }
 
     /// <summary>The earliest time at which a row expires, or <see cref="long.MaxValue"/>.</summary>
     public long NextExpiry => _byExpiry.Count == 0 ? long.MaxValue : _byExpiry[0].ExpiresAt;
@@ -58,20 +58,20 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <summary>An optional list that collects the content of each row that a command writes.</summary>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
 
-    private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> Tombstones => _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
+    private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> TombstonesBySpan => _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
 
     /// <summary>
     /// Reads one transaction's result from a batch reply: null if the transaction was rejected, 0 if it changed nothing, and otherwise its
     /// revision.
     /// </summary>
-    public static ulong? OutcomeOf(byte[] reply, int proposal) =>
+    public static ulong? ReadOutcome(byte[] reply, int proposal) =>
         BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong))) is > 0 and var outcome ? outcome - 1 : null;
 
-    public TableItem? FindUnchanged(ReadCondition read) => _rows.Find(read.From) is { } row && row.Revision == read.Revision ? row : null;
+    public TableItem? FindUnchangedRow(ReadCondition condition) => _rows.Find(condition.From) is { } row && row.Revision == condition.Revision ? row : null;
 
-    public bool HasSuspendedRows(ulong session) => _suspended.FirstOf(session) is not null;
+    public bool HasSuspendedRows(ulong session) => _suspendedRows.FindFirstByRank(session) is not null;
 
-    public TableState Freeze() => new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _horizon, _epochs);
+    public TableState Freeze() => new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _tombstoneHorizon, _epochs);
 
     /// <exception cref="InvalidDataException">The command is malformed.</exception>
     public void Apply(ReadOnlySpan<byte> command, ulong term, long time)
@@ -92,24 +92,24 @@ internal sealed partial class TableCore(TableLimits limits)
                 Sweep(() => NextExpiry <= Time ? _byExpiry[0] : null, Expire);
                 break;
             case TableCommand.ExpireRows expire:
-                foreach (var due in expire.Rows.Select(FindUnchanged).OfType<TableItem>())
-                    Expire(due);
+                foreach (var overdueRow in expire.Rows.Select(FindUnchangedRow).OfType<TableItem>())
+                    Expire(overdueRow);
                 break;
             case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal:
-                Sweep(() => _byOwner.FirstOf(revoke.Owner), row => Store(row.With(NextRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired)));
+                Sweep(() => _byOwner.FindFirstByRank(revoke.Owner), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired)));
                 break;
             case TableCommand.Release release:
-                Sweep(() => _byOwner.FirstOf(release.Owner), Expire);
+                Sweep(() => _byOwner.FindFirstByRank(release.Owner), Expire);
                 break;
             case TableCommand.Copy copy:
                 Commit(new Proposal([], [copy.Write]), session: 0);
                 break;
-            case TableCommand.CopyExpiring expiring:
-                Commit(new Proposal([], [expiring.Write]), session: 0);
+            case TableCommand.CopyExpiring expiringCopy:
+                Commit(new Proposal([], [expiringCopy.Write]), session: 0);
                 break;
             case TableCommand.Clear:
                 for (; Count > 0; TrimTombstones()) // trim after each row, because a tombstone for every row might not fit in memory
-                    Store(TombstoneOf(_rows[0], TableChangeKind.Removed, NextRevision()));
+                    Store(CreateTombstone(_rows[0], TableChangeKind.Removed, AllocateRevision()));
                 break;
             case null:
                 throw new InvalidDataException("A committed command of the table is malformed.");
@@ -119,32 +119,32 @@ internal sealed partial class TableCore(TableLimits limits)
         Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count && _leases.Count <= _byOwner.Count);
     }
 
-    private static ulong? OwnerOf(TableItem row) => row.Owner == 0 ? null : row.Owner;
+    private static ulong? GetOwner(TableItem row) => row.Owner == 0 ? null : row.Owner;
 
-    private static TableItem TombstoneOf(TableItem row, TableChangeKind kind, ulong revision) =>
-        TableItem.Of(new(row.KeyBytes.ToArray(), TableItem.ContentOf(row.Part(0), []), revision, 0, 0, kind));
+    private static TableItem CreateTombstone(TableItem row, TableChangeKind kind, ulong revision) =>
+        TableItem.Create(new(row.KeyBytes.ToArray(), TableItem.EncodeContent(row.GetPart(0), []), revision, 0, 0, kind));
 
     private void Apply(TableCommand.Batch batch)
     {
         var session = batch.Number.Session;
-        Sweep(() => _suspended.FirstOf(session), row => Store(row.With(NextRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set)));
+        Sweep(() => _suspendedRows.FindFirstByRank(session), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set)));
         var reply = new byte[batch.Proposals.Length * sizeof(ulong)];
         for (var i = 0; i < batch.Proposals.Length; i++)
             BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (Commit(batch.Proposals[i], session) + 1) ?? 0);
         Sessions.Record(batch.Number, reply);
-        if (_byOwner.FirstOf(session) is not null)
+        if (_byOwner.FindFirstByRank(session) is not null)
             _leases[session] = batch.Number.Number;
     }
 
     private ulong? Commit(Proposal proposal, ulong session)
     {
         if (NextExpiry <= Time)
-            ExpireRowsOf(proposal);
+            ExpireAccessedRows(proposal);
         foreach (var condition in proposal.Conditions)
         {
             if (_rows.Tree.Current.Satisfies(condition))
                 continue;
-            Rejected?.Invoke(proposal, condition);
+            OnRejected?.Invoke(proposal, condition);
             return null;
         }
 
@@ -157,14 +157,14 @@ internal sealed partial class TableCore(TableLimits limits)
                 continue;
             }
 
-            if (ResultOf(write, session, revision ?? (Revision + 1)) is not { } row)
+            if (CreateResultingRow(write, session, revision ?? (Revision + 1)) is not { } row)
                 continue;
-            revision ??= NextRevision();
+            revision ??= AllocateRevision();
             Store(row);
             if (write.Kind == WriteKind.Set)
                 CopiedValues?.Add(row.Content);
             if (row.ExpiresAt != 0)
-                Scheduled?.Invoke(row.Revision, write.Lifetime == LifetimeKind.Duration);
+                OnExpirationScheduled?.Invoke(row.Revision, write.Lifetime == LifetimeKind.Duration);
         }
 
         return revision ?? 0;
@@ -174,20 +174,20 @@ internal sealed partial class TableCore(TableLimits limits)
     /// Expires the overdue rows that a transaction reads or writes. The leader's periodic expiration may lag, and a transaction must never
     /// see an expired row.
     /// </summary>
-    private void ExpireRowsOf(Proposal proposal)
+    private void ExpireAccessedRows(Proposal proposal)
     {
-        foreach (var keys in proposal.Conditions.Concat(proposal.Writes.Select(static write => ReadCondition.OfKey(write.SortKey, 0))))
-            _rows.Tree.Current.Overdue(keys, Time).ToList().ForEach(Expire);
+        foreach (var keys in proposal.Conditions.Concat(proposal.Writes.Select(static write => ReadCondition.FromKey(write.SortKey, 0))))
+            _rows.Tree.Current.GetOverdueRows(keys, Time).ToList().ForEach(Expire);
     }
 
-    private TableItem? ResultOf(RowWrite write, ulong session, ulong revision)
+    private TableItem? CreateResultingRow(RowWrite write, ulong session, ulong revision)
     {
-        var old = write is { Kind: WriteKind.Set, Lifetime: not LifetimeKind.Unchanged } ? null : _rows.Find(write.SortKey);
+        var oldRow = write is { Kind: WriteKind.Set, Lifetime: not LifetimeKind.Unchanged } ? null : _rows.Find(write.SortKey);
         if (write.Kind == WriteKind.Remove)
         {
             // A suspended row that is removed must not be restored when its process reconnects.
-            old ??= _tombstones.GetValueOrDefault(write.SortKey) is { Owner: not 0 } suspended ? suspended : null;
-            return old is null ? null : TombstoneOf(old, TableChangeKind.Removed, revision);
+            oldRow ??= _tombstones.GetValueOrDefault(write.SortKey) is { Owner: not 0 } suspendedRow ? suspendedRow : null;
+            return oldRow is null ? null : CreateTombstone(oldRow, TableChangeKind.Removed, revision);
         }
 
         var (expiresAt, owner) = write.Lifetime switch
@@ -195,23 +195,23 @@ internal sealed partial class TableCore(TableLimits limits)
             LifetimeKind.Duration => (Math.Clamp(Time + write.Milliseconds, 1, AgreedClock.MaxTimestamp), 0UL),
             LifetimeKind.Until => (Math.Max(1, write.Milliseconds), 0UL),
             LifetimeKind.Process => (0L, session),
-            LifetimeKind.Unchanged when old is not null => (old.ExpiresAt, old.Owner),
+            LifetimeKind.Unchanged when oldRow is not null => (oldRow.ExpiresAt, oldRow.Owner),
             _ => (0L, 0UL),
         };
         return write.Kind == WriteKind.Set
-            ? TableItem.Of(new(write.SortKey, write.Content, revision, expiresAt, owner, TableChangeKind.Set))
-            : old?.With(revision, expiresAt, owner, TableChangeKind.Set);
+            ? TableItem.Create(new(write.SortKey, write.Content, revision, expiresAt, owner, TableChangeKind.Set))
+            : oldRow?.WithMetadata(revision, expiresAt, owner, TableChangeKind.Set);
     }
 
-    private void Sweep(Func<TableItem?> next, Action<TableItem> change)
+    private void Sweep(Func<TableItem?> getNextRow, Action<TableItem> updateRow)
     {
-        for (var i = 0; i < limits.SweepRows && next() is { } row; i++)
-            change(row);
+        for (var i = 0; i < limits.MaxSweepRows && getNextRow() is { } row; i++)
+            updateRow(row);
     }
 
-    private void Expire(TableItem row) => Store(TombstoneOf(row, TableChangeKind.Expired, NextRevision()));
+    private void Expire(TableItem row) => Store(CreateTombstone(row, TableChangeKind.Expired, AllocateRevision()));
 
-    private ulong NextRevision()
+    private ulong AllocateRevision()
     {
         // Each term starts a new change feed epoch. The epoch id includes the time, because terms can repeat after a table is recreated or
         // restored from a backup.
@@ -224,14 +224,14 @@ internal sealed partial class TableCore(TableLimits limits)
     private void Store(TableItem row)
     {
         var isLive = row.Kind == TableChangeKind.Set;
-        var old = isLive ? _rows.Put(row) : _rows.Remove(row);
-        if (old is not null)
+        var oldRow = isLive ? _rows.Put(row) : _rows.Remove(row);
+        if (oldRow is not null)
         {
-            _byExpiry.Remove(old);
-            _byOwner.Remove(old);
-            ExpiredRows += row.Kind == TableChangeKind.Expired ? 1 : 0;
+            _byExpiry.Remove(oldRow);
+            _byOwner.Remove(oldRow);
+            ExpiredRowCount += row.Kind == TableChangeKind.Expired ? 1 : 0;
         }
-        else if (Tombstones.TryGetValue(row.KeyBytes, out var tombstone))
+        else if (TombstonesBySpan.TryGetValue(row.KeyBytes, out var tombstone))
         {
             RemoveTombstone(tombstone);
         }
@@ -245,28 +245,28 @@ internal sealed partial class TableCore(TableLimits limits)
         {
             _tombstones[row.KeyBytes.ToArray()] = row;
             _tombstonesByAge.Put(row);
-            _suspended.Put(row);
+            _suspendedRows.Put(row);
             _tombstoneBytes += row.Size;
         }
 
-        if (old is { Owner: not 0 } && _byOwner.FirstOf(old.Owner) is null)
-            _leases.Remove(old.Owner);
+        if (oldRow is { Owner: not 0 } && _byOwner.FindFirstByRank(oldRow.Owner) is null)
+            _leases.Remove(oldRow.Owner);
     }
 
     private void TrimTombstones()
     {
-        while (_tombstones.Count > limits.Tombstones || _tombstoneBytes > TableLimits.TombstoneBytes)
+        while (_tombstones.Count > limits.MaxTombstones || _tombstoneBytes > TableLimits.MaxTombstoneBytes)
         {
-            _horizon = _tombstonesByAge[0].Revision;
+            _tombstoneHorizon = _tombstonesByAge[0].Revision;
             RemoveTombstone(_tombstonesByAge[0]);
         }
     }
 
     private void RemoveTombstone(TableItem tombstone)
     {
-        Tombstones.Remove(tombstone.KeyBytes);
+        TombstonesBySpan.Remove(tombstone.KeyBytes);
         _tombstonesByAge.Remove(tombstone);
-        _suspended.Remove(tombstone);
+        _suspendedRows.Remove(tombstone);
         _tombstoneBytes -= tombstone.Size;
     }
 }

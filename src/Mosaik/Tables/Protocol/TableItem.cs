@@ -17,7 +17,7 @@ internal class TableItem : StoredItem
     protected TableItem(byte[] data, ulong revision) => (_data, Revision) = (data, revision);
 
     /// <summary>A copy of the fields, for a snapshot.</summary>
-    public SavedRow Saved => new(KeyBytes.ToArray(), Bytes.ToArray(), Revision, ExpiresAt, Owner, Kind);
+    public SavedRow SnapshotRow => new(KeyBytes.ToArray(), Bytes.ToArray(), Revision, ExpiresAt, Owner, Kind);
 
     public ulong Revision { get; }
 
@@ -38,9 +38,9 @@ internal class TableItem : StoredItem
 
     private int SortKeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_data);
 
-    public static TableItem Of(SavedRow row) => Of(Concatenate(row.SortKey, row.Content), row.Revision, row.ExpiresAt, row.Owner, row.Kind);
+    public static TableItem Create(SavedRow row) => Create(Concatenate(row.SortKey, row.Content), row.Revision, row.ExpiresAt, row.Owner, row.Kind);
 
-    public static byte[] ContentOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    public static byte[] EncodeContent(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         using var writer = new PostcardWriter(stackalloc byte[256]);
         writer.WriteBytes(key);
@@ -51,7 +51,7 @@ internal class TableItem : StoredItem
     public bool IsOverdue(long time) => ExpiresAt != 0 && ExpiresAt <= time;
 
     /// <summary>Returns a row with new metadata that shares this row's key and value bytes.</summary>
-    public TableItem With(ulong revision, long expiresAt, ulong owner, TableChangeKind kind) => Of(_data, revision, expiresAt, owner, kind);
+    public TableItem WithMetadata(ulong revision, long expiresAt, ulong owner, TableChangeKind kind) => Create(_data, revision, expiresAt, owner, kind);
 
     protected static byte[] Concatenate(byte[] sortKey, byte[] content)
     {
@@ -62,10 +62,10 @@ internal class TableItem : StoredItem
         return data;
     }
 
-    private static TableItem Of(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) =>
-        (expiresAt, owner, kind) is (0, 0, TableChangeKind.Set) ? new TableItem(data, revision) : new Extended(data, revision, expiresAt, owner, kind);
+    private static TableItem Create(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) =>
+        (expiresAt, owner, kind) is (0, 0, TableChangeKind.Set) ? new TableItem(data, revision) : new ItemWithMetadata(data, revision, expiresAt, owner, kind);
 
-    private sealed class Extended(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) : TableItem(data, revision)
+    private sealed class ItemWithMetadata(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) : TableItem(data, revision)
     {
         public override long ExpiresAt => expiresAt;
 

@@ -10,14 +10,14 @@ internal sealed record TableKind() : CollectionKind("table", "mosaik.net/collect
 {
     public static TableKind Instance { get; } = new()
     {
-        Title = "Table",
+        DisplayName = "Table",
         PartitionHazard = "commit conflicting transactions",
-        AgreesOnTime = true,
+        UsesLeaderTimestamps = true,
         PrefersJson = true,
         Sync = new(typeof(Unit)) { MachineName = "mosaik::collections::Table" },
     };
 
-    public override UniqueId SyncSignatureOf(string[] types) => Sync.Signature;
+    public override UniqueId ComputeSyncSignature(string[] types) => Sync.Signature;
 
     public override OfflineReplica CreateOfflineReplica()
     {
@@ -26,5 +26,5 @@ internal sealed record TableKind() : CollectionKind("table", "mosaik.net/collect
     }
 
     // Exports omit ephemeral rows, because those rows belong to a running process.
-    protected override long? ExpiryOf(StoredItem item) => item is TableItem { Owner: 0 } row ? row.ExpiresAt : null;
+    protected override long? GetExpiry(StoredItem item) => item is TableItem { Owner: 0 } row ? row.ExpiresAt : null;
 }

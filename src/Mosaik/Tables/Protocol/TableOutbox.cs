@@ -25,7 +25,7 @@ internal sealed class TableOutbox
     private readonly SortedDictionary<string, (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)> _queues = new(StringComparer.Ordinal);
 
     // The cursor at which the last restore was detected, for each queue. It only causes a warning, and is not part of the replicated state.
-    private readonly Dictionary<string, OutboxCursor> _restoredAt = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, OutboxCursor> _restoreCursors = new(StringComparer.Ordinal);
 
     public long HeapBytes { get; private set; }
 
@@ -39,35 +39,35 @@ internal sealed class TableOutbox
         return new RowWrite(WriteKind.Enqueue, Encoding.UTF8.GetBytes(queue), content);
     }
 
-    public static string GetQueue(RowWrite write) => Encoding.UTF8.GetString(write.SortKey);
+    public static string GetQueueAddress(RowWrite write) => Encoding.UTF8.GetString(write.SortKey);
 
     public void Add(RowWrite write, long time)
     {
         // A state machine cannot generate random numbers, so the cursor reuses the first row's random id as its source id.
         var id = BinaryPrimitives.ReadUInt128LittleEndian(write.Content);
-        Append(GetQueue(write), new OutboxCursor(id, 0), [new OutboxRow(id, time, write.Content[IdBytes..])]);
+        Append(GetQueueAddress(write), new OutboxCursor(id, 0), [new OutboxRow(id, time, write.Content[IdBytes..])]);
     }
 
-    public Dictionary<string, long> ListOldest() => _queues.Where(static entry => !entry.Value.Rows.IsEmpty)
+    public Dictionary<string, long> GetOldestJobTimes() => _queues.Where(static entry => !entry.Value.Rows.IsEmpty)
         .ToDictionary(static entry => entry.Key, static entry => entry.Value.Rows[0].CreatedAt, StringComparer.Ordinal);
 
-    public bool HasShownRestore(OutboxAck ack) => _restoredAt.TryGetValue(ack.Queue, out var cursor) && cursor == ack.Expected;
+    public bool WasRestoreDetected(OutboxAck ack) => _restoreCursors.TryGetValue(ack.Queue, out var cursor) && cursor == ack.ExpectedCursor;
 
     public OutboxPage? Read(string queue, int maxRows) =>
         _queues.TryGetValue(queue, out var state) && !state.Rows.IsEmpty ? new(queue, state.Cursor, [.. state.Rows.Take(maxRows)]) : null;
 
     public void Acknowledge(OutboxAck ack)
     {
-        if (!_queues.TryGetValue(ack.Queue, out var state) || state.Cursor != ack.Expected)
+        if (!_queues.TryGetValue(ack.Queue, out var state) || state.Cursor != ack.ExpectedCursor)
             return;
 
         // The acknowledged rows are the oldest rows unless the table was restored, so the search normally ends early.
         var ids = ack.Ids.ToHashSet();
-        var deleted = state.Rows.Where(row => ids.Contains(row.Id)).Take(ids.Count).ToList();
-        _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, state.Rows.RemoveRange(deleted));
-        HeapBytes -= deleted.Sum(CountBytes);
-        if (ack.ShowsRestore(deleted.Count))
-            _restoredAt[ack.Queue] = ack.Expected;
+        var deletedRows = state.Rows.Where(row => ids.Contains(row.Id)).Take(ids.Count).ToList();
+        _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, state.Rows.RemoveRange(deletedRows));
+        HeapBytes -= deletedRows.Sum(CountBytes);
+        if (ack.IndicatesRestore(deletedRows.Count))
+            _restoreCursors[ack.Queue] = ack.ExpectedCursor;
     }
 
     /// <summary>Takes a snapshot without copying any rows. A table that has never had a job has no chunks.</summary>
@@ -85,16 +85,16 @@ internal sealed class TableOutbox
     {
         do
         {
-            var count = OutboxPage.CountFitting(rows.Select(static row => row.Job.Length));
+            var count = OutboxPage.CountJobsThatFit(rows.Select(static row => row.Job.Length));
             yield return PostcardSerializer.Default.Encode(new SavedOutbox(ChunkMarker, new OutboxPage(queue, cursor, [.. rows.Take(count)])));
             rows = rows.RemoveRange(0, count);
         }
         while (!rows.IsEmpty);
     }
 
-    private void Append(string queue, OutboxCursor initial, OutboxRow[] rows)
+    private void Append(string queue, OutboxCursor initialCursor, OutboxRow[] rows)
     {
-        _queues[queue] = _queues.TryGetValue(queue, out var state) ? (state.Cursor, state.Rows.AddRange(rows)) : (initial, [.. rows]);
+        _queues[queue] = _queues.TryGetValue(queue, out var state) ? (state.Cursor, state.Rows.AddRange(rows)) : (initialCursor, [.. rows]);
         HeapBytes += rows.Sum(CountBytes);
     }
 }

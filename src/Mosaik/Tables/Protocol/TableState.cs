@@ -10,70 +10,70 @@ namespace Mosaik.Tables.Protocol;
 /// <param name="revision">The revision of the last change.</param>
 /// <param name="rows">The rows, in the order of their keys.</param>
 /// <param name="tombstones">The recent removals, in the order of their revisions.</param>
-/// <param name="horizon">The revision of the newest removal whose tombstone was discarded.</param>
+/// <param name="tombstoneHorizon">The revision of the newest removal whose tombstone was discarded.</param>
 /// <param name="epochs">The recent epochs (one for each leader term), oldest first.</param>
-internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<StoredItem> tombstones, ulong horizon, ImmutableArray<Epoch> epochs)
+internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<StoredItem> tombstones, ulong tombstoneHorizon, ImmutableArray<Epoch> epochs)
     : CollectionState(revision, rows, default)
 {
     private static readonly TableState Initial = new(0, default, default, 0, [Epoch.First]);
 
-    public TableCheckpoint Checkpoint => CheckpointAt(Revision);
+    public TableCheckpoint Checkpoint => CreateCheckpoint(Revision);
 
     /// <summary>
     /// Casts a published state to a table state. Before the first command, a table publishes the generic empty state, which maps to an
     /// empty table.
     /// </summary>
-    public static TableState Of(CollectionState state) => state as TableState ?? Initial;
+    public static TableState FromPublishedState(CollectionState state) => state as TableState ?? Initial;
 
     /// <summary>Returns this state with other rows, for a transaction that reads uncommitted writes.</summary>
-    public TableState WithRows(Tree<StoredItem> pending) => new(Revision, pending, tombstones, horizon, epochs);
+    public TableState WithRows(Tree<StoredItem> pendingRows) => new(Revision, pendingRows, tombstones, tombstoneHorizon, epochs);
 
     /// <summary>
     /// Compares by reference, because every published table state contains a change. Comparing the rows would miss a change that only added
     /// a tombstone.
     /// </summary>
-    public override bool HasSameItemsAs(CollectionState other) => ReferenceEquals(this, other);
+    public override bool HasSameItemsAs(CollectionState right) => ReferenceEquals(this, right);
 
     /// <summary>
     /// Returns the latest change of each key after a checkpoint, in revision order. A null row signals a reset: the reader must discard its
     /// copy, and all rows follow.
     /// </summary>
     /// <param name="checkpoint">The reader's position.</param>
-    /// <param name="before">The state at the checkpoint if the reader has it, which avoids a scan of all rows.</param>
-    public IEnumerable<(TableItem? Row, TableCheckpoint Checkpoint)> ChangesAfter(TableCheckpoint checkpoint, TableState? before)
+    /// <param name="checkpointState">The state at the checkpoint if the reader has it, which avoids a scan of all rows.</param>
+    public IEnumerable<(TableItem? Row, TableCheckpoint Checkpoint)> GetChangesAfter(TableCheckpoint checkpoint, TableState? checkpointState)
     {
-        var removalsAfter = Math.Max(checkpoint.Delivered, checkpoint.ScanStart);
-        var isReset = removalsAfter < horizon || !DescendsFrom(checkpoint);
-        var after = isReset ? 0 : checkpoint.Delivered;
-        var scanStart = !isReset ? checkpoint.ScanStart : horizon > 0 ? Revision : 0;
-        var changes = TreeDifference.Enumerate(isReset || before is null ? default : before.Items, Items, StoredItem.CompareKeys)
-            .Select(static change => change.After).OfType<TableItem>().Where(row => row.Revision > after).ToList();
+        var removalCutoff = Math.Max(checkpoint.DeliveredRevision, checkpoint.ScanStart);
+        var isReset = removalCutoff < tombstoneHorizon || !DescendsFrom(checkpoint);
+        var deliveredRevision = isReset ? 0 : checkpoint.DeliveredRevision;
+        var scanStart = !isReset ? checkpoint.ScanStart : tombstoneHorizon > 0 ? Revision : 0;
+        var changes = TreeDifference.EnumerateChanges(isReset || checkpointState is null ? default : checkpointState.Items, Items, StoredItem.CompareKeys)
+            .Select(static change => change.After).OfType<TableItem>().Where(row => row.Revision > deliveredRevision).ToList();
         if (isReset)
         {
-            yield return (null, CheckpointAt(changes.Count == 0 ? Revision : 0, scanStart));
+            yield return (null, CreateCheckpoint(changes.Count == 0 ? Revision : 0, scanStart));
         }
         else
         {
-            foreach (var tombstone in tombstones.Range(tombstones.PositionOf(new RowProbe(removalsAfter + 1, []), out _), tombstones.Count))
+            foreach (var tombstone in tombstones.GetRange(tombstones.FindPosition(new RowProbe(removalCutoff + 1, []), out _), tombstones.Count))
             {
                 if (!tombstone.KeyBytes.SequenceEqual(TransactionChain.GuardKey))
                     changes.Add((TableItem)tombstone);
             }
         }
 
-        changes.Sort(static (one, other) => one.Revision != other.Revision ? one.Revision.CompareTo(other.Revision) : StoredItem.CompareKeys(one, other));
+        changes.Sort(static (left, right) => left.Revision != right.Revision ? left.Revision.CompareTo(right.Revision) : StoredItem.CompareKeys(left, right));
 
         // All rows of a transaction share one revision. A checkpoint in the middle of a transaction therefore points to the previous
         // revision, so that a resuming reader misses none of the rows. A reader with small pages could then repeat one large transaction
         // forever. To prevent that, checkpoints in the first transaction after resuming also record how many of its rows remain. The count
         // is taken from the end, which is safe: later writes can only move rows out of the transaction, so no row is skipped.
-        var resumed = isReset || before is not null ? 0 : changes.TakeWhile(row => row.Revision == changes[0].Revision).Count();
-        var first = resumed > 0 && checkpoint.Remaining > 0 && changes[0].Revision == after + 1 ? Math.Max(0, resumed - checkpoint.Remaining) : 0;
-        for (var i = first; i < changes.Count; i++)
-            yield return (changes[i], CheckpointAt(i + 1 < changes.Count ? changes[i + 1].Revision - 1 : Revision, scanStart, Math.Max(0, resumed - i - 1)));
+        var firstTransactionRowCount = isReset || checkpointState is not null ? 0 : changes.TakeWhile(row => row.Revision == changes[0].Revision).Count();
+        var startIndex = firstTransactionRowCount > 0 && checkpoint.RemainingCount > 0 && changes[0].Revision == deliveredRevision + 1 ? Math.Max(0, firstTransactionRowCount - checkpoint.RemainingCount) : 0;
+        for (var i = startIndex; i < changes.Count; i++)
+            yield return (changes[i], CreateCheckpoint(i + 1 < changes.Count ? changes[i + 1].Revision - 1 : Revision, scanStart, Math.Max(0, firstTransactionRowCount - i - 1)));
     }
 
-    private TableCheckpoint CheckpointAt(ulong delivered, ulong scanStart = 0, int remaining = 0) => new(epochs[^1].Id, Revision, delivered, scanStart, remaining);
+    private TableCheckpoint CreateCheckpoint(ulong deliveredRevision, ulong scanStart = 0, int remainingCount = 0) => new(epochs[^1].Id, Revision, deliveredRevision, scanStart, remainingCount);
 
     /// <summary>
     /// Whether a checkpoint was issued by this state or one of its predecessors. The revision alone is not enough, because a restored table
@@ -81,11 +81,11 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     /// </summary>
     private bool DescendsFrom(TableCheckpoint checkpoint)
     {
-        var end = Revision;
-        for (var i = epochs.Length - 1; i >= 0; end = epochs[i--].After)
+        var epochEnd = Revision;
+        for (var i = epochs.Length - 1; i >= 0; epochEnd = epochs[i--].After)
         {
             if (checkpoint.IsFromEpoch(epochs[i].Id))
-                return checkpoint.Observed <= end;
+                return checkpoint.TableRevision <= epochEnd;
         }
 
         return false;

@@ -11,7 +11,7 @@ internal sealed unsafe class AppleStandIn(Socket socket) : AppleSocket(socket)
 
     private bool IsIpv6 => Socket.AddressFamily == AddressFamily.InterNetworkV6;
 
-    protected override int ReceiveMessage(AppleCalls.Message* message, out int errno)
+    protected override int ReceiveMessage(AppleNativeMethods.Message* message, out int errno)
     {
         var linux = new LinuxMessage();
         var length = linux.Receive(Socket, message->Vectors->Base, message->Vectors->Length, LinuxMessage.DontWait, out errno);
@@ -40,7 +40,7 @@ internal sealed unsafe class AppleStandIn(Socket socket) : AppleSocket(socket)
         return length;
     }
 
-    protected override int SendMessage(AppleCalls.Message* message)
+    protected override int SendMessage(AppleNativeMethods.Message* message)
     {
         var linux = new LinuxMessage();
         linux.SetName(message->Name, (int)message->NameLength, ipv4First: 16, ipv4Second: 2);

@@ -28,19 +28,19 @@ public sealed class ControlLayoutTests
             Message(1, 29, new byte[16]),
         ];
         foreach (var order in Permutations(messages))
-            AssertRead(LinuxMessages.Read, order, 1200, Ecn.Ce, [127, 0, 0, 1]);
+            AssertRead(LinuxControlMessages.Read, order, 1200, Ecn.Ce, [127, 0, 0, 1]);
         AssertRead(
-            LinuxMessages.Read, [Message(41, 67, BitConverter.GetBytes(0x2a)), Message(41, 50, [.. Address, 2, 0, 0, 0])], 0, Ecn.Ect0, Address);
+            LinuxControlMessages.Read, [Message(41, 67, BitConverter.GetBytes(0x2a)), Message(41, 50, [.. Address, 2, 0, 0, 0])], 0, Ecn.Ect0, Address);
     }
 
     [Fact]
     public void Windows_control_messages_are_parsed()
     {
         AssertRead(
-            WindowsMessages.Read,
+            WindowsControlMessages.Read,
             [Message(0, 19, [127, 0, 0, 1, 9, 0, 0, 0]), Message(0, 50, [3, 0, 0, 0]), Message(17, 3, BitConverter.GetBytes(1300))],
             1300, Ecn.Ce, [127, 0, 0, 1]);
-        AssertRead(WindowsMessages.Read, [Message(41, 50, [2, 0, 0, 0]), Message(41, 19, [.. Address, 9, 0, 0, 0])], 0, Ecn.Ect0, Address);
+        AssertRead(WindowsControlMessages.Read, [Message(41, 50, [2, 0, 0, 0]), Message(41, 19, [.. Address, 9, 0, 0, 0])], 0, Ecn.Ect0, Address);
     }
 
     /// <summary>Output of WSARecvMsg recorded under Wine 10: on an IPv4 socket, and for each address family on a dual-stack socket.</summary>
@@ -58,21 +58,21 @@ public sealed class ControlLayoutTests
         "::1")]
     public void Recorded_messages_of_windows(string name, string control, string sender, string local)
     {
-        var addresses = new EndPointCache(WindowsMessages.Addresses);
+        var addresses = new EndPointCache(WindowsControlMessages.AddressLayout);
         Assert.True(addresses.TryGetEndPoint(Convert.FromHexString(name), out var remote));
         Assert.Equal(IPEndPoint.Parse(sender), remote);
-        Assert.Equal(IPAddress.Parse(local), addresses.GetLocalAddress(WindowsMessages.Read(Convert.FromHexString(control)).LocalAddress));
+        Assert.Equal(IPAddress.Parse(local), addresses.GetLocalAddress(WindowsControlMessages.Read(Convert.FromHexString(control)).LocalAddress));
     }
 
     [Fact]
     public void Macos_control_messages_are_parsed()
     {
         AssertRead(
-            AppleMessages.Read,
+            AppleControlMessages.Read,
             [AppleMessage(0, 26, [4, 0, 0, 0, 10, 0, 0, 1, 127, 0, 0, 1]), AppleMessage(0, 27, [3])],
             0, Ecn.Ce, [127, 0, 0, 1]);
         AssertRead(
-            AppleMessages.Read, [AppleMessage(41, 36, [2, 0, 0, 0]), AppleMessage(41, 46, [.. Mapped, 4, 0, 0, 0])], 0, Ecn.Ect0, Mapped);
+            AppleControlMessages.Read, [AppleMessage(41, 36, [2, 0, 0, 0]), AppleMessage(41, 46, [.. Mapped, 4, 0, 0, 0])], 0, Ecn.Ect0, Mapped);
     }
 
     [Fact]
@@ -83,7 +83,7 @@ public sealed class ControlLayoutTests
         {
             var bad = Message(0, 1, [2]);
             BinaryPrimitives.WriteUInt64LittleEndian(bad, length == 21 ? (ulong)bad.Length + 1 : length);
-            AssertRead(LinuxMessages.Read, [good, bad], 1300, Ecn.NotEct, []);
+            AssertRead(LinuxControlMessages.Read, [good, bad], 1300, Ecn.NotEct, []);
         }
     }
 
@@ -91,17 +91,17 @@ public sealed class ControlLayoutTests
     public void Ignores_values_that_are_too_short_and_negative_sizes()
     {
         AssertRead(
-            LinuxMessages.Read,
+            LinuxControlMessages.Read,
             [Message(17, 104, [1, 2]), Message(0, 8, [1, 2, 3, 4]), Message(41, 50, [1, 2, 3, 4]), Message(41, 67, [3])], 0, Ecn.NotEct, []);
-        AssertRead(LinuxMessages.Read, [Message(17, 104, BitConverter.GetBytes(-5))], 0, Ecn.NotEct, []);
-        AssertRead(WindowsMessages.Read, [Message(0, 19, [1, 2, 3, 4]), Message(0, 50, [3]), Message(17, 3, [1])], 0, Ecn.NotEct, []);
-        AssertRead(AppleMessages.Read, [AppleMessage(0, 26, [1, 2, 3, 4]), AppleMessage(41, 46, [1, 2, 3, 4])], 0, Ecn.NotEct, []);
+        AssertRead(LinuxControlMessages.Read, [Message(17, 104, BitConverter.GetBytes(-5))], 0, Ecn.NotEct, []);
+        AssertRead(WindowsControlMessages.Read, [Message(0, 19, [1, 2, 3, 4]), Message(0, 50, [3]), Message(17, 3, [1])], 0, Ecn.NotEct, []);
+        AssertRead(AppleControlMessages.Read, [AppleMessage(0, 26, [1, 2, 3, 4]), AppleMessage(41, 46, [1, 2, 3, 4])], 0, Ecn.NotEct, []);
     }
 
     [Fact]
     public void Random_bytes_are_parsed_safely() => Gen.Byte.Array[0, 256].ForAll(static bytes =>
     {
-        foreach (var read in new Reader[] { LinuxMessages.Read, WindowsMessages.Read, AppleMessages.Read })
+        foreach (var read in new Reader[] { LinuxControlMessages.Read, WindowsControlMessages.Read, AppleControlMessages.Read })
         {
             var info = read(bytes);
             Assert.InRange((int)info.Ecn, 0, 3);

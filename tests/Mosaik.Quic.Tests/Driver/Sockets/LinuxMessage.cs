@@ -47,9 +47,9 @@ internal sealed unsafe class LinuxMessage
     {
         fixed (byte* name = _name, control = _control)
         {
-            var vector = new LinuxCalls.IoVector { Base = buffer, Length = length };
-            var message = default(LinuxCalls.ReceivedMessage);
-            message.Header = new LinuxCalls.MessageHeader
+            var vector = new LinuxNativeMethods.IoVector { Base = buffer, Length = length };
+            var message = default(LinuxNativeMethods.ReceivedMessage);
+            message.Header = new LinuxNativeMethods.MessageHeader
             {
                 Name = name,
                 NameLength = 28,
@@ -58,7 +58,7 @@ internal sealed unsafe class LinuxMessage
                 Control = control,
                 ControlLength = 256,
             };
-            var received = LinuxCalls.ReceiveMessages(socket.SafeHandle, &message, 1, flags, null);
+            var received = LinuxNativeMethods.ReceiveMessages(socket.SafeHandle, &message, 1, flags, null);
             errno = received < 0 ? Marshal.GetLastPInvokeError() : 0;
             (NameLength, ControlLength) = ((int)message.Header.NameLength, (int)message.Header.ControlLength);
             return received < 0 ? -1 : (int)message.Length;
@@ -70,8 +70,8 @@ internal sealed unsafe class LinuxMessage
     {
         fixed (byte* name = _name, control = _control)
         {
-            var vector = new LinuxCalls.IoVector { Base = buffer, Length = length };
-            var message = new LinuxCalls.MessageHeader
+            var vector = new LinuxNativeMethods.IoVector { Base = buffer, Length = length };
+            var message = new LinuxNativeMethods.MessageHeader
             {
                 Name = name,
                 NameLength = (uint)NameLength,
@@ -80,7 +80,7 @@ internal sealed unsafe class LinuxMessage
                 Control = ControlLength == 0 ? null : control,
                 ControlLength = (nuint)ControlLength,
             };
-            return LinuxCalls.SendMessage(socket.SafeHandle, &message, 0) < 0 ? Marshal.GetLastPInvokeError() : 0;
+            return LinuxNativeMethods.SendMessage(socket.SafeHandle, &message, 0) < 0 ? Marshal.GetLastPInvokeError() : 0;
         }
     }
 

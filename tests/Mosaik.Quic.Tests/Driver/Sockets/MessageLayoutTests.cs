@@ -82,9 +82,9 @@ public sealed class MessageLayoutTests
     [Fact]
     public void The_layout_of_this_system_is_that_of_the_base_class_library()
     {
-        var layout = OperatingSystem.IsWindows() ? WindowsMessages.Addresses
-            : OperatingSystem.IsMacOS() ? AppleMessages.Addresses
-            : LinuxMessages.Addresses;
+        var layout = OperatingSystem.IsWindows() ? WindowsControlMessages.AddressLayout
+            : OperatingSystem.IsMacOS() ? AppleControlMessages.AddressLayout
+            : LinuxControlMessages.AddressLayout;
         foreach (var address in new[] { "192.0.2.7", "2001:db8::7", "fe80::7%3" })
         {
             var endPoint = new IPEndPoint(IPAddress.Parse(address), 5432);
@@ -100,17 +100,17 @@ public sealed class MessageLayoutTests
     [InlineData("63001538c00002070000000000000000")]
     [InlineData("0a001538c00002070000000000000000")]
     public void Invalid_socket_addresses_are_rejected(string bytes) =>
-        Assert.False(new EndPointCache(LinuxMessages.Addresses).TryGetEndPoint(Convert.FromHexString(bytes), out _));
+        Assert.False(new EndPointCache(LinuxControlMessages.AddressLayout).TryGetEndPoint(Convert.FromHexString(bytes), out _));
 
     [Fact]
     public void Interop_structs_have_the_native_sizes_and_offsets()
     {
         Assert.SkipUnless(Environment.Is64BitProcess, "they are those of 64 bits");
-        AssertLayout<AppleCalls.Message>(48, 0, 8, 16, 24, 32, 40, 44);
-        AssertLayout<WindowsCalls.Message>(56, 0, 8, 16, 24, 32, 48);
-        AssertLayout<WindowsCalls.Buffer>(16, 0, 8);
-        AssertLayout<LinuxCalls.MessageHeader>(56, 0, 8, 16, 24, 32, 40, 48);
-        AssertLayout<LinuxCalls.ReceivedMessage>(64, 0, 56);
+        AssertLayout<AppleNativeMethods.Message>(48, 0, 8, 16, 24, 32, 40, 44);
+        AssertLayout<WindowsNativeMethods.Message>(56, 0, 8, 16, 24, 32, 48);
+        AssertLayout<WindowsNativeMethods.Buffer>(16, 0, 8);
+        AssertLayout<LinuxNativeMethods.MessageHeader>(56, 0, 8, 16, 24, 32, 40, 48);
+        AssertLayout<LinuxNativeMethods.ReceivedMessage>(64, 0, 56);
     }
 
     private static void AssertLayout<T>(int size, params int[] offsets)
@@ -122,9 +122,9 @@ public sealed class MessageLayoutTests
 
     private static SocketAddressLayout LayoutOf(string system) => system switch
     {
-        "Linux" => LinuxMessages.Addresses,
-        "Windows" => WindowsMessages.Addresses,
-        _ => AppleMessages.Addresses,
+        "Linux" => LinuxControlMessages.AddressLayout,
+        "Windows" => WindowsControlMessages.AddressLayout,
+        _ => AppleControlMessages.AddressLayout,
     };
 
     private static string Written(string system, IPAddress remote, IPAddress? source, Ecn ecn)
@@ -132,9 +132,9 @@ public sealed class MessageLayoutTests
         var buffer = new byte[ControlLayout.BufferLength];
         var length = system switch
         {
-            "Linux" => LinuxMessages.WriteSource(buffer, source!), // on Linux, ECN is not set by control message
-            "Windows" => WindowsMessages.Write(buffer, remote.AddressFamily, source, ecn),
-            _ => AppleMessages.Write(buffer, remote.AddressFamily, source, ecn),
+            "Linux" => LinuxControlMessages.WriteSource(buffer, source!), // on Linux, ECN is not set by control message
+            "Windows" => WindowsControlMessages.Write(buffer, remote.AddressFamily, source, ecn),
+            _ => AppleControlMessages.Write(buffer, remote.AddressFamily, source, ecn),
         };
         return Convert.ToHexStringLower(buffer.AsSpan(0, length));
     }

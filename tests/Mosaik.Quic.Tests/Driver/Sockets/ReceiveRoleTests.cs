@@ -1,5 +1,5 @@
 using Mosaik.Quic.Driver.Sockets;
-using Mosaik.Quic.Turns;
+using Mosaik.Quic.Scheduling;
 using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Tests.Driver.Sockets;
@@ -96,7 +96,7 @@ public sealed class ReceiveRoleTests
 
         public Receivers(TimeSpan? watchInterval = null)
         {
-            Role = new ReceiveSupervisor(Start, "watch", watchInterval ?? ArrivalPolicy.WatchInterval);
+            Role = new ReceiveSupervisor(Start, "watch", watchInterval ?? ReceiveSchedulingPolicy.WatchdogInterval);
             Role.Start();
         }
 
@@ -190,13 +190,13 @@ public sealed class ReceiveRoleTests
                 }
 
                 work.Gate?.Wait(TestTimeout);
-                if (!Role.Run(term, work))
+                if (!Role.RunInline(term, work))
                     return;
             }
         }
     }
 
-    private sealed class Work(Action action, ManualResetEventSlim? gate) : IPoolWork
+    private sealed class Work(Action action, ManualResetEventSlim? gate) : IChainableContinuation
     {
         public ManualResetEventSlim? Gate => gate;
 

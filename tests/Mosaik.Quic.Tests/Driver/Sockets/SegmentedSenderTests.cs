@@ -46,16 +46,16 @@ public sealed class SegmentedSenderTests
         Assert.Equal(DatagramSendResult.Sent, sender.Send(new byte[3000], 1200));
         Assert.Equal(["segment 1200", "send 3000", "segment 0", "send 1200", "send 1200", "send 600"], sender.Calls);
         Assert.Equal(3, sender.SegmentationFallbacks);
-        Assert.Equal(SegmentedSender.SegmentLimit, sender.MaxSegments);
+        Assert.Equal(SegmentedSender.MaxSegmentsPerCall, sender.MaxSegments);
     }
 
     [Fact]
     public void Segmentation_is_disabled_if_no_batch_ever_succeeds()
     {
         var sender = new FakeSender { SegmentedError = SocketError.SocketError };
-        for (var i = 0; i < SegmentedSender.RefusalLimit; i++)
+        for (var i = 0; i < SegmentedSender.MaxRejections; i++)
         {
-            Assert.Equal(SegmentedSender.SegmentLimit, sender.MaxSegments);
+            Assert.Equal(SegmentedSender.MaxSegmentsPerCall, sender.MaxSegments);
             Assert.Equal(DatagramSendResult.Sent, sender.Send(new byte[2400], 1200));
         }
         Assert.Equal(1, sender.MaxSegments);
@@ -80,7 +80,7 @@ public sealed class SegmentedSenderTests
         Assert.Equal(["send 100", "segment 0", "send 100", "send 100"], sender.Calls);
         if (error != SocketError.MessageSize) // for a batch, this error means that its datagrams are too large
         {
-            for (var i = 0; i < 2 * SegmentedSender.RefusalLimit; i++)
+            for (var i = 0; i < 2 * SegmentedSender.MaxRejections; i++)
                 Assert.Equal(DatagramSendResult.Sent, sender.Send(new byte[2400], 1200));
         }
 
@@ -110,10 +110,10 @@ public sealed class SegmentedSenderTests
         var sender = new FakeSender { Error = error };
         Assert.Equal(expected, sender.Send(new byte[1200], 1200));
         Assert.Equal(expected, sender.Send(new byte[2400], 1200));
-        Assert.Equal(SegmentedSender.SegmentLimit, sender.MaxSegments);
+        Assert.Equal(SegmentedSender.MaxSegmentsPerCall, sender.MaxSegments);
     }
 
-    private sealed class FakeSender() : SegmentedSender(segmentation: true)
+    private sealed class FakeSender() : SegmentedSender(supportsSegmentation: true)
     {
         private int _segment;
 
@@ -137,7 +137,7 @@ public sealed class SegmentedSenderTests
                 : SocketError.Success;
         }
 
-        protected override bool SetSegmentSize(int size)
+        protected override bool TrySetSegmentSize(int size)
         {
             Calls.Add($"segment {size}");
             if (RefusesOption)

@@ -91,7 +91,7 @@ public sealed class UdpSocketDriverTests
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
         socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         var system = new LinuxSocket(socket);
-        system.Prepare();
+        system.Configure();
         using var a = new UdpSocketDriver(system, NullLogger.Instance);
         using var b = Open(IPAddress.Loopback, SocketKind.Native);
         var received = new Collector();
@@ -103,7 +103,7 @@ public sealed class UdpSocketDriverTests
         Send(a, b, Bytes(200), 200);
         received.WaitFor(7);
         Assert.Equal([1200, 1200, 100, 1200, 1200, 600, 200], received.Datagrams.Select(static d => d.Bytes.Length));
-        Assert.Equal(SegmentedSender.SegmentLimit, a.MaxSegments);
+        Assert.Equal(SegmentedSender.MaxSegmentsPerCall, a.MaxSegments);
     }
 
     [Fact]
@@ -260,7 +260,7 @@ public sealed class UdpSocketDriverTests
     {
         Assert.SkipUnless(OperatingSystem.IsWindows(), "elsewhere it is so unless both sockets agree");
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-        (kind == SocketKind.Native ? SystemSockets.Wrap(socket) : SystemSockets.WrapPortable(socket)).Prepare();
+        (kind == SocketKind.Native ? SystemSockets.Wrap(socket) : SystemSockets.WrapPortable(socket)).Configure();
         Assert.True(socket.ExclusiveAddressUse);
     }
 
@@ -310,11 +310,11 @@ public sealed class UdpSocketDriverTests
 
     private sealed class FailingSocket(Socket socket, Exception failure) : SystemSocket(socket)
     {
-        public override void Prepare()
+        public override void Configure()
         {
         }
 
-        public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait) => throw failure;
+        public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock) => throw failure;
 
         public override void SetDestination(IPEndPoint remote, IPAddress? source, Ecn ecn) => throw new NotSupportedException();
 

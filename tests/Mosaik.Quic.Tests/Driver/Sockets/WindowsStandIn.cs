@@ -9,7 +9,7 @@ internal sealed unsafe class WindowsStandIn(Socket socket) : WindowsSocket(socke
     private const int HeaderLength = 16;
     private const int Alignment = 8;
 
-    protected override SocketError ReceiveMessage(WindowsCalls.Message* message, out int length)
+    protected override SocketError ReceiveMessage(WindowsNativeMethods.Message* message, out int length)
     {
         var linux = new LinuxMessage();
         length = linux.Receive(Socket, message->Buffers->Base, message->Buffers->Length, LinuxMessage.Wait, out var errno);
@@ -40,7 +40,7 @@ internal sealed unsafe class WindowsStandIn(Socket socket) : WindowsSocket(socke
         return SocketError.Success;
     }
 
-    protected override SocketError SendMessage(WindowsCalls.Message* message)
+    protected override SocketError SendMessage(WindowsNativeMethods.Message* message)
     {
         var linux = new LinuxMessage();
         linux.SetName(message->Name, message->NameLength, ipv4First: 2, ipv4Second: 0);

@@ -93,12 +93,12 @@ internal sealed class Ledger(ReleasesWorld world)
     /// <summary>Compares a replica's bytes with those of the others at the same revision, and what it reads with what was written.</summary>
     public void Inspect(Process process)
     {
-        var state = process.Map.Handle.Shared.State;
+        var state = process.Map.Handle.SharedInstance.State;
         List<string> items = [];
         foreach (var item in state.Items)
         {
             items.Add(Convert.ToHexString(item.Bytes));
-            var (key, stamp) = (PostcardSerializer.Default.GetConverter<int>().Decode(item.Part(0)), StampOf(item.Part(1)));
+            var (key, stamp) = (PostcardSerializer.Default.GetConverter<int>().Decode(item.GetPart(0)), StampOf(item.GetPart(1)));
             if (_histories.ContainsKey(key) && _written.TryGetValue(stamp, out var written))
                 CheckRead(process, key, written);
             else

@@ -37,7 +37,7 @@ internal sealed class Node(ReleasesWorld world, int index, int slowestFlush)
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult(world.Addresses()),
-            PortProbe = (at, _) => Task.FromResult(world.Transports.Find(at) is null && !world.Transports.Links.IsBlocked(Address, at.Address)),
+            PortProbe = (at, _) => Task.FromResult(world.Transports.FindTransport(at) is null && !world.Transports.Links.IsBlocked(Address, at.Address)),
             Disk = disk,
         }, []);
         Process = new Process(index, release, network, AccountMap.Open(network, release, world.IsJson))
@@ -71,11 +71,11 @@ internal sealed class Node(ReleasesWorld world, int index, int slowestFlush)
     {
         if (Process is not { Map.Handle: var handle } process)
             return;
-        var state = handle.Shared.State;
+        var state = handle.SharedInstance.State;
         KnowsNotes |= world.Now - process.WroteNoteAt >= ReleasesWorld.FlushTime;
         if ((process.IsRefusedAtOnce && state.Items.Count > 0) || (!process.IsCompatible && handle.When.Online().IsMet))
             world.FailWithState(ReleasesWorld.Refusal, $"{process} has joined the map or loaded its items");
-        else if (process.IsCompatible && !ReferenceEquals(state, _inspected) && handle.Shared.BlockingSuspension is null)
+        else if (process.IsCompatible && !ReferenceEquals(state, _inspected) && handle.SharedInstance.BlockingSuspension is null)
             world.Ledger.Inspect(process);
         _inspected = state;
     }

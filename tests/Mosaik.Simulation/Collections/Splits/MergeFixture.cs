@@ -15,7 +15,7 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
 
     private static readonly Term RemoteTerm = new(9);
 
-    private readonly CausalHistory _history = CausalHistory.Since(LogCursor.Zero);
+    private readonly CausalHistory _history = CausalHistory.FromFirstEntry(LogCursor.Zero);
     private readonly List<LogEntry> _log = [];
     private Merge? _merge;
 
@@ -34,7 +34,7 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
     public void Start(byte[][] commands, int fork = 0, int compacted = 0, bool hasIds = true, bool hasRemoteLog = true)
     {
         var core = createCore();
-        var history = CausalHistory.Since(LogCursor.Zero);
+        var history = CausalHistory.FromFirstEntry(LogCursor.Zero);
         List<LogEntry> log = [.. _log.Take(fork), .. commands.Select(static c => new LogEntry(new Term(LocalTerm), c))];
         List<CollectionState> states = [CollectionState.Empty];
         foreach (var entry in log)
@@ -46,9 +46,9 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
 
         var scope = new MergeScope(history, null, hasIds ? _history : null, null, new LogIndex((ulong)fork), null);
         var retained = new RetainedRange(states[fork + compacted], log[(fork + compacted)..]);
-        var replay = new Replay(core, scope, [retained], hasRemoteLog ? new LogSuffix((ulong)fork, _log[fork..]) : null);
+        var replay = new MergeReplay(core, scope, [retained], hasRemoteLog ? new LogSuffix((ulong)fork, _log[fork..]) : null);
         _merge = Merge.Create(createCore(), Self, scope, replay);
-        _ = _merge.Compare(states[^1], State.FreezeItems(), null).Sum();
+        _ = _merge.ComputeChanges(states[^1], State.FreezeItems(), null).Sum();
     }
 
     /// <summary>A marker of another member, about the first entry of a term.</summary>
@@ -56,10 +56,10 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
 
     /// <summary>The command with which another member merges a write to a single value, after the marker with its version.</summary>
     public byte[][] Merged(EntryId write, byte[] command) =>
-        [new MergeMarker(MergeMarkerKind.Versions, Other, new()) { Versions = [new(0, [write])] }.Encode(State), MergeMarker.Tag(command)];
+        [new MergeMarker(MergeMarkerKind.Versions, Other, new()) { Versions = [new(0, [write])] }.Encode(State), MergeMarker.AppendMergeTag(command)];
 
     /// <summary>Commits an application's command of this member, with its prerequisites.</summary>
-    public void Write(byte[] command) => Commit([.. ((KeyedMerge)Merge).Prerequisites(command, State.Freeze(0)), command]);
+    public void Write(byte[] command) => Commit([.. ((KeyedMerge)Merge).BuildPrerequisites(command, State.Freeze(0)), command]);
 
     public void Commit(params IEnumerable<byte[]> commands)
     {
@@ -68,7 +68,7 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
             _log.Add(new LogEntry(RemoteTerm, command));
             _history.Terms.Advance(new LogCursor(RemoteTerm, new LogIndex((ulong)_log.Count)));
             if (Apply(State, _history, command) is { } marker)
-                _merge?.OnMarker(marker, _history.Merged);
+                _merge?.OnMarker(marker, _history.MergedEntries);
             else
                 _merge?.OnCommand(command, _history.Terms.Last, State.FreezeItems(), isLedByRust: false);
         }
@@ -81,10 +81,10 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
         {
             if (minute > 8)
                 throw new InvalidOperationException("The merge does not finish.");
-            var commands = Merge.NextCommands(TimeSpan.FromMinutes(minute), 0);
+            var commands = Merge.GetNextCommands(TimeSpan.FromMinutes(minute), 0);
             Commit(commands);
             if (commands.Count > 0)
-                Merge.OnProposalEnded(isCommitted: true);
+                Merge.OnProposalCompleted(isCommitted: true);
         }
 
         return State.Count;
@@ -92,7 +92,7 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
 
     private static MergeMarker? Apply(CollectionCore core, CausalHistory history, byte[] command)
     {
-        var marker = core.Apply(command) is { } request ? MergeMarker.Of(request, command) : null;
+        var marker = core.Apply(command) is { } request ? MergeMarker.FromSnapshotRequest(request, command) : null;
         if (marker is not null)
             history.OnMarker(marker, history.Terms.Last.Index.Value);
         return marker;

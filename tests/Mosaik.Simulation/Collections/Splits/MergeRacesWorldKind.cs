@@ -12,9 +12,9 @@ internal sealed class MergeRacesWorldKind : IWorld
     private const ulong ThirdSide = 5;
     private const ulong LaterSide = 11;
 
-    private static readonly byte[] Put = RegisterCommands<string>.Put("job");
-    private static readonly byte[] Clear = RegisterCommands<string>.ClearValue(default);
-    private static readonly byte[] MergedAppend = MergeMarker.Tag(VecCommands<string>.AppendAll(["a"]));
+    private static readonly byte[] Put = RegisterCommands<string>.EncodeWrite("job");
+    private static readonly byte[] Clear = RegisterCommands<string>.EncodeClear(default);
+    private static readonly byte[] MergedAppend = MergeMarker.AppendMergeTag(VecCommands<string>.EncodePushBackMany(["a"]));
 
     private static readonly (string Rule, Func<bool> Holds)[] Scripts =
     [
@@ -90,7 +90,7 @@ internal sealed class MergeRacesWorldKind : IWorld
     {
         var (first, second) = (Register(), Register());
         var merged = first.Merged(new(ThirdSide, 1), Put);
-        first.Commit(RegisterCommands<string>.Put("winner"));
+        first.Commit(RegisterCommands<string>.EncodeWrite("winner"));
         first.Start(merged);
         first.Finish();
         second.Commit(merged);
@@ -111,7 +111,7 @@ internal sealed class MergeRacesWorldKind : IWorld
     {
         var vec = Vec();
         vec.Commit(vec.Marker(MergeMarkerKind.Claim), MergedAppend, vec.Marker(MergeMarkerKind.Done), [(byte)VecCore.Command.Clear]);
-        vec.Start([VecCommands<string>.Append("a")]);
+        vec.Start([VecCommands<string>.EncodePushBack("a")]);
         return vec.Finish();
     }
 

@@ -106,7 +106,7 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
         var entry = new Entry(parent, cursor, command, StateOf(core.FreezeItems()))
         {
             Writes = parent.Writes,
-            IsOfMerge = marker is not null || MergeMarker.IsTagged(core, command),
+            IsOfMerge = marker is not null || MergeMarker.HasMergeTag(core, command),
         };
         foreach (var key in parent.State.Keys.Union(entry.State.Keys).Where(key => parent[key] != entry[key]))
         {
@@ -117,7 +117,7 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
 
         if (marker is not null)
         {
-            var sender = Array.Find(_members, m => m?.Id == marker.Member);
+            var sender = Array.Find(_members, m => m?.Id == marker.Sender);
             if (marker.Kind == MergeMarkerKind.Done && sender is { Merge.Report.HasAllChanges: true } && entry.Log.Contains(sender.Head))
                 entry.Writes |= sender.RolledBack;
             world.Log($"n{member.Node} commits {cursor}: {marker.Kind} of n{sender?.Node}");
@@ -178,22 +178,22 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
             && !losing.Concat(remote.Log.TakeWhile(e => e != fork)).Any(static e => e.IsOfMerge);
         var known = member.Known | remote.Writes;
         var (report, replay) = (merge.Report, merge.Replay);
-        world.Log($"n{member.Node} merges from {fork.Cursor}: first {isFirst}, base {report.HasAllChanges}, ordered {report.IsOrdered}");
+        world.Log($"n{member.Node} merges from {fork.Cursor}: first {isFirst}, base {report.HasAllChanges}, ordered {report.IsWriteOrderKnown}");
 
         // A limit applies only if the member reports it, and a join, a restart or a short log explains it. Even a short log retains the
         // state at the fork point, which suffices for a first merge.
         var isBeforeHorizon = fork.Cursor.Index.Value < _horizon;
         var isExplained = isBeforeHorizon || (plan.OutgrowsTheLog && !isFirst);
         var isMissingState = !report.HasAllChanges && isExplained;
-        var isMissingLog = !report.IsOrdered && !replay.HasBothLogs && !isFirst && isExplained;
+        var isMissingLog = !report.IsWriteOrderKnown && !replay.HasBothLogs && !isFirst && isExplained;
         if (isBeforeHorizon && !replay.HasBothLogs)
             _horizon = Math.Max(_horizon, remote.Cursor.Index.Value);
         CountOnce(FaultKind.MergeWithoutBase, isMissingState);
         CountOnce(FaultKind.MergeWithoutLog, isMissingLog);
 
         var start = isMissingState ? member.Head.Log.First(e => e.Cursor.Index.Value <= replay.BaseIndex) : fork;
-        var local = member.Merge is KeyedMerge { IsFinished: false } unfinished ? StateOf(unfinished.Preview(0).Items) : member.Head.State;
-        var result = merge is KeyedMerge keyed ? StateOf(keyed.Preview(0).Items) : local;
+        var local = member.Merge is KeyedMerge { IsFinished: false } unfinished ? StateOf(unfinished.GetPreview(0).Items) : member.Head.State;
+        var result = merge is KeyedMerge keyed ? StateOf(keyed.GetPreview(0).Items) : local;
         var conflicts = 0;
         foreach (var key in _model.Keys)
         {
@@ -214,8 +214,8 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
 
             _model.OnResolved(key, known, value);
             var expected = CausalModel.ThreeWay(start[key], history, remote[key]);
-            var isInGap = replay.ContiguousAfter > start.Cursor.Index.Value && value == CausalModel.ThreeWay(start[key], [mine], remote[key]);
-            if (isFirst && report.IsOrdered && value != expected && !isInGap)
+            var isInGap = replay.ContiguousAfterIndex > start.Cursor.Index.Value && value == CausalModel.ThreeWay(start[key], [mine], remote[key]);
+            if (isFirst && report.IsWriteOrderKnown && value != expected && !isInGap)
                 world.Fail("three-way", $"n{member.Node} merges {key} to {value} instead of {expected}");
             conflicts += mine != start[key] && mine != value ? 1 : 0;
         }
@@ -231,12 +231,12 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
     /// Whether the values alone justify a result. The local value replaces only a removal or an earlier local value. It must replace an
     /// earlier local value that only one write can have produced, unless the local log has a gap.
     /// </summary>
-    private bool IsChoiceByValue(List<ulong> local, ulong remote, ulong result, Replay replay)
+    private bool IsChoiceByValue(List<ulong> local, ulong remote, ulong result, MergeReplay replay)
     {
         if (result != remote)
             return result == local[0] && (remote == CausalModel.Absent || local.Contains(remote));
         var isUnique = remote != CausalModel.Absent && plan.Subject is not SetSubject;
-        return result == local[0] || !isUnique || !local.Contains(remote) || replay.ContiguousAfter > replay.BaseIndex;
+        return result == local[0] || !isUnique || !local.Contains(remote) || replay.ContiguousAfterIndex > replay.BaseIndex;
     }
 
     private void Forget(Member member, BigInteger writes)

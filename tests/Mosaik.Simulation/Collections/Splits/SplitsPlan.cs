@@ -95,7 +95,7 @@ internal sealed class SplitsPlan
     public CollectionOptions OptionsOf(int node) => new()
     {
         Sync = new SnapshotSyncOptions { RetainedWrites = OutgrowsTheLog ? 60 : 100_000 },
-        IsPlain = Rust.Contains(node),
+        DisablesExtensions = Rust.Contains(node),
     };
 
     public bool IsWriter(int node) => HasOneValue && !SharesKeys ? node == Math.Max(Newcomer, 0) : node != Reader;
@@ -109,11 +109,11 @@ internal sealed class SplitsPlan
     /// <summary>The command of a write that can find its value already in the state; null for other writes, whose values are unique.</summary>
     public byte[]? RepeatableCommand(ulong key, ulong value) => (Subject, value) switch
     {
-        (MapSubject, CausalModel.Absent) => MapCommands<ulong, ulong>.RemoveOne(key),
-        (QueueSubject, CausalModel.Absent) => QueueCommands<ulong, ulong, ulong>.RemoveOne(key),
-        (ValueSubject, CausalModel.Absent) => RegisterCommands<ulong>.ClearValue(default),
-        (SetSubject, CausalModel.Absent) => SetCommands<ulong>.RemoveOne(key),
-        (SetSubject, _) => SetCommands<ulong>.AddOne(key),
+        (MapSubject, CausalModel.Absent) => MapCommands<ulong, ulong>.EncodeRemove(key),
+        (QueueSubject, CausalModel.Absent) => QueueCommands<ulong, ulong, ulong>.EncodeRemove(key),
+        (ValueSubject, CausalModel.Absent) => RegisterCommands<ulong>.EncodeClear(default),
+        (SetSubject, CausalModel.Absent) => SetCommands<ulong>.EncodeRemove(key),
+        (SetSubject, _) => SetCommands<ulong>.EncodeAdd(key),
         _ => null,
     };
 
@@ -121,7 +121,7 @@ internal sealed class SplitsPlan
     public List<KeyValuePair<ulong, ulong>> Decode(Tree<StoredItem> items)
     {
         var pairs = new List<KeyValuePair<ulong, ulong>>(items.Count);
-        foreach (var item in items.Range(0, items.Count))
+        foreach (var item in items.GetRange(0, items.Count))
         {
             pairs.Add(Subject switch
             {
@@ -140,7 +140,7 @@ internal sealed class SplitsPlan
         + $"short log {OutgrowsTheLog}, latency {MaxLatency.TotalMilliseconds:0} ms; {string.Join("; ", Splits)}";
 
     private static ulong Number(StoredItem item, int part) =>
-        new PostcardReader(item.Part(part)).TryReadUInt64(out var number) ? number : throw new InvalidDataException("An item is not a number.");
+        new PostcardReader(item.GetPart(part)).TryReadUInt64(out var number) ? number : throw new InvalidDataException("An item is not a number.");
 
     private Split DrawSplit(int number)
     {

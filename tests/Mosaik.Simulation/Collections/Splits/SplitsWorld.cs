@@ -121,7 +121,7 @@ internal sealed class SplitsWorld : NodeWorld
             BindAddresses = [new IPEndPoint(HostOf(node), 4433)],
             Disk = _plan.OutgrowsTheLog || !_plan.HasDisks ? disk : disk with { Limits = disk.Limits with { SnapshotAfterBytes = int.MaxValue } },
         }, []);
-        var options = _plan.OptionsOf(node) with { Observer = (_oracle as ModelOracle)?.OnStarting(node, network.Local.Id) };
+        var options = _plan.OptionsOf(node) with { HistoryObserver = (_oracle as ModelOracle)?.OnStarting(node, network.Local.Id) };
         _handles[node] = _plan.Subject.Open(network.Collections, options, node != _plan.Reader);
         _nodes[node] = network;
         if (_plan.IsWriter(node))
@@ -328,13 +328,13 @@ internal sealed class SplitsWorld : NodeWorld
     };
 
     private static bool MayBeResent(GroupStatus before, GroupStatus after) =>
-        before.IsOnline ? after.Core.Term != before.Core.Term : after.TimesOnline > before.TimesOnline + 1;
+        before.IsOnline ? after.Core.Term != before.Core.Term : after.OnlineTransitionCount > before.OnlineTransitionCount + 1;
 
-    private GroupStatus StatusOf(int node) => _handles[node].Shared.Group.When.Status.Current; // callers pass running nodes
+    private GroupStatus StatusOf(int node) => _handles[node].SharedInstance.Group.When.Status.Current; // callers pass running nodes
 
     private bool IsLedByRust(int node) => _plan.Rust.Any(i => _nodes[i] is { } rust && rust.Local.Id == StatusOf(node).Leader);
 
-    private bool IsMerging(int node) => _nodes[node] is not null && _handles[node].Shared.Merger.IsMerging;
+    private bool IsMerging(int node) => _nodes[node] is not null && _handles[node].SharedInstance.Merger.IsMerging;
 
     private bool AreEqual()
     {

@@ -84,5 +84,5 @@ internal sealed class Member
     }
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_ids")]
-    private static extern ref JobIds IdsOf(JobTableCore table);
+    private static extern ref JobIds IdsOf(QueueReplicaCore table);
 }

@@ -26,9 +26,9 @@ internal sealed class Operator(DisastersWorld world)
         {
             var members = ledger.Members.FindAll(member => reached.Contains(member.Server));
             List<MemberReport> reports = [.. answers.SelectMany(static answer => answer).Where(report => report.Group == members[0].Driver.GroupId)];
-            var plan = RecoveryPlan.Of(reports, reports.ConvertAll(static report => report.Node));
+            var plan = RecoveryPlan.FromReports(reports, reports.ConvertAll(static report => report.Node));
             world.Log($"OPERATOR {ledger.Kind}: {plan.Verdict}");
-            if (ConflictPlan.Of(reports) is { } conflict)
+            if (ConflictPlan.FromReports(reports) is { } conflict)
                 await ResolveAsync(client, ledger, conflict);
             else if (plan.Survivor is { } survivor)
                 await RecoverAsync(client, members, survivor);
@@ -57,7 +57,7 @@ internal sealed class Operator(DisastersWorld world)
     private async Task RecoverAsync(ClusterClient client, List<Member> members, MemberReport report)
     {
         var survivor = members.Single(member => member.Identity.PeerId == report.Node);
-        if (survivor.Status.Log == report.Log)
+        if (survivor.Status.Log == report.LastLogPosition)
             CheckDiagnosis(survivor, members);
         world.Note(FaultKind.Recovery, $"recover {survivor}");
         survivor.Ledger.ExpectRecovery(survivor, members);

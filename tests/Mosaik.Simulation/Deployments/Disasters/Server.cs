@@ -52,7 +52,7 @@ internal sealed class Server(DisastersWorld world, int index, NodeDisk? volume)
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. world.Servers.Select(static server => server.Address)]),
-            PortProbe = (at, _) => Task.FromResult(world.Transports.Links.IsBlocked(Address, at.Address) ? world.Plan.FirewallRejects : world.Transports.Find(at) is null),
+            PortProbe = (at, _) => Task.FromResult(world.Transports.Links.IsBlocked(Address, at.Address) ? world.Plan.FirewallRejects : world.Transports.FindTransport(at) is null),
             Disk = Volume?.Mount(isEmpty: false, _processor.Clock) ?? new(),
             Scheduler = _processor,
             TimeProvider = _processor.Clock,

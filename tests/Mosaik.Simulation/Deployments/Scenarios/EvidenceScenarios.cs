@@ -29,7 +29,7 @@ internal static class EvidenceScenarios
         await world.StartAsync(stale);
         await world.EventuallyAsync(() => stale.Status is { Voters.Count: > 0, QuorumStatus.LacksQuorum: true }, Named, "the survivor notices");
 
-        if (RecoveryPlan.Of([MemberReports.Of(stale.Driver)], stale.Identity.PeerId, idle.Identity.PeerId).Survivor is not null)
+        if (RecoveryPlan.FromReports([MemberReports.Create(stale.Driver)], stale.Identity.PeerId, idle.Identity.PeerId).Survivor is not null)
             await world.RecoverAsync(stale);
         await world.StartAsync(idle);
         await world.ExpectStateAsync(Kept, "a1 b1", stale, idle);

@@ -198,7 +198,7 @@ internal static class HistoryScenarios
         _ = green.Jobs.WorkQueue<int>("queue", options).ProcessAsync((_, _) => Task.FromResult(hasRun = true));
         await world.PassAsync(20);
         await world.ConnectAsync();
-        await world.EventuallyAsync(() => hasRun && table.Shared.BlockingSuspension is null && table.Find(1)?.Value == 100, Unused, "green has the row and runs the job");
+        await world.EventuallyAsync(() => hasRun && table.SharedInstance.BlockingSuspension is null && table.Find(1)?.Value == 100, Unused, "green has the row and runs the job");
     }
 
     /// <summary>A compare-and-set is pending while its history is discarded. The other history has the same revision for another value.</summary>
@@ -212,11 +212,11 @@ internal static class HistoryScenarios
         var revision = await discarded.SetAsync(1, 1);
         world.ExpectedErrors.UnionWith([ConflictEvent, FencedEvent]);
         await world.ConnectAsync();
-        await world.EventuallyAsync(() => discarded.Shared.BlockingSuspension is not null, Older, "green is fenced");
+        await world.EventuallyAsync(() => discarded.SharedInstance.BlockingSuspension is not null, Older, "green is fenced");
 
         var call = discarded.CompareAndSetAsync(1, revision, 2).AsTask();
         await KeepAsync(world, TableOf(blue), TableOf(green));
-        await world.EventuallyAsync(() => call.IsCompleted && discarded.Shared.BlockingSuspension is null, Chosen, "green serves reads");
+        await world.EventuallyAsync(() => call.IsCompleted && discarded.SharedInstance.BlockingSuspension is null, Chosen, "green serves reads");
         world.Require(call.Exception is not null && kept.Find(1)?.Value == 100, "a discarded history has no effect", "the compare-and-set has not failed");
 
         static GroupDriver TableOf(Instance instance) => instance.Node.Groups.Drivers.Single(driver => driver != instance.Driver);

@@ -66,7 +66,7 @@ internal sealed class Instance(ScenarioWorld world, int index)
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. world.Instances.Select(static instance => instance.Address)]),
-            PortProbe = (at, _) => Task.FromResult(world.Transports.Links.IsBlocked(Address, at.Address) || world.Transports.Find(at) is null),
+            PortProbe = (at, _) => Task.FromResult(world.Transports.Links.IsBlocked(Address, at.Address) || world.Transports.FindTransport(at) is null),
             Disk = Volume.Mount(isEmpty: false, world.Time),
         }, []);
         var machine = new WriteRecorder(world, Release);

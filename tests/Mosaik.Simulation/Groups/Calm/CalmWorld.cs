@@ -102,7 +102,7 @@ internal sealed partial class CalmWorld : NodeWorld
             // Any started node may have responded, unless its link is blocked.
             var unheard = _plan.ContactsOf(node.Index).Where(other => (other != _plan.Bootstrap && !_nodes.Exists(n => n.Index == other))
                 || Transports.Links.IsBlocked(CalmNode.HostOf(other), node.Host));
-            if (unheard.Any() || (_plan is { Contacts: Contacts.Seed } && node.Network.Discovery.Catalog.State.Signed.IsEmpty))
+            if (unheard.Any() || (_plan is { Contacts: Contacts.Seed } && node.Network.Discovery.Catalog.State.SignedEntries.IsEmpty))
                 Fail("no-guess", $"{node} leads at the age of {Now - node.StartedAt}, and has not heard all that it had to expect");
         }
 

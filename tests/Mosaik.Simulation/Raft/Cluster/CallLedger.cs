@@ -15,15 +15,15 @@ internal sealed class CallLedger
         _open.Add(token, new Call(node, mode, commands, 0));
 
     public void Queried(ClusterNode node, ulong token, bool isStrong) =>
-        _open.Add(token, new Call(node, SubmitMode.Execute, [], isStrong && node.Settings.IsMajority ? _acknowledged.Count : 0));
+        _open.Add(token, new Call(node, SubmitMode.AppendedCall, [], isStrong && node.Settings.IsMajority ? _acknowledged.Count : 0));
 
     public void Completed(ClusterNode node, CommandCompletion done)
     {
-        if (!_open.Remove((ulong)done.Token, out var call) || !done.IsDone || call.Mode != SubmitMode.Execute)
+        if (!_open.Remove((ulong)done.Token, out var call) || !done.IsSuccess || call.Mode != SubmitMode.AppendedCall)
             return;
-        if (!node.Machine.Answered.Remove(done.Token, out var answered) || answered != done.Assigned)
+        if (!node.Machine.Answered.Remove(done.Token, out var answered) || answered != done.AssignedRange)
             throw new ClusterException($"{node}: the machine was not asked for its replies to {done.Token}.");
-        var index = done.Assigned?.Start ?? throw new ClusterException($"{node}: success of {done.Token} names no entry.");
+        var index = done.AssignedRange?.Start ?? throw new ClusterException($"{node}: success of {done.Token} names no entry.");
         foreach (var command in call.Commands)
         {
             if (!node.Log.TryGet(index, out var entry)
@@ -32,7 +32,7 @@ internal sealed class CallLedger
             index = index.Next;
         }
 
-        if (done.Assigned.Value.End > node.Core.Committed.Index && node.Divergences.Count == 0)
+        if (done.AssignedRange.Value.End > node.Core.Committed.Index && node.Divergences.Count == 0)
             throw new ClusterException($"{node}: {done.Token} is not committed.");
         _acknowledged.AddRange(call.Commands);
     }

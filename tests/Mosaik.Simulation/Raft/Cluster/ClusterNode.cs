@@ -28,7 +28,7 @@ internal sealed class ClusterNode
 
     public RaftSettings Settings { get; }
 
-    public PeerId Peer => Settings.Self;
+    public PeerId Peer => Settings.LocalId;
 
     public GroupMember Member => Settings.Member;
 
@@ -81,7 +81,7 @@ internal sealed class ClusterNode
     public bool IsLeader => Core.Role == RaftRole.Leader;
 
     public override string ToString() =>
-        $"{Name}: {Core.Role} t{Core.Term} {(Core.Online ? "online" : "offline")} last {Core.LogPosition} "
+        $"{Name}: {Core.Role} t{Core.Term} {(Core.IsOnline ? "online" : "offline")} last {Core.LogPosition} "
         + $"committed {Core.Committed.Index} [{(LoggedCommands.Count > MaxCommandsShown ? "…," : "")}{string.Join(',', LoggedCommands.TakeLast(MaxCommandsShown))}]";
 
     /// <summary>Reports a bond with a fresh number to the core. It replaces any bond with the same peer.</summary>
@@ -89,7 +89,7 @@ internal sealed class ClusterNode
     {
         BondDown(member.PeerId);
         Bonds.Add(++_lastBond, member.PeerId);
-        Core.BondUp(_lastBond, member, isExtended, isVoter, Now, Effects, traits, profile);
+        Core.OnBondUp(_lastBond, member, isExtended, isVoter, Now, Effects, traits, profile);
     }
 
     /// <summary>Removes the bond with a peer. Messages sent on it are dropped.</summary>

@@ -69,7 +69,7 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
     /// <summary>The calls whose replies were delivered, with the log range of their commands.</summary>
     public Dictionary<object, LogRange> Answered { get; } = [];
 
-    public void DeliverReplies(object call, LogRange assigned) => Answered.Add(call, assigned);
+    public void DeliverReplies(object call, LogRange assignedRange) => Answered.Add(call, assignedRange);
 
     public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)
     {

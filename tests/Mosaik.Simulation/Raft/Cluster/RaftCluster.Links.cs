@@ -177,7 +177,7 @@ internal sealed partial class RaftCluster
         new ClusterInput(InputKind.BondDown) { Description = $"lost {peer.Name}", From = peer, HasDeparted = hasDeparted },
         n =>
         {
-            n.Core.BondDown(peer.Peer, hasDeparted, n.Now, n.Effects);
+            n.Core.OnBondDown(peer.Peer, hasDeparted, n.Now, n.Effects);
             n.BondDown(peer.Peer);
         }));
 
@@ -211,11 +211,11 @@ internal sealed partial class RaftCluster
         node.Events.AddRange(effects.Events);
         foreach (var outgoing in effects.Frames)
         {
-            PeerId[] receivers = [.. node.Bonds.Where(b => outgoing.IsFor(b.Key)).Select(static b => b.Value)];
+            PeerId[] receivers = [.. node.Bonds.Where(b => outgoing.IsAddressedTo(b.Key)).Select(static b => b.Value)];
             if (receivers.Length == 0)
                 continue;
             var message = outgoing.Frame.Payload[1..].ToArray();
-            Observer?.Sent(node, outgoing.IsForAll ? null : receivers[0], message);
+            Observer?.Sent(node, outgoing.IsBroadcast ? null : receivers[0], message);
             foreach (var other in Nodes)
             {
                 var isExtended = !node.IsPlain && !other.IsPlain;
@@ -229,20 +229,20 @@ internal sealed partial class RaftCluster
             }
         }
 
-        foreach (var done in effects.Commands)
+        foreach (var done in effects.CommandCompletions)
         {
             node.Commands.Add((ulong)done.Token, done);
             _ledger.Completed(node, done);
         }
 
-        foreach (var done in effects.Queries)
+        foreach (var done in effects.QueryCompletions)
         {
             node.Queries.Add((ulong)done.Token, done);
             _ledger.Answered(node, done);
         }
 
-        node.Termination ??= effects.Termination;
-        (PeerId Peer, CloseCode Code)[] closes = [.. effects.Closes
+        node.Termination ??= effects.TerminationReason;
+        (PeerId Peer, CloseCode Code)[] closes = [.. effects.BondsToClose
             .Where(c => node.Bonds.ContainsKey(c.Bond)).Select(c => (node.Bonds[c.Bond], c.Code))];
         node.Closes.AddRange(closes);
         effects.Clear();

@@ -56,7 +56,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     {
         var settings = new RaftSettings
         {
-            Self = IdentityOf(name, identity),
+            LocalId = IdentityOf(name, identity),
             Incarnation = Incarnation.Random(_random.Stream($"incarnation/{_processes}")),
         };
         settings = configure?.Invoke(settings) ?? settings;
@@ -100,7 +100,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     {
         var old = this[name];
         Crash(name, isSilent: isSilent);
-        return Start(name, s => old.Settings with { Self = identity is null ? old.Peer : s.Self, Incarnation = s.Incarnation },
+        return Start(name, s => old.Settings with { LocalId = identity is null ? old.Peer : s.LocalId, Incarnation = s.Incarnation },
             isYoung, old.IsPlain, identity, clock: old.StartedAt, log: keepsLog ? old.Log : null);
     }
 
@@ -128,7 +128,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         return new ClusterEvent(input, n => n.Core.Submit(token, encoded, mode, n.Now, n.Effects));
     }
 
-    public ulong Execute(string name, params string[] commands) => Submit(name, SubmitMode.Execute, commands);
+    public ulong Execute(string name, params string[] commands) => Submit(name, SubmitMode.AppendedCall, commands);
 
     public ulong Feed(string name, params string[] commands) => Submit(name, SubmitMode.Feed, commands);
 
@@ -211,7 +211,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         {
             Settle();
             ClusterNode[] leaders = [.. Leaders];
-            if (leaders.Length == 1 && Nodes.All(n => n.Core.Online))
+            if (leaders.Length == 1 && Nodes.All(n => n.Core.IsOnline))
                 return leaders[0];
             if (leaders.Length == 0 || i % 3 == 2)
                 FireNextTimer();
@@ -243,7 +243,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         }
 
         node.Core.Flush(node.Now, node.Effects);
-        while (node.Core.Stored < node.Core.LogPosition.Index)
+        while (node.Core.DurableIndex < node.Core.LogPosition.Index)
         {
             // Disk writes are instant here. The simulation "disks" covers slow disks.
             node.Core.OnDurable(node.Core.LogPosition.Index, node.Now, node.Effects);
@@ -326,6 +326,6 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     }
 
     private string Fingerprint() => string.Join('|', Nodes.Select(n =>
-        $"{n.Name}{n.Core.Role}{n.Core.Term}{n.Core.LogPosition}{n.Core.Committed}{n.Core.Online}{n.Core.Leader}{n.Core.IsCatchingUp}"
+        $"{n.Name}{n.Core.Role}{n.Core.Term}{n.Core.LogPosition}{n.Core.Committed}{n.Core.IsOnline}{n.Core.Leader}{n.Core.IsCatchingUp}"
         + $"{n.Core.CurrentVoters.Count}"));
 }

@@ -78,8 +78,8 @@ internal sealed class ClientHistory
                 continue;
             call.End = step;
             call.Outcome = done;
-            call.IsServed = done.IsDone;
-            if (done.IsDone && call.Mode == SubmitMode.Execute)
+            call.IsServed = done.IsSuccess;
+            if (done.IsSuccess && call.Mode == SubmitMode.AppendedCall)
                 CheckExecuted(node, call, done);
         }
 
@@ -115,7 +115,7 @@ internal sealed class ClientHistory
     {
         foreach (var call in _calls.Values)
         {
-            if (call.Node == node && call.Outcome.Assigned is { } range && range.End.Value >= from)
+            if (call.Node == node && call.Outcome.AssignedRange is { } range && range.End.Value >= from)
                 call.IsReverted = true;
         }
     }
@@ -152,7 +152,7 @@ internal sealed class ClientHistory
             return;
         if (call.Outcome.Failure?.Outcome == OfflineOutcome.NotSubmitted && isThere)
             throw new InvariantViolationException("own-entry", $"{commands} is in the log although it was never submitted");
-        var isAcknowledged = call.Outcome.IsDone && call.Mode == SubmitMode.Execute;
+        var isAcknowledged = call.Outcome.IsSuccess && call.Mode == SubmitMode.AppendedCall;
         if (isAcknowledged && !isKept && (isMajority || (!call.IsReverted && !call.IsCrashed)))
             throw new InvariantViolationException("acknowledged", $"{commands} was acknowledged by {call.Node.Name} and is lost");
     }
@@ -163,7 +163,7 @@ internal sealed class ClientHistory
         List<(long Begin, long End, int From, int To, string What)> seen = [];
         foreach (var call in _calls.Values.Where(c => c.End is not null))
         {
-            if (call.Mode == SubmitMode.Execute && call.Outcome.IsDone)
+            if (call.Mode == SubmitMode.AppendedCall && call.Outcome.IsSuccess)
             {
                 seen.Add((call.Begin, call.End!.Value, position[call.Commands[0]], position[call.Commands[^1]] + 1,
                     string.Join(',', call.Commands)));
@@ -208,7 +208,7 @@ internal sealed class ClientHistory
     private void CheckExecuted(ClusterNode node, Call call, in CommandCompletion done)
     {
         Acknowledged++;
-        if (done.Assigned is not { } range)
+        if (done.AssignedRange is not { } range)
             throw new InvariantViolationException("own-entry", $"{node.Name} acknowledged {call.Commands[0]} without an index");
         for (var i = 0; i < call.Commands.Length; i++)
         {

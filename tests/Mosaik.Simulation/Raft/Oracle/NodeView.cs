@@ -215,7 +215,7 @@ internal sealed class NodeView(ClusterNode node)
     {
         Log.Add(entry);
         if (Node.Settings.IsMajority && ConfigEntry.IsConfigEntry(entry.Bytes.Span)
-            && ConfigEntry.TryRead(entry.Bytes.Span, Node.Settings.Voters, out var config))
+            && ConfigEntry.TryRead(entry.Bytes.Span, Node.Settings.InitialVoterCount, out var config))
             ConfigEntries.Add(((ulong)Log.Count, config!));
     }
 

@@ -153,7 +153,7 @@ internal sealed partial class RaftOracle
             case ForwardMessage.CommandAck ack when _forwardedCommands.Remove((view.Node, to, ack.RequestId), out var commands):
                 for (var i = 0; i < commands.Length; i++)
                 {
-                    var index = ack.Assigned.Start.Value + (ulong)i;
+                    var index = ack.AssignedRange.Start.Value + (ulong)i;
                     Require(index <= (ulong)view.Log.Count && CommandOf(view.Log[(int)index - 1]) == commands[i], "own-entry", view,
                         $"says that {commands[i]} is entry {index}");
                 }
@@ -174,7 +174,7 @@ internal sealed partial class RaftOracle
         OfflineOutcome? expectedOutcome = done.Failure?.Reason switch
         {
             null => null,
-            OfflineReason.Overwritten when view.Node.Settings.IsMajority && done.Assigned?.End <= view.Node.Core.Committed.Index =>
+            OfflineReason.Overwritten when view.Node.Settings.IsMajority && done.AssignedRange?.End <= view.Node.Core.Committed.Index =>
                 OfflineOutcome.Lost,
             OfflineReason.NoLeader or OfflineReason.Candidate or OfflineReason.Unauthorized or OfflineReason.Diverged =>
                 OfflineOutcome.NotSubmitted,
@@ -193,9 +193,9 @@ internal sealed partial class RaftOracle
             _ => false,
         };
         Require(isExplained, "CALL", view, $"ends {call.Description} with {done.Failure}, for which there is no reason");
-        if (done is { Failure.Outcome: OfflineOutcome.Lost, Assigned: { } range } && range.End.Value <= (ulong)view.Log.Count)
+        if (done is { Failure.Outcome: OfflineOutcome.Lost, AssignedRange: { } range } && range.End.Value <= (ulong)view.Log.Count)
             Require(CommandOf(view.Log[(int)range.End.Value - 1]) != call.Last, "CALL", view, $"says that {call.Description} is lost, and has it");
-        if (done is { IsDone: true, Assigned: { } place } && call.Mode == SubmitMode.Feed && node.Core.Role == RaftRole.Leader)
+        if (done is { IsSuccess: true, AssignedRange: { } place } && call.Mode == SubmitMode.Feed && node.Core.Role == RaftRole.Leader)
             Require(CommandOf(view.Log[(int)place.End.Value - 1]) == call.Last, "own-entry", view, $"says that {call.Description} is at {place}");
     }
 
@@ -234,8 +234,8 @@ internal sealed partial class RaftOracle
         long bytes = 0;
         foreach (var entry in answer.Entries)
             bytes += entry.Bytes.Length;
-        Require(isPlain || answer.Entries.Count == 1 || bytes <= view.Node.Settings.ReplayResponseBytes, "limits", view, $"serves {bytes} bytes at once");
-        Require(view.Inputs > 1 || core.Role == RaftRole.Leader || (core.Online && answer.Range.End <= core.Committed.Index), "serving", view,
+        Require(isPlain || answer.Entries.Count == 1 || bytes <= view.Node.Settings.MaxReplayResponseBytes, "limits", view, $"serves {bytes} bytes at once");
+        Require(view.Inputs > 1 || core.Role == RaftRole.Leader || (core.IsOnline && answer.Range.End <= core.Committed.Index), "serving", view,
             $"serves {answer.Range}, which it may not");
         var index = answer.Range.Start.Value;
         if (view.IsTruncated)

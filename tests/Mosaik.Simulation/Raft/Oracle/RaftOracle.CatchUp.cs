@@ -53,7 +53,7 @@ internal sealed partial class RaftOracle
     {
         var lastServable = view.Role == RaftRole.Leader ? (ulong)view.RetainedLength : view.Online ? view.Committed.Index.Value : 0;
         var end = Math.Min(asked.End.Value, asked.Start.Value + (ulong)view.Node.Settings.ReplayBatchSize - 1);
-        LogRange? expected = asked.Start.IsZero || end > lastServable ? null : LogRange.Of(asked.Start.Value, end);
+        LogRange? expected = asked.Start.IsZero || end > lastServable ? null : LogRange.FromBounds(asked.Start.Value, end);
         var served = answers.OfType<ReplayMessage.FetchResponse>().FirstOrDefault()?.Range;
         Require(served == expected, "PLAIN", view, $"serves {from.Name} {served?.ToString() ?? "nothing"} of {asked}, not {expected}");
     }
@@ -68,11 +68,11 @@ internal sealed partial class RaftOracle
         for (long bytes = 0; next <= end; next++)
         {
             bytes += view.Log[(int)next - 1].Bytes.Length;
-            if (next > start && bytes > settings.ReplayResponseBytes)
+            if (next > start && bytes > settings.MaxReplayResponseBytes)
                 break;
         }
 
-        return next == start ? default : LogRange.Of(start, next - 1);
+        return next == start ? default : LogRange.FromBounds(start, next - 1);
     }
 
     private static void CheckFetches(NodeView view, in ClusterInput input, int inputs)
@@ -106,7 +106,7 @@ internal sealed partial class RaftOracle
             }
 
             var isFirst = inputs == 1 && view.IsPlainTo(peer) && !view.Fetches.HasAnswer;
-            Require(!isFirst || request.Range.Count <= LegacyBatchLimit.First + 1, "PLAIN", view, $"asks {peer} for {request.Range}, of any size");
+            Require(!isFirst || request.Range.Count <= LegacyBatchLimit.InitialLimit + 1, "PLAIN", view, $"asks {peer} for {request.Range}, of any size");
             view.Fetches.Asked(peer, now);
         }
 
@@ -144,5 +144,5 @@ internal sealed partial class RaftOracle
         view.Buffered = (entries.EndIndex.Value, BytesBufferedBy(replay));
     }
 
-    private static long BytesBufferedBy(CatchUp catchUp) => catchUp.Buffered.Messages.Sum(static m => (long)m.Entries.Size);
+    private static long BytesBufferedBy(CatchUp catchUp) => catchUp.MessageBuffer.Messages.Sum(static m => (long)m.Entries.Size);
 }

@@ -24,7 +24,7 @@ internal sealed partial class RaftOracle
         if (core.IsCatchingUp && !view.IsCatchingUp)
             Require(reported.OfType<RaftEvent.CatchUpStarted>().Any(), "EVENT", view, "catches up and does not report it");
         var isServed = inputs == 1 && input.Kind == InputKind.Message && (RaftMessageKind)input.Message![0] == RaftMessageKind.StateSync;
-        if (isServed && view.IsCatchingUp && core.Online)
+        if (isServed && view.IsCatchingUp && core.IsOnline)
             Require(reported.OfType<RaftEvent.CatchUpCompleted>().Any(), "EVENT", view, "has caught up and does not report it");
         Require(core.Role == RaftRole.Leader || view.Role == RaftRole.Leader || !reported.OfType<RaftEvent.VoterRemoved>().Any(e => e.Reason is not null),
             "EVENT", view, "does not lead and knows why a voter is removed");
@@ -85,7 +85,7 @@ internal sealed partial class RaftOracle
             view.ReportedTooFewAt = node.Now;
 
         var voters = ConnectedVoters(view) - (node.Settings.IsVoter ? 0 : 1);
-        var max = node.Settings.Voters;
+        var max = node.Settings.InitialVoterCount;
         var isBootstrapping = isDue && MayCampaign(view) && view.Log.Count == 0;
         if (isBootstrapping && !view.HasCampaigned && node.Age < LatestFirstElection(node))
         {

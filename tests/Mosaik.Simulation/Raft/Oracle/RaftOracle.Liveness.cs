@@ -32,8 +32,8 @@ internal sealed partial class RaftOracle
         var hasSameLeader = core.Role == RaftRole.Follower && core.State == RaftState.Running && core.Leader == view.Leader && core.Term == view.Term;
         var isServed = inputs == 1 && input.Kind == InputKind.Message && (RaftMessageKind)input.Message![0] == RaftMessageKind.StateSync;
         if (hasSameLeader && isServed && view.IsAuthorized && view.IsCatchingUp && !core.IsCatchingUp)
-            Require(core.Online, "CATCH-UP", view, "has caught up and is not online");
-        var hasCaughtUp = core.Role == RaftRole.Follower && core.Online && view.IsCatchingUp && !core.IsCatchingUp;
+            Require(core.IsOnline, "CATCH-UP", view, "has caught up and is not online");
+        var hasCaughtUp = core.Role == RaftRole.Follower && core.IsOnline && view.IsCatchingUp && !core.IsCatchingUp;
         if (hasCaughtUp && core.Leader is { } leader && view.Bonds.ContainsKey(leader) && !view.Replaced.Contains(leader))
             CheckCaughtUp(view, leader);
         if (inputs == 1 && input.Kind == InputKind.Message && (RaftMessageKind)input.Message![0] == RaftMessageKind.Forward && core.Role != RaftRole.Leader
@@ -190,8 +190,8 @@ internal sealed partial class RaftOracle
         {
             leadership.Committee[node.Member] = (ulong)view.Log.Count;
             indices = [.. leadership.Committee.Values];
-            Require(node.Core.CommitteeSize == indices.Count, "committee", view,
-                $"has a committee of {node.Core.CommitteeSize}; by what it was told it is {indices.Count}");
+            Require(node.Core.VotingMemberCount == indices.Count, "committee", view,
+                $"has a committee of {node.Core.VotingMemberCount}; by what it was told it is {indices.Count}");
         }
 
         indices.Sort();
@@ -217,7 +217,7 @@ internal sealed partial class RaftOracle
         // A catch-up learns the lineage on completion, if the leader knows it. An aborted catch-up leaves it unknown. Plain members do not
         // send it.
         var isTrue = core.BootstrapLineage is { } claimed ? lineages?.Contains(claimed) == true : lineages is null;
-        var isRight = isBootstrapLeader ? core.BootstrapLineage == Lineage.Of(view.Node.Member)
+        var isRight = isBootstrapLeader ? core.BootstrapLineage == Lineage.Compute(view.Node.Member)
             : isTrue || ((view.IsLineageUnknown || HasPlain) && core.BootstrapLineage is null);
         if (isTrue)
             view.IsLineageUnknown = false;
@@ -245,9 +245,9 @@ internal sealed partial class RaftOracle
                 _lineages.Add(command, lineages = []);
             else
                 _hasSharedCommands = true;
-            lineages.Add(Lineage.Of(view.Node.Member));
+            lineages.Add(Lineage.Compute(view.Node.Member));
             if (HasPlain)
-                lineages.Add(Lineage.Of(new GroupMember(view.Node.Peer, Incarnation.None)));
+                lineages.Add(Lineage.Compute(new GroupMember(view.Node.Peer, Incarnation.None)));
         }
 
         Require(_lineages.TryGetValue(command, out var own) && (index == 1 || LineagesOf(view)?.Overlaps(own) == true), "log-matching",

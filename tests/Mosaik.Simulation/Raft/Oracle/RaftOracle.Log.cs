@@ -74,8 +74,8 @@ internal sealed partial class RaftOracle
     {
         var kept = (int)reported.To.Index.Value;
         var lost = view.Log.Take((int)reported.From.Index.Value).Skip(kept);
-        Require(reported.Lost.Count == (int)reported.From.Index.Value - kept && reported.Lost.Zip(lost).All(l => IsSame(l.First, l.Second)), "rewind",
-            view, $"takes back {reported.To} to {reported.From} and names {reported.Lost.Count} entries, not those that it had");
+        Require(reported.RolledBackEntries.Count == (int)reported.From.Index.Value - kept && reported.RolledBackEntries.Zip(lost).All(l => IsSame(l.First, l.Second)), "rewind",
+            view, $"takes back {reported.To} to {reported.From} and names {reported.RolledBackEntries.Count} entries, not those that it had");
         Require(reported.To.Term == (kept == 0 ? Term.Zero : view.Log[kept - 1].Term), "rewind", view, $"goes back to {reported.To}");
         if (LeaderOf(view, reported.Leader) is { } theirs)
             Require(kept >= theirs.Log.Count || !IsSame(view.Log[kept], theirs.Log[kept]), "rewind", view,
@@ -113,7 +113,7 @@ internal sealed partial class RaftOracle
 
     // A plain bond carries no incarnation, so a peer that bootstraps again after a restart reuses its earlier lineage.
     private bool IsPlainLineage(UniqueId lineage) =>
-        HasPlain && cluster.Nodes.Any(node => Lineage.Of(new GroupMember(node.Peer, Incarnation.None)) == lineage);
+        HasPlain && cluster.Nodes.Any(node => Lineage.Compute(new GroupMember(node.Peer, Incarnation.None)) == lineage);
 
     private void CheckCommit(NodeView view, in ClusterInput input)
     {
@@ -127,7 +127,7 @@ internal sealed partial class RaftOracle
         {
             // A diverged node must keep its log and committed index unchanged, and stay offline.
             var isSame = !view.HasDiverged || (!view.IsTruncated && view.RetainedLength == view.Log.Count && view.Divergences == node.Divergences.Count);
-            Require(isSame && committed == view.Committed.Index.Value && !node.Core.Online, "DIVERGED", view, "cannot be rebuilt and goes on");
+            Require(isSame && committed == view.Committed.Index.Value && !node.Core.IsOnline, "DIVERGED", view, "cannot be rebuilt and goes on");
             return;
         }
 

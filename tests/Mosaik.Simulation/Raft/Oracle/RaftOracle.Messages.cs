@@ -96,7 +96,7 @@ internal sealed partial class RaftOracle
         CheckConsistent(view, from, entries);
         if (!view.IsAuthorized)
             return;
-        if (core.Online)
+        if (core.IsOnline)
         {
             var verified = entries.EndIndex.Value;
             var isForged = entries.LeaderCommit > entries.EndIndex;
@@ -127,7 +127,7 @@ internal sealed partial class RaftOracle
         var core = view.Node.Core;
         if (inputs > 1)
             view.HighestRound = null;
-        if (inputs == 1 || core.Role != RaftRole.Follower || !core.Online || core.Leader is not { } leader
+        if (inputs == 1 || core.Role != RaftRole.Follower || !core.IsOnline || core.Leader is not { } leader
             || !view.Ends.TryGetValue((leader, core.Term), out var end))
             return;
 
@@ -167,7 +167,7 @@ internal sealed partial class RaftOracle
         if (!isRunning || !IsWithinFaultTolerance || LeaderOf(view, from.Peer) is not { } theirs || theirs.Log.Count < previous)
             return;
         var had = previous == 0 || (previous <= view.RetainedLength && IsSame(view.Log[previous - 1], theirs.Log[previous - 1]));
-        Require(!had || view.Node.Core.Online, "FOLLOW", view, $"has what {from.Name} has at {previous} and does not follow it");
+        Require(!had || view.Node.Core.IsOnline, "FOLLOW", view, $"has what {from.Name} has at {previous} and does not follow it");
     }
 
     private bool MustRefuse(NodeView view, in AppendEntries entries)
@@ -268,7 +268,7 @@ internal sealed partial class RaftOracle
         var core = view.Node.Core;
         if (view.Inputs > 1)
             return;
-        var expected = core.Role == RaftRole.Leader ? (ulong)view.Log.Count : core.Online ? core.Committed.Index.Value : 0;
+        var expected = core.Role == RaftRole.Leader ? (ulong)view.Log.Count : core.IsOnline ? core.Committed.Index.Value : 0;
 
         // A leader may append a voter set change after its response, in the same turn.
         var isBefore = core.Role == RaftRole.Leader && range.End.Value == (ulong)view.RetainedLength;

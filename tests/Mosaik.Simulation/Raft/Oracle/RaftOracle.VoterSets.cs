@@ -12,7 +12,7 @@ internal sealed partial class RaftOracle
         var core = view.Node.Core;
         if (!isMajority)
         {
-            Require(core.IsVoterSetComplete == core.Online && core.IsEffectiveVoter, "ROSTER", view, "counts voters where there are none");
+            Require(core.IsVoterSetComplete == core.IsOnline && core.IsEffectiveVoter, "ROSTER", view, "counts voters where there are none");
             return;
         }
 
@@ -20,7 +20,7 @@ internal sealed partial class RaftOracle
         var committed = view.VoterSetAt(core.Committed.Index.Value)?.VoterSet;
         Require(HasSameMembers(core.Voters, committed), "ROSTER", view, "publishes other voters than its committed log has");
         Require(core.IsEffectiveVoter == (committed?.Contains(view.Node.Member) == true), "ROSTER", view, "is mistaken about its own role");
-        var isComplete = core.Online && committed?.Count == view.Node.Settings.Voters && committed.Members.All(view.IsPresent);
+        var isComplete = core.IsOnline && committed?.Count == view.Node.Settings.InitialVoterCount && committed.Members.All(view.IsPresent);
         Require(core.IsVoterSetComplete == isComplete, "ROSTER", view, $"says that its roster is {(isComplete ? "not " : "")}complete");
     }
 
@@ -32,7 +32,7 @@ internal sealed partial class RaftOracle
     private void CheckConfigChange(NodeView view, ulong index)
     {
         (var now, _) = view.VoterSetAt(index)!.Value;   // the entry was just appended
-        var n = view.Node.Settings.Voters;
+        var n = view.Node.Settings.InitialVoterCount;
         if (view.VoterSetAt(index - 1) is not { } before)
         {
             Require(index == 1 && now.Members.Length == n, "roster-steps", view, $"has a founding entry of {now.Members.Length} at {index}");
@@ -134,7 +134,7 @@ internal sealed partial class RaftOracle
             throw Violation("REMOVED", view, "leads on although it is removed");
         var isAnyLost = voterSet.Members.Any(m => RankOf(view, m) is not null);
         bool isDue;
-        if (voterSet.Count <= view.Node.Settings.Voters)
+        if (voterSet.Count <= view.Node.Settings.InitialVoterCount)
         {
             GroupMember[] standbys = [.. view.Bonds.Values.Select(b => b.Member).Where(m => IsStandby(view, voterSet, m))];
             isDue = isAnyLost && standbys.Any(m => IsReady(view, voterSet, m)) && standbys.All(m => CanCommit(view, voterSet.With(m)));

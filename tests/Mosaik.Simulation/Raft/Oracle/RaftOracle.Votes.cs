@@ -239,7 +239,7 @@ internal sealed partial class RaftOracle
     }
 
     private static bool MayBootstrap(NodeView view) =>
-        ConnectedVoters(view) == view.Node.Settings.Voters && view.Bootstrapped.Count == 0;
+        ConnectedVoters(view) == view.Node.Settings.InitialVoterCount && view.Bootstrapped.Count == 0;
 
     private static int ConnectedVoters(NodeView view) => 1 + view.Bonds.Values.Count(b => b.IsVoter);
 
@@ -270,7 +270,7 @@ internal sealed partial class RaftOracle
             }
             else
             {
-                Require(candidacy.Granted.Count == node.Settings.Voters, "FOUNDING", view,
+                Require(candidacy.Granted.Count == node.Settings.InitialVoterCount, "FOUNDING", view,
                     $"founds the group with {candidacy.Granted.Count} votes");
             }
         }
@@ -306,7 +306,7 @@ internal sealed partial class RaftOracle
                 >= (candidacy.Requested.Count(m => !candidacy.Abstained.Contains(m)) / 2) + 1;
         return view.VoterSetAt(ulong.MaxValue) is { } config
             ? config.VoterSet.Members.Count(candidacy.Granted.Contains) >= QuorumOf(config.VoterSet)
-            : candidacy.Granted.Count == view.Node.Settings.Voters;
+            : candidacy.Granted.Count == view.Node.Settings.InitialVoterCount;
     }
 
     private static bool HasSent(NodeView view, RaftMessageKind kind) => view.Outbox.Any(o => (RaftMessageKind)o.Message[0] == kind);

@@ -157,12 +157,12 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
         Require(core.Term >= view.Term, "term-and-vote", view, $"went back from term {view.Term}");
         Require(core.Term > view.Term || view.Vote is null || core.VotedFor == view.Vote, "term-and-vote", view,
             $"changed its vote in term {core.Term} from {view.Vote} to {core.VotedFor}");
-        Require(core.Role != RaftRole.Candidate || (core.Leader is null && !core.Online), "published-leader", view, "publishes a leader as candidate");
-        Require(!core.Online || core.Leader is not null, "online", view, "is online without a leader");
-        Require(view.IsAuthorized || (!core.Online && core.Role == RaftRole.Follower), "online", view, "takes part without tickets");
+        Require(core.Role != RaftRole.Candidate || (core.Leader is null && !core.IsOnline), "published-leader", view, "publishes a leader as candidate");
+        Require(!core.IsOnline || core.Leader is not null, "online", view, "is online without a leader");
+        Require(view.IsAuthorized || (!core.IsOnline && core.Role == RaftRole.Follower), "online", view, "takes part without tickets");
         Require(core.Role != RaftRole.Leader || core.Leader == view.Node.Peer, "published-leader", view, "leads and does not say so");
         if (input.Kind == InputKind.Start)
-            Require(!core.Online, "online", view, "is online at the start");
+            Require(!core.IsOnline, "online", view, "is online at the start");
     }
 
     // Leadership changes only through AppendEntries, a higher term, a won election, tickets, timers, or the leader's removal from the voter
@@ -252,7 +252,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
         view.Leader = core.Leader;
         view.Resets = view.Node.Machine.Resets;
         view.Divergences = view.Node.Divergences.Count;
-        view.Online = core.Online;
+        view.Online = core.IsOnline;
         view.HasDiverged = core.State == RaftState.Diverged;
         view.LineageId = core.BootstrapLineage;
         view.IsCatchingUp = core.IsCatchingUp;

@@ -69,7 +69,7 @@ internal sealed class SelectionWorld(ulong seed)
         _voters = _random.Pick(1, 2, 3, 3);
         var nodes = Start(_voters + 3, _random.NextBelow(_voters + 4));
         foreach (var node in nodes)
-            node.Core.Permit(BootstrapPermit.Unanimous);
+            node.Core.SetBootstrapPermit(BootstrapPermit.Unanimous);
 
         // One member starts to leave after it has voted.
         Cluster.TimeOut(nodes[0].Name);
@@ -229,7 +229,7 @@ internal sealed class SelectionWorld(ulong seed)
             var (hasDisk, zone) = (i < disks, _random.Pick("x", "y", "z"));
             _all.Add(Cluster.Start(
                 $"{(char)('A' + _random.NextBelow(26))}{_all.Count}-{zone}-{(hasDisk ? "disk" : "memory")}",
-                settings => settings with { Voters = _voters, DesiredVoters = _desired, IsDurable = hasDisk, Zone = zone }));
+                settings => settings with { InitialVoterCount = _voters, DesiredVoters = _desired, IsDurable = hasDisk, Zone = zone }));
         }
 
         Cluster.Mesh();
@@ -239,7 +239,7 @@ internal sealed class SelectionWorld(ulong seed)
     private ClusterNode[] Elect(ClusterNode[] nodes)
     {
         if (_desired > 0)
-            Cluster.Start(Blocker, settings => settings with { Voters = _voters, IsVoter = false });
+            Cluster.Start(Blocker, settings => settings with { InitialVoterCount = _voters, IsVoter = false });
         Cluster.Mesh();
         Cluster.TimeOut(nodes[0].Name);
         Cluster.Settle();

@@ -55,7 +55,7 @@ internal static class MessageText
     private static string Forward(ForwardMessage? message) => message switch
     {
         ForwardMessage.Command m => $"please append {string.Join(',', m.Commands.Select(c => Printable(c.Span)))}",
-        ForwardMessage.CommandAck m => $"appended at {m.Assigned}",
+        ForwardMessage.CommandAck m => $"appended at {m.AssignedRange}",
         ForwardMessage.Query => "query",
         ForwardMessage.QueryResponse m => $"answer to a query at {m.Position}",
         _ => "unreadable forward",

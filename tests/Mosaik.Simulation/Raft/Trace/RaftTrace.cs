@@ -55,7 +55,7 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
             Change(node, before.To(after));
         _states[node] = after;
         foreach ((var token, var done) in node.Commands)
-            Change(node, $"{_calls.GetValueOrDefault(token)}: {(done.Failure is { } failure ? $"{failure.Outcome} {failure.Reason}" : "Done")} {done.Assigned}");
+            Change(node, $"{_calls.GetValueOrDefault(token)}: {(done.Failure is { } failure ? $"{failure.Outcome} {failure.Reason}" : "Done")} {done.AssignedRange}");
         foreach ((var token, var done) in node.Queries)
             Change(node, $"{_calls.GetValueOrDefault(token)}: {done.Outcome} at {done.Position}");
         next.After(node, last, inputs);
@@ -109,7 +109,7 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
     private sealed record State(
         RaftRole Role, Term Term, GroupMember? Vote, PeerId? Leader, bool Online, LogCursor Committed, LogCursor Last, int VoterSet, int Divergences)
     {
-        public static State Of(ClusterNode node) => new(node.Core.Role, node.Core.Term, node.Core.VotedFor, node.Core.Leader, node.Core.Online,
+        public static State Of(ClusterNode node) => new(node.Core.Role, node.Core.Term, node.Core.VotedFor, node.Core.Leader, node.Core.IsOnline,
             node.Core.Committed, node.Core.LogPosition, node.Core.CurrentVoters.Count, node.Divergences.Count);
 
         public string To(State after)

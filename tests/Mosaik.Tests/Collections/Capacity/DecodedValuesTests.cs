@@ -14,7 +14,7 @@ public sealed class DecodedValuesTests
     private const int Limit = 1 << 20;
 
     private readonly ValueCodec<string> _codec = ValueCodec.Create<string>(DatumFormat.Postcard, "values");
-    private readonly DecodedValues _cache = new(Limit);
+    private readonly DecodedValueCache _cache = new(Limit);
 
     public DecodedValuesTests() => _codec.Cache = _cache;
 
@@ -44,7 +44,7 @@ public sealed class DecodedValuesTests
 
         Assert.Equal(300, CountCached(second));
         Assert.InRange(CountCached(first), 0, (Limit / 2000) - 300);
-        _cache.Limit = 0;
+        _cache.MaxBytes = 0;
         Read(favorite);
         Assert.Equal((0, 0), (_cache.Bytes, CountCached([.. favorite, .. first, .. second])));
     }
@@ -58,14 +58,14 @@ public sealed class DecodedValuesTests
         Assert.False(value.IsAlive);
     }
 
-    private static int CountCached(StoredItem[] items) => items.Count(static item => item[isKey: false] is string or DecodedValues.Cold { Value: not null });
+    private static int CountCached(StoredItem[] items) => items.Count(static item => item[isKey: false] is string or DecodedValueCache.ColdEntry { Value: not null });
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private WeakReference ReadTwiceAndDrop() => new(Read([.. Enumerable.Repeat(Items(1)[0], 2)])[1]);
 
     private StoredItem[] Items(int count) =>
-        [.. Enumerable.Range(0, count).Select(i => new ArrayItem(TableItem.ContentOf([], _codec.Encode($"{i,1000}"))))];
+        [.. Enumerable.Range(0, count).Select(i => new ArrayItem(TableItem.EncodeContent([], _codec.Encode($"{i,1000}"))))];
 
     private string[] Read(StoredItem[] items) =>
-        Array.ConvertAll(items, item => StoredItems.TryGetValue(item, 1, _codec, out var value) ? value : throw new InvalidDataException());
+        Array.ConvertAll(items, item => StoredItemReader.TryGetValue(item, 1, _codec, out var value) ? value : throw new InvalidDataException());
 }

@@ -19,7 +19,7 @@ public sealed class LogMemoryTests : IDisposable
         byte[][] values = [.. Enumerable.Range(10, 4).Select(static i => Enumerable.Repeat((byte)i, 300).ToArray())];
         var log = new InMemoryLogStore();
         Array.ForEach(Entries(), entry => log.Append(Term.One, entry));
-        log.Share(LogRange.Of(1, 4), [.. values]);
+        log.ShareValues(LogRange.FromBounds(1, 4), [.. values]);
         values[1][7] = values[2][0] = 99; // the log sees this only if it has no copy
         Assert.Equal(Entries(), log.GetRange(log.Available).Select(static entry => entry.Bytes.ToArray()));
 

@@ -36,7 +36,7 @@ internal static class TreeChecks
         {
             Assert.Equal(total, inner.CountBefore(i));
             var (count, rank) = Check(
-                inner.Child(i), depth + 1, isFirst && i == 0, isLast && i == inner.Length - 1, heights);
+                inner.GetChild(i), depth + 1, isFirst && i == 0, isLast && i == inner.Length - 1, heights);
             Assert.True(count > 0);
             Assert.Equal(rank, inner.Ranks[i]);
             total += count;

@@ -31,8 +31,8 @@ public sealed class TreeDifferenceTests
             var expected = old.Union(now).Order()
                 .Select(i => new TreeChange<Item>(Array.Find(old, i.Equals), Array.Find(now, i.Equals)))
                 .Where(c => !ReferenceEquals(c.Before, c.After));
-            Assert.Equal(expected, TreeDifference.Between(before, after, Item.Ties));
-            Assert.Empty(TreeDifference.Between(after, after, Item.Ties));
+            Assert.Equal(expected, TreeDifference.GetChanges(before, after, Item.Ties));
+            Assert.Empty(TreeDifference.GetChanges(after, after, Item.Ties));
             (before, old) = (after, now);
         }
     }
@@ -44,10 +44,10 @@ public sealed class TreeDifferenceTests
         for (var i = 0; i < 100_000; i++)
             editor.Add((ulong)i, new Item((ulong)i, i));
         var before = editor.Freeze();
-        editor.Remove(editor.PathOf(50_000));
-        editor.Insert(editor.PathOf(70_000), 70_000, new Item(70_000, -1));
+        editor.Remove(editor.GetPath(50_000));
+        editor.Insert(editor.GetPath(70_000), 70_000, new Item(70_000, -1));
         var comparisons = 0;
-        var changes = TreeDifference.Between(before, editor.Freeze(), (a, b) =>
+        var changes = TreeDifference.GetChanges(before, editor.Freeze(), (a, b) =>
         {
             comparisons++;
             return Item.Ties(a, b);
@@ -73,7 +73,7 @@ public sealed class TreeDifferenceTests
             var (old, now) = (ToArray(before), ToArray(after));
             var same = old.Zip(now).TakeWhile(pair => pair.First.Equals(pair.Second)).Count();
             int? expected = same == old.Length && same == now.Length ? null : same;
-            Assert.Equal(expected, TreeDifference.FirstBetween(before, after, static (a, b) => a.Equals(b)));
+            Assert.Equal(expected, TreeDifference.FindFirstDifference(before, after, static (a, b) => a.Equals(b)));
         }
     }
 

@@ -26,7 +26,7 @@ public sealed class TreeTests
         TreeChecks.Holds(tree, items);
         var editor = new TreeEditor<Item>();
         editor.Reset(tree);
-        editor.Insert(editor.PathOf(count / 2), 0, new Item(0, -1));
+        editor.Insert(editor.GetPath(count / 2), 0, new Item(0, -1));
         Assert.Equal(count + 1, editor.Freeze().Count);
         TreeChecks.Holds(tree, items);
     }
@@ -65,12 +65,12 @@ public sealed class TreeTests
             TreeChecks.Holds(tree, items);
             foreach (var position in Enumerable.Range(0, items.Length).Where(i => i % 7 == 0))
             {
-                Assert.Equal(position, tree.PositionOf(new ItemProbe(items[position]), out var isFound));
+                Assert.Equal(position, tree.FindPosition(new ItemProbe(items[position]), out var isFound));
                 Assert.True(isFound);
             }
 
             var absent = new Item((ulong)random.Next(ranks), 1000);
-            Assert.Equal(items.Count(i => i.CompareTo(absent) < 0), tree.PositionOf(new ItemProbe(absent), out var isThere));
+            Assert.Equal(items.Count(i => i.CompareTo(absent) < 0), tree.FindPosition(new ItemProbe(absent), out var isThere));
             Assert.False(isThere);
         }
     }
@@ -89,12 +89,12 @@ public sealed class TreeTests
             {
                 case 0 when model.Count > 0:
                     at = Math.Min(at, model.Count - 1);
-                    editor.Remove(editor.PathOf(at));
+                    editor.Remove(editor.GetPath(at));
                     model.RemoveAt(at);
                     break;
                 case 1 when model.Count > 0:
                     at = Math.Min(at, model.Count - 1);
-                    editor.Replace(editor.PathOf(at), item.Rank, item);
+                    editor.Replace(editor.GetPath(at), item.Rank, item);
                     model[at] = item;
                     break;
                 case 2:
@@ -112,7 +112,7 @@ public sealed class TreeTests
                     versions.Add((editor.Freeze(), [.. model]));
                     break;
                 case 5:
-                    editor.Insert(editor.PathOf(at), item.Rank, item);
+                    editor.Insert(editor.GetPath(at), item.Rank, item);
                     model.Insert(at, item);
                     break;
                 case 6:
@@ -127,7 +127,7 @@ public sealed class TreeTests
                     break;
                 case var other:
                     at = other % 2 == 0 ? 0 : model.Count;
-                    editor.Insert(editor.PathOf(at), item.Rank, item);
+                    editor.Insert(editor.GetPath(at), item.Rank, item);
                     model.Insert(at, item);
                     break;
             }
@@ -148,12 +148,12 @@ public sealed class TreeTests
         var tree = editor.Freeze();
         foreach (var (start, length) in new[] { (0, 0), (0, 5000), (31, 2), (1999, 2000), (4990, 100), (5000, 5) })
         {
-            Item[] range = [.. tree.Range(start, length)];
+            Item[] range = [.. tree.GetRange(start, length)];
             Assert.Equal(model.Skip(start).Take(length), range);
         }
 
         var reversed = new List<Item>();
-        foreach (var item in tree.Reversed())
+        foreach (var item in tree.Reverse())
             reversed.Add(item);
         Assert.Equal(model.Reverse(), reversed);
         Assert.All([0, 31, 32, 4999], i => Assert.Same(model[i], tree[i]));
@@ -167,7 +167,7 @@ public sealed class TreeTests
     {
         var editor = new TreeEditor<Item>();
         for (var i = 0; i < 100 * TreeNode.Capacity; i++)
-            editor.Insert(editor.PathOf(isFront ? 0 : i), 0, new Item(0, i));
+            editor.Insert(editor.GetPath(isFront ? 0 : i), 0, new Item(0, i));
         Assert.Equal(100, CountLeaves(editor.Freeze().Root));
     }
 
@@ -178,10 +178,10 @@ public sealed class TreeTests
         Assert.False(default(Tree<Item>).TryFind(new ItemProbe(new Item(0, 0)), out _));
         var editor = new TreeEditor<Item>();
         editor.Add(1, new Item(1, 1));
-        editor.Remove(editor.PathOf(0));
+        editor.Remove(editor.GetPath(0));
         TreeChecks.Holds(editor.Freeze(), []);
     }
 
     private static int CountLeaves(TreeNode node) =>
-        node is InnerNode inner ? Enumerable.Range(0, inner.Length).Sum(i => CountLeaves(inner.Child(i))) : 1;
+        node is InnerNode inner ? Enumerable.Range(0, inner.Length).Sum(i => CountLeaves(inner.GetChild(i))) : 1;
 }

@@ -16,7 +16,7 @@ public sealed class BootstrapEntryTests
     {
         string[] names = ["A", "B", "C", "D", "E"];
         foreach (var name in names.Take(voters))
-            _cluster.Start(name, s => s with { Voters = voters }, sync: Scheme());
+            _cluster.Start(name, s => s with { InitialVoterCount = voters }, sync: Scheme());
         _cluster.Mesh();
         _cluster.TimeOut("A");
         foreach (var name in names.Take(voters).Skip(1))
@@ -35,7 +35,7 @@ public sealed class BootstrapEntryTests
             _cluster.DeliverAll();
         }
 
-        Assert.All(_cluster.Nodes, n => Assert.True(n.Core.Online, n.ToString()));
+        Assert.All(_cluster.Nodes, n => Assert.True(n.Core.IsOnline, n.ToString()));
         Assert.All(_cluster.Nodes, n => Assert.Equal(voters, n.Core.Voters.Count));
         Assert.Equal("A", Assert.Single(_cluster.Leaders).Name);
     }

@@ -61,7 +61,7 @@ public sealed class ByteOrderTests
         Assert.NotNull(KeyRules.FindProblem<(int, HashSet<int>)>());
     }
 
-    private static string Refused<T>() => Assert.Throws<NotSupportedException>(static () => ByteOrders.Of<T>()).Message;
+    private static string Refused<T>() => Assert.Throws<NotSupportedException>(static () => SortKeyEncoders.Create<T>()).Message;
 
     private static void Ascends<T>(params T[] values)
     {
@@ -76,11 +76,11 @@ public sealed class ByteOrderTests
 
     private sealed class Orders<T>
     {
-        private readonly PriorityForm<T> _form = PriorityForm<T>.Instance;
+        private readonly PriorityOrdering<T> _form = PriorityOrdering<T>.Instance;
 
         public (ulong Rank, byte[]? Order) Of(T value)
         {
-            var order = _form.SortKeyOf(ValueForm<T>.Instance.Converter.Encode(in value), out var rank);
+            var order = _form.ComputeSortKey(CanonicalCodec<T>.Instance.Converter.Encode(in value), out var rank);
             return (rank, order);
         }
     }

@@ -28,10 +28,10 @@ public sealed class CatchUpTests
 
         var first = _cluster["A"].Core.LogPosition;
         var second = new LogCursor(first.Term, first.Index.Next);
-        DeliverToB(SnapshotMessage.OfferFrame(first, 5, null));
+        DeliverToB(SnapshotMessage.CreateOfferFrame(first, 5, null));
         Assert.NotEmpty(TakeRequests<SnapshotMessage.Fetch>());
-        DeliverToB(SnapshotMessage.OfferFrame(second, 0, null));
-        DeliverToB(SnapshotMessage.UnavailableFrame(first));
+        DeliverToB(SnapshotMessage.CreateOfferFrame(second, 0, null));
+        DeliverToB(SnapshotMessage.CreateUnavailableFrame(first));
         List<SnapshotMessage.Request> again = [];
         for (var i = 0; i < 30 && again.Count == 0; i++)
         {
@@ -42,8 +42,8 @@ public sealed class CatchUpTests
         }
 
         Assert.NotEmpty(again);
-        DeliverToB(SnapshotMessage.OfferFrame(second, 0, null));
-        Assert.True(_cluster["B"].Core.Online);
+        DeliverToB(SnapshotMessage.CreateOfferFrame(second, 0, null));
+        Assert.True(_cluster["B"].Core.IsOnline);
     }
 
     [Fact]
@@ -53,10 +53,10 @@ public sealed class CatchUpTests
         Join("C");
 
         var anchor = _cluster["A"].Core.LogPosition;
-        DeliverToB(SnapshotMessage.OfferFrame(anchor, 5, null), "C");
-        DeliverToB(SnapshotMessage.OfferFrame(anchor, 5, null));
+        DeliverToB(SnapshotMessage.CreateOfferFrame(anchor, 5, null), "C");
+        DeliverToB(SnapshotMessage.CreateOfferFrame(anchor, 5, null));
         Assert.NotEmpty(TakeRequests<SnapshotMessage.Fetch>());
-        DeliverToB(SnapshotMessage.UnavailableFrame(anchor));
+        DeliverToB(SnapshotMessage.CreateUnavailableFrame(anchor));
         Assert.Empty(TakeRequests<SnapshotMessage.Fetch>());
     }
 
@@ -66,15 +66,15 @@ public sealed class CatchUpTests
         _cluster.Start("C");
         Join("C");
         var anchor = _cluster["A"].Core.LogPosition;
-        DeliverToB(SnapshotMessage.OfferFrame(anchor, 2, null), "C");
-        DeliverToB(SnapshotMessage.OfferFrame(anchor, 2, null));
+        DeliverToB(SnapshotMessage.CreateOfferFrame(anchor, 2, null), "C");
+        DeliverToB(SnapshotMessage.CreateOfferFrame(anchor, 2, null));
         Assert.Empty(TakeRequests<SnapshotMessage.Fetch>());
 
         DeliverToB(Chunk([1, 99], [50, 8]), "C"); // the second item claims 50 bytes
         Assert.Equal(0UL, Assert.Single(TakeRequests<SnapshotMessage.Fetch>()).Start);
         DeliverToB(Chunk([1, 7], [1, 8]));
 
-        Assert.True(_cluster["B"].Core.Online);
+        Assert.True(_cluster["B"].Core.IsOnline);
         StoredItem[] items = [.. _replica.Core.FreezeItems()];
         Assert.Equal([7, 8], items.Select(static item => (int)item.Bytes[1]));
 
@@ -82,7 +82,7 @@ public sealed class CatchUpTests
         {
             var range = new ItemRange().Fill([new ArrayItem(first), new ArrayItem(second)], long.MaxValue);
             Assert.Equal(2, range.Count);
-            return SnapshotMessage.ChunkFrame(anchor, 0, range);
+            return SnapshotMessage.CreateChunkFrame(anchor, 0, range);
         }
     }
 
@@ -106,6 +106,6 @@ public sealed class CatchUpTests
     private List<T> TakeRequests<T>()
     {
         _cluster.Deliver("A", "B");
-        return [.. _cluster.Take("B", "A").Select(m => SnapshotMessage.Read(m, isExtended: true)).OfType<T>()];
+        return [.. _cluster.Take("B", "A").Select(m => SnapshotMessage.Read(m, supportsExtensions: true)).OfType<T>()];
     }
 }

@@ -18,13 +18,13 @@ public sealed class CausalHistoryTests
         var (random, found) = (new Random(1), 0);
         for (var run = 0; run < 500; run++)
         {
-            var (common, term) = (CausalHistory.Since(LogCursor.Zero), 0UL);
+            var (common, term) = (CausalHistory.FromFirstEntry(LogCursor.Zero), 0UL);
             Grow(common, random.Next(300), mayContinue: false);
-            var (one, other) = (common.At(common.Terms.Last), common.At(common.Terms.Last));
+            var (one, other) = (common.ExtendTo(common.Terms.Last), common.ExtendTo(common.Terms.Last));
             var most = Math.Max(Grow(one, random.Next(300), mayContinue: true), Grow(other, random.Next(300), mayContinue: false));
-            var shared = one.Terms.LastShared(CausalHistory.Read(other.Encode().Span)!.Terms);
+            var shared = one.Terms.FindLastCommonEntry(CausalHistory.Read(other.Encode().Span)!.Terms);
             Assert.Equal(most < 256 ? common.Terms.Last : null, shared);
-            Assert.Equal(shared, other.Terms.LastShared(one.Terms));
+            Assert.Equal(shared, other.Terms.FindLastCommonEntry(one.Terms));
             found += shared is null ? 0 : 1;
 
             int Grow(CausalHistory history, int terms, bool mayContinue)
@@ -46,13 +46,13 @@ public sealed class CausalHistoryTests
     public void One_remote_entry_implies_the_earlier_terms_and_the_merges_before_the_fork_point(
         ulong term, ulong index, string ends, bool hasMerged)
     {
-        var (own, entries) = (CausalHistory.Since(LogCursor.Zero), new VersionVector(new EntryId(5, 300)));
+        var (own, entries) = (CausalHistory.FromFirstEntry(LogCursor.Zero), new VersionVector(new EntryId(5, 300)));
         own.Terms.Advance(new LogCursor(Term.One, new LogIndex(10)));
         own.Terms.Advance(new LogCursor(new Term(7), new LogIndex(20)));
         own.OnMarker(new MergeMarker(MergeMarkerKind.Done, Member, entries), 15);
 
-        var theirs = CausalHistory.Read(own.Towards(new LogCursor(new Term(term), new LogIndex(index))).Encode().Span)!;
-        Assert.Equal((ends, hasMerged), (string.Join(' ', theirs.Terms.All), theirs.Merged.Covers(entries)));
+        var theirs = CausalHistory.Read(own.InferFrom(new LogCursor(new Term(term), new LogIndex(index))).Encode().Span)!;
+        Assert.Equal((ends, hasMerged), (string.Join(' ', theirs.Terms.TermEnds), theirs.MergedEntries.Covers(entries)));
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class CausalHistoryTests
             recent.Record(TimeSpan.FromSeconds(i), new LogCursor(Term.One, new LogIndex((ulong)i)), null);
         Assert.Equal(745UL, LastWith(Member, 2));
 
-        ulong? LastWith(PeerId member, double heardAt) => recent.LastReplicatedTo(member, TimeSpan.FromSeconds(heardAt))?.Index.Value;
+        ulong? LastWith(PeerId member, double heardAt) => recent.EstimateLastReplicatedEntry(member, TimeSpan.FromSeconds(heardAt))?.Index.Value;
     }
 
     [Theory]
@@ -81,9 +81,9 @@ public sealed class CausalHistoryTests
         var request = core.Apply(command)!.Value;
         Assert.Equal((0, 1970), (core.FreezeItems().Count, request.RequestedAt.Year));
         Assert.Equal([0x17, 1, 7, 0xAC, 0x02], command[^5..]);
-        Assert.Equal((MergeMarkerKind.Done, Member, 300UL), MergeMarker.Of(request, command) is { } m ? (m.Kind, m.Member, m.Entries[7]) : default);
-        Assert.True(MergeMarker.Of(request, core.Encode(request))!.Entries.IsEmpty);
-        Assert.Null(MergeMarker.Of(new SnapshotRequest(Member, DateTimeOffset.UnixEpoch.AddYears(55)), command));
+        Assert.Equal((MergeMarkerKind.Done, Member, 300UL), MergeMarker.FromSnapshotRequest(request, command) is { } m ? (m.Kind, m.Sender, m.Entries[7]) : default);
+        Assert.True(MergeMarker.FromSnapshotRequest(request, core.Encode(request))!.Entries.IsEmpty);
+        Assert.Null(MergeMarker.FromSnapshotRequest(new SnapshotRequest(Member, DateTimeOffset.UnixEpoch.AddYears(55)), command));
     }
 
     [Fact]
@@ -94,30 +94,30 @@ public sealed class CausalHistoryTests
         var command = marker.Encode(core);
         var request = core.Apply(command)!.Value;
         Assert.Equal([0x19, 1, 2, 1, 0, 0, 0, 0, 0, 0, 2, 7, 0xAC, 0x02, 9, 1], command[^16..]);
-        Assert.Equal(marker.Versions[0].Writes, Assert.Single(MergeMarker.Of(request, command)!.Versions).Writes);
+        Assert.Equal(marker.Versions[0].Writes, Assert.Single(MergeMarker.FromSnapshotRequest(request, command)!.Versions).Writes);
         var suffix = new LogSuffix(10, [new LogEntry(new Term(7), new byte[] { 1, 1, 5 }), new LogEntry(anchor.Term, new byte[] { 0 })]).Encode().ToArray();
         Assert.Equal([2, 7, 3, 1, 1, 5, 9, 1, 0], suffix);
-        Assert.Equal((10UL, 2), LogSuffix.Read(suffix, anchor) is { } read ? (read.Fork, read.Entries.Count) : default);
-        suffix = (LogSuffix.Read(suffix, anchor)! with { Undo = [[1, 1, 6]] }).Encode().ToArray();
+        Assert.Equal((10UL, 2), LogSuffix.Read(suffix, anchor) is { } read ? (read.ForkIndex, read.Entries.Count) : default);
+        suffix = (LogSuffix.Read(suffix, anchor)! with { UndoCommands = [[1, 1, 6]] }).Encode().ToArray();
         Assert.Equal([2, 7, 3, 1, 1, 5, 9, 1, 0, 1, 3, 1, 1, 6], suffix);
-        Assert.Equal([1, 1, 6], Assert.Single(LogSuffix.Read(suffix, anchor)!.Undo!));
+        Assert.Equal([1, 1, 6], Assert.Single(LogSuffix.Read(suffix, anchor)!.UndoCommands!));
         Assert.Null(LogSuffix.Read(suffix.AsSpan(..^1), anchor));
-        Assert.False(new LogSuffix(0, []) { Undo = [[1]] }.IsWellFormed(core));
+        Assert.False(new LogSuffix(0, []) { UndoCommands = [[1]] }.IsWellFormed(core));
         Assert.Null(LogSuffix.Read(suffix, new LogCursor(anchor.Term, LogIndex.One)));
         for (var i = 0; i < 100_000; i++)
         {
             var (changed, entries) = (command[..^random.Next(3)], suffix[..^random.Next(3)]);
             changed[^(1 + random.Next(14))] = entries[random.Next(entries.Length)] = (byte)random.Next(256);
-            Assert.InRange(LogSuffix.Read(entries, anchor)?.Fork ?? 0, 0UL, 11UL);
+            Assert.InRange(LogSuffix.Read(entries, anchor)?.ForkIndex ?? 0, 0UL, 11UL);
             if (i % 10 == 0)
-                Assert.All(MergeMarker.Of(request, changed)!.Versions, v => Assert.InRange(v.Writes.Length, 1, KeyVersions.MaxTerms));
+                Assert.All(MergeMarker.FromSnapshotRequest(request, changed)!.Versions, v => Assert.InRange(v.Writes.Length, 1, KeyVersions.MaxTerms));
         }
     }
 
     [Fact]
     public void Corrupted_bytes_are_rejected_or_decode_to_an_encodable_value()
     {
-        var (history, entries, random) = (CausalHistory.Since(LogCursor.Zero), new VersionVector(), new Random(2));
+        var (history, entries, random) = (CausalHistory.FromFirstEntry(LogCursor.Zero), new VersionVector(), new Random(2));
         for (var i = 1UL; i < 6; i++)
         {
             history.Terms.Advance(new LogCursor(new Term(i << 20), new LogIndex(i * 100)));

@@ -14,15 +14,15 @@ internal static class CollectionVectors
     /// <summary>Creates the core of a collection type as the test vectors name it, such as <c>Map&lt;string, ulong&gt;</c>.</summary>
     public static CollectionCore CoreOf(string type, ulong capacity = ulong.MaxValue) => type switch
     {
-        "Map<string, ulong>" => new MapCore(ValueForm<string>.Instance, null),
+        "Map<string, ulong>" => new MapCore(CanonicalCodec<string>.Instance, null),
         "Vec<ulong>" => new VecCore(),
         "Vec<string>" => new VecCore(),
-        "Set<ulong>" => new SetCore(ValueForm<ulong>.Instance),
-        "Set<string>" => new SetCore(ValueForm<string>.Instance),
+        "Set<ulong>" => new SetCore(CanonicalCodec<ulong>.Instance),
+        "Set<string>" => new SetCore(CanonicalCodec<string>.Instance),
         "Register<string> and Cell<string>" or "Cell<string>" => new RegisterCore(null),
         "Once<string>" => new OnceCore(),
         "PriorityQueue<ulong, string, ulong>" =>
-            new QueueCore(PriorityForm<ulong>.Instance, ValueForm<string>.Instance, null, capacity),
+            new QueueCore(PriorityOrdering<ulong>.Instance, CanonicalCodec<string>.Instance, null, capacity),
         _ => throw new ArgumentOutOfRangeException(nameof(type), type, null),
     };
 

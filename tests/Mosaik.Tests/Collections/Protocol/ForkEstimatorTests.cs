@@ -33,9 +33,9 @@ public sealed class ForkEstimatorTests
         cluster.Advance("A", TimeSpan.FromMilliseconds(1));
         foreach (var name in "EDCB")
         {
-            var bond = leader.Bonds.Find(cluster[$"{name}"].Settings.Self);
+            var bond = leader.Bonds.Find(cluster[$"{name}"].Settings.LocalId);
             Assert.NotNull(bond);
-            bond.LastHeardAt = cutAt;
+            bond.LastReceivedAt = cutAt;
             estimator.OnBondDown(leader, bond);
 
             // Each loss shrinks the quorum, until the acknowledgement of B suffices.
@@ -44,8 +44,8 @@ public sealed class ForkEstimatorTests
         }
 
         Assert.Equal(2UL, leader.Committed.Index.Value);
-        var remote = CausalHistory.Since(new LogCursor(new Term(7), new LogIndex(9)));
-        var (fork, _) = estimator.Estimate(leader, CausalHistory.Since(leader.Committed), remote, found: null, bound: null);
+        var remote = CausalHistory.FromFirstEntry(new LogCursor(new Term(7), new LogIndex(9)));
+        var (fork, _) = estimator.Estimate(leader, CausalHistory.FromFirstEntry(leader.Committed), remote, forkFromTerms: null, upperBound: null);
 
         Assert.Equal(expectedFork, fork?.Index.Value);
     }

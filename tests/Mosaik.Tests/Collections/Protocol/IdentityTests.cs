@@ -62,12 +62,12 @@ public sealed class IdentityTests
         var types = vector.Texts("wireTypes").ToArray();
         StoreId store = vector.Text("store");
         kind = kind with { Capacity = capacity, Options = new() { Sync = options } };
-        var machine = kind.SignatureOf(store, types);
-        var sync = kind.SyncSignatureOf(types);
+        var machine = kind.ComputeSignature(store, types);
+        var sync = kind.ComputeSyncSignature(types);
         UniqueId? secret = vector.TryGetProperty("secret", out var word) ? UniqueId.From(word.GetString()!) : null;
         var key = GroupKey.FromName(store, secret);
         var validators = vector.TryGetProperty("validatorSignatures", out _) ? vector.Texts("validatorSignatures") : [];
-        return (machine, sync, GroupIdentity.IdOf(
+        return (machine, sync, GroupIdentity.ComputeId(
             key, new ConsensusOptions(), machine, sync, validators.Select(s => new Signed(UniqueId.From(s))), Safety.Available));
     }
 

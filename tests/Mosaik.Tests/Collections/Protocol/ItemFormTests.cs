@@ -28,14 +28,14 @@ public sealed class ItemFormTests
         }
 
         static void Check<T>(ReadOnlySpan<byte> bytes) => Assert.Equal(
-            ValueForm<T>.Instance.Converter.TryDecode(bytes, out _, PostcardForm.Canonical).IsSuccess, ValueForm<T>.Instance.IsCanonical(bytes));
+            CanonicalCodec<T>.Instance.Converter.TryDecode(bytes, out _, PostcardForm.Canonical).IsSuccess, CanonicalCodec<T>.Instance.IsCanonical(bytes));
     }
 
     [Theory, InlineData(2, true), InlineData(100, true), InlineData(5000, false)]
     public void A_large_item_shares_its_log_entry_unless_that_would_retain_other_entries(int otherBytes, bool isShared)
     {
-        var core = new MapCore(ValueForm<ulong>.Instance, ValueForm<byte[]>.Instance);
-        var command = MapCommands<ulong, byte[]>.SetOne(new(7, new byte[4000]));
+        var core = new MapCore(CanonicalCodec<ulong>.Instance, CanonicalCodec<byte[]>.Instance);
+        var command = MapCommands<ulong, byte[]>.EncodeSet(new(7, new byte[4000]));
         byte[] message = [9, .. command, .. new byte[otherBytes]];
         core.Apply(message.AsMemory(1, command.Length));
         var item = core.FreezeItems()[0];
@@ -46,12 +46,12 @@ public sealed class ItemFormTests
     [Fact]
     public void A_snapshot_item_stores_up_to_255_bytes_inline()
     {
-        var core = new MapCore(ValueForm<ulong>.Instance, ValueForm<byte[]>.Instance);
+        var core = new MapCore(CanonicalCodec<ulong>.Instance, CanonicalCodec<byte[]>.Instance);
         for (var size = 0; size < 300; size++)
         {
             var value = new byte[size];
             new Random(size).NextBytes(value);
-            var bytes = MapCommands<ulong, byte[]>.SetOne(new(7, value))[1..];
+            var bytes = MapCommands<ulong, byte[]>.EncodeSet(new(7, value))[1..];
             var reader = new CommandReader(bytes, validateOnly: false);
             var item = core.ReadItem(ref reader, out _)!; // it is well formed
             Assert.Equal(bytes, item.Bytes.ToArray());

@@ -11,7 +11,7 @@ public sealed class KeyedMergeTests
 {
     private static readonly byte[] Add = [(byte)SetCore.Command.Add, 1, 5];
     private static readonly byte[] Remove = [(byte)SetCore.Command.Remove, 1, 1, 5];
-    private static readonly byte[] Clear = RegisterCommands<string>.ClearValue(default);
+    private static readonly byte[] Clear = RegisterCommands<string>.EncodeClear(default);
 
     private readonly MergeFixture _set = new(static () => CollectionVectors.CoreOf("Set<ulong>"));
     private readonly MergeFixture _cell = new(static () => CollectionVectors.CoreOf("Cell<string>"));
@@ -20,9 +20,9 @@ public sealed class KeyedMergeTests
     public void The_pending_value_of_a_once_is_committed_before_a_second_write()
     {
         var once = new MergeFixture(static () => CollectionVectors.CoreOf("Once<string>"));
-        var first = OnceCommands<string>.Put("first");
+        var first = OnceCommands<string>.EncodeWrite("first");
         once.Start([first]);
-        once.Write(OnceCommands<string>.Put("second"));
+        once.Write(OnceCommands<string>.EncodeWrite("second"));
         Assert.False(once.State.LastCommandSucceeded);
         once.Finish();
         Assert.Equal(first[1..], once.State.FreezeItems()[0].Bytes.ToArray());
@@ -34,12 +34,12 @@ public sealed class KeyedMergeTests
     public void A_delayed_merge_command_that_undoes_a_later_write_is_repaired(bool isAddedAgain)
     {
         _set.Start([Add]);
-        _set.Commit(_set.Merge.NextCommands(default, 0));
-        var delayed = _set.Merge.NextCommands(default, 0);
+        _set.Commit(_set.Merge.GetNextCommands(default, 0));
+        var delayed = _set.Merge.GetNextCommands(default, 0);
         _set.Write(Remove);
         _set.Commit(delayed);
-        _set.Merge.OnProposalEnded(isCommitted: true);
-        Assert.Equal((1, 0), (_set.State.Count, ((KeyedMerge)_set.Merge).Preview(0).Items.Count));
+        _set.Merge.OnProposalCompleted(isCommitted: true);
+        Assert.Equal((1, 0), (_set.State.Count, ((KeyedMerge)_set.Merge).GetPreview(0).Items.Count));
 
         // This write was sent before the delayed command was applied, so it has no prerequisites and finds the element in the state.
         _set.Commit(isAddedAgain ? [Add] : []);
@@ -54,7 +54,7 @@ public sealed class KeyedMergeTests
         _cell.Start([Put("base"), Clear, Put("later"), Clear], fork: 1, compacted: 1, hasIds);
         Assert.Single(_cell.Merge.Report.Conflicts);
         Assert.False(_cell.Merge.Report.IsComplete);
-        _cell.Commit(hasIds ? _cell.Merged(new(MergeFixture.LocalTerm, 3), Clear) : [MergeMarker.Tag(Clear)]);
+        _cell.Commit(hasIds ? _cell.Merged(new(MergeFixture.LocalTerm, 3), Clear) : [MergeMarker.AppendMergeTag(Clear)]);
         Assert.Equal(0, _cell.Finish());
     }
 
@@ -62,7 +62,7 @@ public sealed class KeyedMergeTests
     [InlineData(false, 1), InlineData(true, 0)]
     public void An_element_that_was_added_and_removed_locally_is_removed_only_if_a_merge_has_added_it(bool isOfMerge, int count)
     {
-        _set.Commit(_set.Marker(MergeMarkerKind.Claim), isOfMerge ? MergeMarker.Tag(Add) : Add);
+        _set.Commit(_set.Marker(MergeMarkerKind.Claim), isOfMerge ? MergeMarker.AppendMergeTag(Add) : Add);
         _set.Start([Add, Remove]);
         Assert.Equal(count, _set.Finish());
     }
@@ -78,7 +78,7 @@ public sealed class KeyedMergeTests
 
     [Fact]
     public void A_fork_point_after_the_end_of_the_log_violates_an_invariant() =>
-        Assert.Throws<InvariantException>(() => new MergeScope(CausalHistory.Since(LogCursor.Zero), null, null, null, LogIndex.One, null));
+        Assert.Throws<InvariantException>(() => new MergeScope(CausalHistory.FromFirstEntry(LogCursor.Zero), null, null, null, LogIndex.One, null));
 
-    private static byte[] Put(string value) => RegisterCommands<string>.Put(value);
+    private static byte[] Put(string value) => RegisterCommands<string>.EncodeWrite(value);
 }

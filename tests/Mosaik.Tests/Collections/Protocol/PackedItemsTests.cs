@@ -19,7 +19,7 @@ public sealed class PackedItemsTests
             for (var i = 0; i < 20; i++)
             {
                 var command = i % 2 == 0 ? RandomWrite(random, random.Next(500), maxValueBytes)
-                    : CommandWriter.EncodeMany<int>((uint)MapCore.Command.Remove, [.. Enumerable.Range(i * 20, i * 2)], static (ref w, key) => w.Value(key));
+                    : CommandWriter.EncodeMany<int>((uint)MapCore.Command.Remove, [.. Enumerable.Range(i * 20, i * 2)], static (ref w, key) => w.WriteValue(key));
                 source.Apply(command);
                 loaded.Apply(command);
                 if (i % 5 == 0)
@@ -34,9 +34,9 @@ public sealed class PackedItemsTests
     public void Small_items_are_loaded_and_served_as_one_block_per_leaf_until_the_leaf_is_read()
     {
         var tree = Load(Filled(new Random(1), 100 * TreeNode.Capacity, 100).FreezeItems());
-        Assert.Equal(100, new ItemRange().Fill(tree, 0, tree.Count, long.MaxValue).Parts.Length);
+        Assert.Equal(100, new ItemRange().Fill(tree, 0, tree.Count, long.MaxValue).Segments.Length);
         Assert.Same(tree[70], tree[70]);
-        Assert.Equal(99 + TreeNode.Capacity, new ItemRange().Fill(tree, 0, tree.Count, long.MaxValue).Parts.Length);
+        Assert.Equal(99 + TreeNode.Capacity, new ItemRange().Fill(tree, 0, tree.Count, long.MaxValue).Segments.Length);
     }
 
     [Fact]
@@ -46,7 +46,7 @@ public sealed class PackedItemsTests
         var before = Load(Filled(random, 200, 100).FreezeItems());
         map.Load(before);
         map.Apply(RandomWrite(random, 1000, 100));
-        Assert.Single(TreeDifference.Between(before, map.FreezeItems(), StoredItem.CompareKeys));
+        Assert.Single(TreeDifference.GetChanges(before, map.FreezeItems(), StoredItem.CompareKeys));
     }
 
     [Fact]
@@ -63,7 +63,7 @@ public sealed class PackedItemsTests
         var tree = Filled(new Random(1), count, 20).FreezeItems();
         foreach (var again in new[] { tree[0], tree[count - 1] })
         {
-            var items = new OrderedItems(NewMap());
+            var items = new OrderedSnapshotBuilder(NewMap());
             var reader = new CommandReader((byte[])[.. BytesOf(tree), .. again.Bytes], validateOnly: false);
             for (var i = 0; i < count; i++)
                 Assert.True(items.TryRead(ref reader));
@@ -72,13 +72,13 @@ public sealed class PackedItemsTests
         }
     }
 
-    private static MapCore NewMap() => new(ValueForm<int>.Instance, ValueForm<byte[]>.Instance);
+    private static MapCore NewMap() => new(CanonicalCodec<int>.Instance, CanonicalCodec<byte[]>.Instance);
 
     private static byte[] RandomWrite(Random random, int key, int maxValueBytes)
     {
         var value = new byte[random.Next(maxValueBytes)];
         random.NextBytes(value);
-        return MapCommands<int, byte[]>.SetOne(new(key, value));
+        return MapCommands<int, byte[]>.EncodeSet(new(key, value));
     }
 
     private static MapCore Filled(Random random, int count, int maxValueBytes)
@@ -99,7 +99,7 @@ public sealed class PackedItemsTests
 
     private static Tree<StoredItem> Load(Tree<StoredItem> source)
     {
-        var items = new OrderedItems(NewMap());
+        var items = new OrderedSnapshotBuilder(NewMap());
         var reader = new CommandReader(BytesOf(source), validateOnly: false);
         while (items.Count < source.Count)
             Assert.True(items.TryRead(ref reader));
@@ -114,7 +114,7 @@ public sealed class PackedItemsTests
         {
             var before = bytes.Count;
             range.Fill(tree, start, maxCount, maxBytes);
-            foreach (var part in range.Parts)
+            foreach (var part in range.Segments)
                 bytes.AddRange(part.Bytes);
             Assert.InRange(range.Count, 1, range.Bytes > maxBytes ? 1 : maxCount);
             Assert.Equal(bytes.Count - before, range.Bytes);

@@ -17,12 +17,12 @@ public sealed class PriorityRankTests
         }
 
         entries.Sort();
-        var ranks = entries.ConvertAll(static e => PriorityRank.Of(e.Priority, e.Key));
+        var ranks = entries.ConvertAll(static e => PriorityRank.Compute(e.Priority, e.Key));
         Assert.True(ranks.Zip(ranks.Skip(1)).All(static pair => pair.First <= pair.Second));
     }
 
     [Theory]
     [InlineData(0), InlineData(1000), InlineData(1UL << 63), InlineData((1UL << 63) - 3)]
     public void Keys_tell_entries_of_a_small_priority_apart(ulong priority) =>
-        Assert.NotEqual(PriorityRank.Of(priority, 0), PriorityRank.Of(priority, 1UL << 42));
+        Assert.NotEqual(PriorityRank.Compute(priority, 0), PriorityRank.Compute(priority, 1UL << 42));
 }

@@ -74,10 +74,10 @@ public sealed class RustOrderTests
     [Fact]
     public void Keys_whose_hash_is_not_known_have_no_order()
     {
-        Assert.Null(RustKeys.Of<DateTimeOffset>());
-        Assert.Null(RustKeys.Of<Guid>());
-        Assert.Null(RustKeys.Of<(ulong, DateOnly)>());
-        Assert.Null(RustKeys.Of<Loose>());
+        Assert.Null(RustHashInputs.Create<DateTimeOffset>());
+        Assert.Null(RustHashInputs.Create<Guid>());
+        Assert.Null(RustHashInputs.Create<(ulong, DateOnly)>());
+        Assert.Null(RustHashInputs.Create<Loose>());
     }
 
     [Fact]
@@ -86,12 +86,12 @@ public sealed class RustOrderTests
         foreach (var vector in Computed("order"))
         {
             var isText = vector.Text("keyType") == "string";
-            var core = isText ? new SetCore(ValueForm<string>.Instance) : new SetCore(ValueForm<ulong>.Instance);
+            var core = isText ? new SetCore(CanonicalCodec<string>.Instance) : new SetCore(CanonicalCodec<ulong>.Instance);
             foreach (var key in vector.Texts("keys"))
-                core.Apply(isText ? SetCommands<string>.AddOne(key) : SetCommands<ulong>.AddOne(ulong.Parse(key, null)));
-            var sorted = new RustOrder(core.Keys.RustHashInput!).Sort(core.Freeze(1).Items, out _);
+                core.Apply(isText ? SetCommands<string>.EncodeAdd(key) : SetCommands<ulong>.EncodeAdd(ulong.Parse(key, null)));
+            var sorted = new RustKeyOrder(core.KeyCodec.RustHashInput!).Sort(core.Freeze(1).Items, out _);
             Assert.Equal(vector.Texts("order"), sorted.Select(i => isText
-                ? ValueForm<string>.Instance.Decode(i.Part(0)) : $"{ValueForm<ulong>.Instance.Decode(i.Part(0))}"));
+                ? CanonicalCodec<string>.Instance.Decode(i.GetPart(0)) : $"{CanonicalCodec<ulong>.Instance.Decode(i.GetPart(0))}"));
         }
     }
 
@@ -102,17 +102,17 @@ public sealed class RustOrderTests
         {
             var core = CollectionVectors.CoreOf(vector.Text("type"));
             var response = vector.Hex("response");
-            var chunk = Assert.IsType<SnapshotMessage.Chunk>(SnapshotMessage.Read(response.AsMemory(1), isExtended: false));
+            var chunk = Assert.IsType<SnapshotMessage.Chunk>(SnapshotMessage.Read(response.AsMemory(1), supportsExtensions: false));
             var reader = new CommandReader(chunk.Items.ToArray(), validateOnly: false);
-            FetchedItems fetched = core.IsKeyed ? new RustItems(core) : new OrderedItems(core);
+            SnapshotTreeBuilder fetched = core.IsKeyed ? new RustSnapshotBuilder(core) : new OrderedSnapshotBuilder(core);
             for (var i = 0; i < chunk.Count; i++)
                 Assert.True(fetched.TryRead(ref reader));
 
             var snapshot = new RetainedSnapshot(chunk.LastIncluded, fetched.Build()!.Value);
-            if (core.Keys is { } keys)
-                Assert.True(snapshot.OrderForRust(new RustOrder(keys.RustHashInput!), Batch));
+            if (core.KeyCodec is { } keys)
+                Assert.True(snapshot.TrySortForRust(new RustKeyOrder(keys.RustHashInput!), Batch));
             var items = snapshot.GetChunk(0, chunk.Count, int.MaxValue, isForRust: true);
-            Assert.Equal(response, SnapshotMessage.ChunkFrame(chunk.LastIncluded, 0, items).Payload);
+            Assert.Equal(response, SnapshotMessage.CreateChunkFrame(chunk.LastIncluded, 0, items).Payload);
         }
     }
 
@@ -121,20 +121,20 @@ public sealed class RustOrderTests
     {
         foreach (var pair in Computed("low32Collisions"))
         {
-            var core = new SetCore(ValueForm<ulong>.Instance);
+            var core = new SetCore(CanonicalCodec<ulong>.Instance);
             foreach (var key in pair.Texts("keys"))
-                core.Apply(SetCommands<ulong>.AddOne(ulong.Parse(key, null)));
+                core.Apply(SetCommands<ulong>.EncodeAdd(ulong.Parse(key, null)));
             var items = core.Freeze(1).Items;
-            var order = new RustOrder(core.Keys.RustHashInput!);
-            Assert.False(new RetainedSnapshot(default, items).OrderForRust(order, batch: 1));
-            Assert.True(new RetainedSnapshot(default, items).OrderForRust(order, batch: 2));
+            var order = new RustKeyOrder(core.KeyCodec.RustHashInput!);
+            Assert.False(new RetainedSnapshot(default, items).TrySortForRust(order, batchSize: 1));
+            Assert.True(new RetainedSnapshot(default, items).TrySortForRust(order, batchSize: 2));
         }
     }
 
     private static JsonElement.ArrayEnumerator Computed(string name) =>
         CollectionVectors.Computed.GetProperty("rustHashOrder").GetProperty(name).EnumerateArray();
 
-    private static ulong Hash<T>(T key) => new RustOrder(RustKeys.Of<T>()!).HashOf(PostcardSerializer.Default.GetConverter<T>().Encode(in key));
+    private static ulong Hash<T>(T key) => new RustKeyOrder(RustHashInputs.Create<T>()!).HashKey(PostcardSerializer.Default.GetConverter<T>().Encode(in key));
 
     public readonly record struct Wrapped(ulong Number);
 

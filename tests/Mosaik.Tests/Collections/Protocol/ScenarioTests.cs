@@ -22,16 +22,16 @@ public sealed class ScenarioTests
             var numbers = words.Skip(1).Select(w => ulong.Parse(w, CultureInfo.InvariantCulture)).ToArray();
             core.Apply(words[0] switch
             {
-                "PushBack" => VecCommands<ulong>.Append(numbers[0]),
-                "PushFront" => VecCommands<ulong>.Prepend(numbers[0]),
-                "PushBackMany" => VecCommands<ulong>.AppendAll(numbers),
-                "Insert" => VecCommands<ulong>.InsertAt(((long)numbers[0], numbers[1])),
-                "Swap" => VecCommands<ulong>.SwapElements(((long)numbers[0], (long)numbers[1])),
-                "PopBack" => VecCommands<ulong>.RemoveBack(default),
-                "PopFront" => VecCommands<ulong>.RemoveFront(default),
-                "RemoveAt" => VecCommands<ulong>.RemoveOne((long)numbers[0]),
-                "Truncate" => VecCommands<ulong>.TruncateTo((long)numbers[0]),
-                "Clear" => VecCommands<ulong>.ClearAll(default),
+                "PushBack" => VecCommands<ulong>.EncodePushBack(numbers[0]),
+                "PushFront" => VecCommands<ulong>.EncodePushFront(numbers[0]),
+                "PushBackMany" => VecCommands<ulong>.EncodePushBackMany(numbers),
+                "Insert" => VecCommands<ulong>.EncodeInsert(((long)numbers[0], numbers[1])),
+                "Swap" => VecCommands<ulong>.EncodeSwap(((long)numbers[0], (long)numbers[1])),
+                "PopBack" => VecCommands<ulong>.EncodePopBack(default),
+                "PopFront" => VecCommands<ulong>.EncodePopFront(default),
+                "RemoveAt" => VecCommands<ulong>.EncodeRemoveAt((long)numbers[0]),
+                "Truncate" => VecCommands<ulong>.EncodeTruncate((long)numbers[0]),
+                "Clear" => VecCommands<ulong>.EncodeClear(default),
                 var other => throw new NotSupportedException(other),
             });
             Assert.Equal(step.Texts("state"), Texts<ulong>(core, 0));
@@ -51,8 +51,8 @@ public sealed class ScenarioTests
                 var entries = new List<string>();
                 foreach (var item in core.Freeze(1).ByPriority)
                 {
-                    entries.Add($"{ValueForm<ulong>.Instance.Decode(item.Part(0))}:{ValueForm<string>.Instance.Decode(item.Part(1))}"
-                        + $"={ValueForm<ulong>.Instance.Decode(item.Part(2))}");
+                    entries.Add($"{CanonicalCodec<ulong>.Instance.Decode(item.GetPart(0))}:{CanonicalCodec<string>.Instance.Decode(item.GetPart(1))}"
+                        + $"={CanonicalCodec<ulong>.Instance.Decode(item.GetPart(2))}");
                 }
 
                 Assert.Equal(step.Texts("ascending"), entries);
@@ -69,7 +69,7 @@ public sealed class ScenarioTests
         var core = CollectionVectors.CoreOf("Once<string>");
         foreach (var step in Scenarios.GetProperty("once").EnumerateArray())
         {
-            core.Apply(OnceCommands<string>.Put(step.Text("op").Split('"')[1]));
+            core.Apply(OnceCommands<string>.EncodeWrite(step.Text("op").Split('"')[1]));
             Assert.Equal([step.Text("state")], Texts<string>(core, 0));
         }
     }
@@ -83,11 +83,11 @@ public sealed class ScenarioTests
             var words = step.Text("op").Split(' ');
             core.Apply(words[0] switch
             {
-                "Add" => SetCommands<string>.AddOne(words[1]),
-                "AddMany" => SetCommands<string>.AddAll(words[1..]),
-                "Remove" => SetCommands<string>.RemoveOne(words[1]),
-                "RemoveMany" => SetCommands<string>.RemoveAll(words[1..]),
-                _ => SetCommands<string>.ClearAll(default),
+                "Add" => SetCommands<string>.EncodeAdd(words[1]),
+                "AddMany" => SetCommands<string>.EncodeAddMany(words[1..]),
+                "Remove" => SetCommands<string>.EncodeRemove(words[1]),
+                "RemoveMany" => SetCommands<string>.EncodeRemoveMany(words[1..]),
+                _ => SetCommands<string>.EncodeClear(default),
             });
             Assert.Equal(step.GetProperty("count").GetInt32(), core.Freeze(1).Items.Count);
         }
@@ -101,11 +101,11 @@ public sealed class ScenarioTests
             var (stored, expected, replacement) = (Value(vector, "stored"), Value(vector, "expected"), Value(vector, "replacement"));
             string[] result = vector.GetProperty("result").GetString() is { } text ? [text] : [];
             var map = CollectionVectors.CoreOf("Map<string, ulong>");
-            var register = new RegisterCore(ValueForm<ulong>.Instance);
+            var register = new RegisterCore(CanonicalCodec<ulong>.Instance);
             if (stored.HasValue)
             {
-                map.Apply(MapCommands<string, ulong>.SetOne(new("k", stored.Value)));
-                register.Apply(RegisterCommands<ulong>.Put(stored.Value));
+                map.Apply(MapCommands<string, ulong>.EncodeSet(new("k", stored.Value)));
+                register.Apply(RegisterCommands<ulong>.EncodeWrite(stored.Value));
             }
 
             map.Apply(Exchanges.OfMap("k", expected, replacement));
@@ -122,7 +122,7 @@ public sealed class ScenarioTests
     {
         var values = new List<string>();
         foreach (var item in core.Freeze(1).Items)
-            values.Add(string.Create(CultureInfo.InvariantCulture, $"{ValueForm<T>.Instance.Decode(item.Part(part))}"));
+            values.Add(string.Create(CultureInfo.InvariantCulture, $"{CanonicalCodec<T>.Instance.Decode(item.GetPart(part))}"));
         return values;
     }
 
@@ -130,14 +130,14 @@ public sealed class ScenarioTests
     {
         return op[0].GetString() switch
         {
-            "Set" => QueueCommands<ulong, string, ulong>.SetOne(new(op[1].GetUInt64(), op[2].GetString()!, op[3].GetUInt64())),
-            "SetMany" => QueueCommands<ulong, string, ulong>.SetAll(
+            "Set" => QueueCommands<ulong, string, ulong>.EncodeSet(new(op[1].GetUInt64(), op[2].GetString()!, op[3].GetUInt64())),
+            "SetMany" => QueueCommands<ulong, string, ulong>.EncodeSetMany(
                 [.. op[1].EnumerateArray().Select(e => new PriorityEntry<ulong, string, ulong>(e[0].GetUInt64(), e[1].GetString()!, e[2].GetUInt64()))]),
-            "UpdatePriority" => QueueCommands<ulong, string, ulong>.SetPriority((op[1].GetString()!, op[2].GetUInt64())),
-            "UpdateValue" => QueueCommands<ulong, string, ulong>.SetValue((op[1].GetString()!, op[2].GetUInt64())),
+            "UpdatePriority" => QueueCommands<ulong, string, ulong>.EncodeUpdatePriority((op[1].GetString()!, op[2].GetUInt64())),
+            "UpdateValue" => QueueCommands<ulong, string, ulong>.EncodeUpdateValue((op[1].GetString()!, op[2].GetUInt64())),
             "CompareExchangeValue" => Exchanges.OfQueue(op[1].GetString()!, op[2].GetUInt64(), Number(op[3])),
-            "RemoveMany" => QueueCommands<ulong, string, ulong>.RemoveAll([.. op[1].EnumerateArray().Select(e => e.GetString()!)]),
-            "RemoveRange" => QueueCommands<ulong, string, ulong>.RemoveBetween(
+            "RemoveMany" => QueueCommands<ulong, string, ulong>.EncodeRemoveMany([.. op[1].EnumerateArray().Select(e => e.GetString()!)]),
+            "RemoveRange" => QueueCommands<ulong, string, ulong>.EncodeRemoveRange(
                 new PriorityRange<ulong>(Number(op[1]), true, Number(op[2]), op[3].GetBoolean())),
             var other => throw new NotSupportedException(other),
         };

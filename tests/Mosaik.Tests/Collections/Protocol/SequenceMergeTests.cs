@@ -9,8 +9,8 @@ public sealed class SequenceMergeTests
 {
     private const ulong ThirdSide = 5;
 
-    private static readonly byte[] Append = VecCommands<string>.Append("a");
-    private static readonly byte[] MergedAppend = MergeMarker.Tag(VecCommands<string>.AppendAll(["a"]));
+    private static readonly byte[] Append = VecCommands<string>.EncodePushBack("a");
+    private static readonly byte[] MergedAppend = MergeMarker.AppendMergeTag(VecCommands<string>.EncodePushBackMany(["a"]));
 
     private readonly MergeFixture _vec = new(static () => CollectionVectors.CoreOf("Vec<string>"));
 
@@ -21,7 +21,7 @@ public sealed class SequenceMergeTests
         _vec.Commit(_vec.Marker(MergeMarkerKind.Claim, ThirdSide));
         _vec.Commit(isDone ? [_vec.Marker(MergeMarkerKind.Done, ThirdSide)] : []);
         _vec.Start([Append]);
-        Assert.Equal(isDone ? 1 : 0, _vec.Merge.NextCommands(default, 0).Count);
+        Assert.Equal(isDone ? 1 : 0, _vec.Merge.GetNextCommands(default, 0).Count);
     }
 
     [Theory]
@@ -30,9 +30,9 @@ public sealed class SequenceMergeTests
     {
         _vec.Start([Append]);
         _vec.Commit(_vec.Marker(MergeMarkerKind.Claim));
-        Assert.Empty(_vec.Merge.NextCommands(default, 0));
-        _vec.Commit(_vec.Merge.NextCommands(TimeSpan.FromMinutes(1), 0));
-        var first = _vec.Merge.NextCommands(TimeSpan.FromMinutes(1), 0);
+        Assert.Empty(_vec.Merge.GetNextCommands(default, 0));
+        _vec.Commit(_vec.Merge.GetNextCommands(TimeSpan.FromMinutes(1), 0));
+        var first = _vec.Merge.GetNextCommands(TimeSpan.FromMinutes(1), 0);
         _vec.Commit(isInFlight ? [MergedAppend, .. first] : first);
         Assert.Equal(1, _vec.Finish());
     }
@@ -41,8 +41,8 @@ public sealed class SequenceMergeTests
     public void A_batch_that_is_committed_after_a_takeover_by_a_third_side_is_not_repeated()
     {
         _vec.Start([Append]);
-        _vec.Commit(_vec.Merge.NextCommands(default, 0));
-        _vec.Commit([_vec.Marker(MergeMarkerKind.Takeover, ThirdSide), .. _vec.Merge.NextCommands(default, 0)]);
+        _vec.Commit(_vec.Merge.GetNextCommands(default, 0));
+        _vec.Commit([_vec.Marker(MergeMarkerKind.Takeover, ThirdSide), .. _vec.Merge.GetNextCommands(default, 0)]);
         Assert.Equal(1, _vec.Finish());
     }
 }

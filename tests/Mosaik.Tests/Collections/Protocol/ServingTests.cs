@@ -27,7 +27,7 @@ public sealed class ServingTests
         Assert.True(leader.IsLeader);
         replica.Apply(
             [
-                VecCommands<ulong>.AppendAll([.. Enumerable.Range(0, Pieces * PieceItems).Select(i => (ulong)i)]),
+                VecCommands<ulong>.EncodePushBackMany([.. Enumerable.Range(0, Pieces * PieceItems).Select(i => (ulong)i)]),
                 replica.Core.Encode(new SnapshotRequest(SecretKey.FromText("late").PeerId, DateTimeOffset.UnixEpoch)),
             ],
             new LogCursor(Term.One, LogIndex.One),
@@ -43,7 +43,7 @@ public sealed class ServingTests
 
     private static ClusterEvent FetchEvent(ClusterNode from, int start)
     {
-        var message = SnapshotMessage.FetchFrame(Anchor, start, start + PieceItems).Payload[1..].ToArray();
+        var message = SnapshotMessage.CreateFetchFrame(Anchor, start, start + PieceItems).Payload[1..].ToArray();
         return new ClusterEvent(
             new ClusterInput(InputKind.Message) { From = from, Message = message },
             n => n.Core.Receive(from.Peer, message, n.Now, n.Effects));
@@ -56,5 +56,5 @@ public sealed class ServingTests
         _cluster.Start(name, sync: new SnapshotScheme(replica, new SnapshotSyncOptions()));
 
     private List<int> Served() =>
-        [.. _cluster.Take("A", "B").Select(m => SnapshotMessage.Read(m, isExtended: true)).OfType<SnapshotMessage.Chunk>().Select(c => (int)c.Offset)];
+        [.. _cluster.Take("A", "B").Select(m => SnapshotMessage.Read(m, supportsExtensions: true)).OfType<SnapshotMessage.Chunk>().Select(c => (int)c.Offset)];
 }

@@ -16,11 +16,11 @@ public sealed class SnapshotMessageTests
     {
         Dictionary<string, SharedFrame> frames = new()
         {
-            ["RequestSnapshot"] = SnapshotMessage.RequestFrame(),
-            ["SnapshotOffer(anchor (2, 300), 5 items)"] = SnapshotMessage.OfferFrame(Anchor, 5, null),
-            ["FetchDataRequest(anchor (2, 300), range 0..5)"] = SnapshotMessage.FetchFrame(Anchor, 0, 5),
-            ["FetchDataRequest(anchor (2, 300), range 2000..4000)"] = SnapshotMessage.FetchFrame(Anchor, 2000, 4000),
-            ["SnapshotUnavailable(anchor (2, 300))"] = SnapshotMessage.UnavailableFrame(Anchor),
+            ["RequestSnapshot"] = SnapshotMessage.CreateRequestFrame(),
+            ["SnapshotOffer(anchor (2, 300), 5 items)"] = SnapshotMessage.CreateOfferFrame(Anchor, 5, null),
+            ["FetchDataRequest(anchor (2, 300), range 0..5)"] = SnapshotMessage.CreateFetchFrame(Anchor, 0, 5),
+            ["FetchDataRequest(anchor (2, 300), range 2000..4000)"] = SnapshotMessage.CreateFetchFrame(Anchor, 2000, 4000),
+            ["SnapshotUnavailable(anchor (2, 300))"] = SnapshotMessage.CreateUnavailableFrame(Anchor),
         };
         foreach (var vector in CollectionVectors.Computed.GetProperty("messages").EnumerateArray())
         {
@@ -39,12 +39,12 @@ public sealed class SnapshotMessageTests
     {
         var messages = CollectionVectors.Live.GetProperty("mapExchange").EnumerateArray().Select(m => m.Hex("message")).ToArray();
         Assert.IsType<SnapshotMessage.Request>(Read(messages[0]));
-        Assert.Equal(messages[0], SnapshotMessage.RequestFrame().Payload);
+        Assert.Equal(messages[0], SnapshotMessage.CreateRequestFrame().Payload);
         var offer = Assert.IsType<SnapshotMessage.Offer>(Read(messages[2]));
         Assert.Equal((At(1, 11), 10), (offer.LastIncluded, offer.Count));
-        Assert.Equal(messages[2], SnapshotMessage.OfferFrame(offer.LastIncluded, offer.Count, null).Payload);
+        Assert.Equal(messages[2], SnapshotMessage.CreateOfferFrame(offer.LastIncluded, offer.Count, null).Payload);
         var fetch = Assert.IsType<SnapshotMessage.Fetch>(Read(messages[3]));
-        Assert.Equal(messages[3], SnapshotMessage.FetchFrame(fetch.LastIncluded, (int)fetch.Start, (int)fetch.End).Payload);
+        Assert.Equal(messages[3], SnapshotMessage.CreateFetchFrame(fetch.LastIncluded, (int)fetch.Start, (int)fetch.End).Payload);
         var chunk = Assert.IsType<SnapshotMessage.Chunk>(Read(messages[4]));
         Assert.Equal(messages[4], Reencode(chunk, "Map<string, ulong>").Payload);
     }
@@ -53,10 +53,10 @@ public sealed class SnapshotMessageTests
     public void A_request_carries_its_log_position_only_for_extended_peers()
     {
         var lineage = UniqueId.From("lineage");
-        var message = SnapshotMessage.RequestFrame(Anchor, lineage).Payload;
-        Assert.Equal(new SnapshotMessage.Request(Anchor, lineage), SnapshotMessage.Read(message[1..], isExtended: true));
-        Assert.Equal(new SnapshotMessage.Request(null, null), SnapshotMessage.Read(message[1..], isExtended: false));
-        Assert.Null(SnapshotMessage.Read(message[1..5], isExtended: true));
+        var message = SnapshotMessage.CreateRequestFrame(Anchor, lineage).Payload;
+        Assert.Equal(new SnapshotMessage.Request(Anchor, lineage), SnapshotMessage.Read(message[1..], supportsExtensions: true));
+        Assert.Equal(new SnapshotMessage.Request(null, null), SnapshotMessage.Read(message[1..], supportsExtensions: false));
+        Assert.Null(SnapshotMessage.Read(message[1..5], supportsExtensions: true));
     }
 
     [Fact]
@@ -71,7 +71,7 @@ public sealed class SnapshotMessageTests
         }
     }
 
-    private static SnapshotMessage? Read(byte[] payload) => SnapshotMessage.Read(payload.AsMemory(Math.Min(1, payload.Length)), isExtended: false);
+    private static SnapshotMessage? Read(byte[] payload) => SnapshotMessage.Read(payload.AsMemory(Math.Min(1, payload.Length)), supportsExtensions: false);
 
     private static SharedFrame Reencode(SnapshotMessage.Chunk chunk, string type)
     {
@@ -83,7 +83,7 @@ public sealed class SnapshotMessageTests
             items.Add(Assert.IsAssignableFrom<StoredItem>(core.ReadItem(ref reader, out _)));
         var range = new ItemRange().Fill([.. items], long.MaxValue);
         Assert.Equal(items.Count, range.Count);
-        return SnapshotMessage.ChunkFrame(chunk.LastIncluded, (int)chunk.Offset, range);
+        return SnapshotMessage.CreateChunkFrame(chunk.LastIncluded, (int)chunk.Offset, range);
     }
 
     private static LogCursor At(ulong term, ulong index) => new(new Term(term), new LogIndex(index));

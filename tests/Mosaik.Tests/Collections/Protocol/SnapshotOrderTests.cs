@@ -14,19 +14,19 @@ public sealed class SnapshotOrderTests
         foreach (var vector in CollectionVectors.Computed.GetProperty("canonicalOrder").EnumerateArray())
         {
             var isText = vector.Text("keyType") == "string";
-            var core = isText ? new SetCore(ValueForm<string>.Instance) : new SetCore(ValueForm<ulong>.Instance);
+            var core = isText ? new SetCore(CanonicalCodec<string>.Instance) : new SetCore(CanonicalCodec<ulong>.Instance);
             foreach (var key in vector.GetProperty("keys").EnumerateArray())
             {
                 var bytes = key.Hex("encoded");
-                Assert.Equal(key.Text("xxh3"), KeyProbe.RankOf(bytes).ToString("x16", null));
+                Assert.Equal(key.Text("xxh3"), KeyProbe.ComputeRank(bytes).ToString("x16", null));
                 core.Apply(isText
-                    ? SetCommands<string>.AddOne(ValueForm<string>.Instance.Decode(bytes))
-                    : SetCommands<ulong>.AddOne(ValueForm<ulong>.Instance.Decode(bytes)));
+                    ? SetCommands<string>.EncodeAdd(CanonicalCodec<string>.Instance.Decode(bytes))
+                    : SetCommands<ulong>.EncodeAdd(CanonicalCodec<ulong>.Instance.Decode(bytes)));
             }
 
             var order = new List<string>();
             foreach (var item in core.Freeze(1).Items)
-                order.Add(isText ? ValueForm<string>.Instance.Decode(item.Part(0)) : $"{ValueForm<ulong>.Instance.Decode(item.Part(0))}");
+                order.Add(isText ? CanonicalCodec<string>.Instance.Decode(item.GetPart(0)) : $"{CanonicalCodec<ulong>.Instance.Decode(item.GetPart(0))}");
             Assert.Equal(vector.Texts("order"), order);
         }
     }
@@ -75,11 +75,11 @@ public sealed class SnapshotOrderTests
     {
         foreach (var vector in CollectionVectors.Computed.GetProperty("canonicalForm").EnumerateArray())
         {
-            ValueForm form = vector.Text("type") switch
+            CanonicalCodec form = vector.Text("type") switch
             {
-                "u64" => ValueForm<ulong>.Instance,
-                "bool" => ValueForm<bool>.Instance,
-                _ => ValueForm<string>.Instance,
+                "u64" => CanonicalCodec<ulong>.Instance,
+                "bool" => CanonicalCodec<bool>.Instance,
+                _ => CanonicalCodec<string>.Instance,
             };
             var isGood = form.TryCanonicalize(vector.Hex("received"), out var canonical);
             Assert.Equal(vector.GetProperty("canonical").GetString(), isGood ? Convert.ToHexStringLower(canonical) : null);
@@ -108,10 +108,10 @@ public sealed class SnapshotOrderTests
     }
 
     private static byte[] Set(CollectionCore core, string key, ulong value) => core is MapCore
-        ? MapCommands<string, ulong>.SetOne(new(key, value))
-        : QueueCommands<ulong, string, ulong>.SetOne(new(value % 5, key, value));
+        ? MapCommands<string, ulong>.EncodeSet(new(key, value))
+        : QueueCommands<ulong, string, ulong>.EncodeSet(new(value % 5, key, value));
 
     private static byte[] Remove(CollectionCore core, string[] keys) => core is MapCore
-        ? MapCommands<string, ulong>.RemoveAll(keys)
-        : QueueCommands<ulong, string, ulong>.RemoveAll(keys);
+        ? MapCommands<string, ulong>.EncodeRemoveMany(keys)
+        : QueueCommands<ulong, string, ulong>.EncodeRemoveMany(keys);
 }

@@ -5,7 +5,7 @@ namespace Mosaik.Tests.Discovery.Gossip;
 /// <summary>Tests that entries are ordered by age and that removed entries free their slots.</summary>
 public sealed class AgedMapTests
 {
-    private readonly AgedMap<int, string> _map = new();
+    private readonly AgeOrderedMap<int, string> _map = new();
 
     [Fact]
     public void A_reinserted_key_becomes_the_youngest()

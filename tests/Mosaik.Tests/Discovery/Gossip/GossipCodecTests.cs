@@ -36,9 +36,9 @@ public sealed class GossipCodecTests
     public void Ids_and_the_header_match_the_vectors()
     {
         foreach (var vector in GossipVectors.Each("message_ids"))
-            Assert.Equal(Id(vector.Text("id")), MessageId.Of(vector.Hex("content")));
+            Assert.Equal(Id(vector.Text("id")), MessageId.FromContent(vector.Hex("content")));
         var topic = GossipVectors.Root.GetProperty("topic");
-        var id = TopicId.Of(topic.Text("text"));
+        var id = TopicId.FromNetworkId(topic.Text("text"));
         var frame = topic.Hex("header_frame");
         Assert.Equal(frame, GossipCodec.EncodeHeader(id));
         Assert.True(GossipCodec.TryDecodeHeader(frame.AsSpan(4), out var decoded));
@@ -104,24 +104,24 @@ public sealed class GossipCodecTests
     public void Sizes_at_the_limit()
     {
         var limits = GossipVectors.Root.GetProperty("size_limits");
-        Assert.Equal(limits.GetProperty("max_ihave_per_frame").GetInt32(), IHaveMessage.MaxItems(Limit));
+        Assert.Equal(limits.GetProperty("max_ihave_per_frame").GetInt32(), IHaveMessage.GetMaxItemCount(Limit));
         foreach (var name in (string[])["largest_content", "one_more", "two_more"])
         {
             var vector = limits.GetProperty(name);
             var content = new byte[vector.GetProperty("content_len").GetInt32()];
-            var message = new BroadcastMessage(MessageId.Of(content), content, GossipScope.Swarm);
+            var message = new BroadcastMessage(MessageId.FromContent(content), content, GossipScope.Swarm);
             Assert.Equal(Id(vector.Text("id")), message.Id);
             var frame = GossipCodec.Encode(message);
             Assert.Equal(vector.Text("frame_sha256"), Convert.ToHexStringLower(SHA256.HashData(frame)));
             var length = frame.Length - GossipCodec.PrefixLength;
             Assert.Equal(vector.GetProperty("payload_len").GetInt32(), length);
-            Assert.Equal(vector.GetProperty("may_be_sent").GetBoolean(), GossipCodec.MaySend(length, Limit));
+            Assert.Equal(vector.GetProperty("may_be_sent").GetBoolean(), GossipCodec.IsWithinSendLimit(length, Limit));
             Assert.Equal(vector.GetProperty("must_be_accepted").GetBoolean(), Read(frame) == FrameStatus.Complete);
-            Assert.Equal(vector.GetProperty("may_be_sent").GetBoolean(), content.Length <= GossipCodec.MaxContent(GossipScope.Swarm, Limit));
+            Assert.Equal(vector.GetProperty("may_be_sent").GetBoolean(), content.Length <= GossipCodec.GetMaxContentLength(GossipScope.Swarm, Limit));
         }
 
-        Assert.Equal(4057, GossipCodec.MaxContent(GossipScope.Swarm, Limit));
-        Assert.Equal(4058, GossipCodec.MaxContent(GossipScope.Neighbors, Limit));
+        Assert.Equal(4057, GossipCodec.GetMaxContentLength(GossipScope.Swarm, Limit));
+        Assert.Equal(4058, GossipCodec.GetMaxContentLength(GossipScope.Neighbors, Limit));
     }
 
     [Theory]
@@ -130,9 +130,9 @@ public sealed class GossipCodecTests
     {
         foreach (var scope in (GossipScope[])[GossipScope.Swarm, GossipScope.Neighbors])
         {
-            var largest = GossipCodec.MaxContent(scope, maxMessageSize);
-            Assert.True(GossipCodec.MaySend(PayloadLength(largest, scope), maxMessageSize));
-            Assert.False(GossipCodec.MaySend(PayloadLength(largest + 1, scope), maxMessageSize));
+            var largest = GossipCodec.GetMaxContentLength(scope, maxMessageSize);
+            Assert.True(GossipCodec.IsWithinSendLimit(PayloadLength(largest, scope), maxMessageSize));
+            Assert.False(GossipCodec.IsWithinSendLimit(PayloadLength(largest + 1, scope), maxMessageSize));
         }
     }
 
@@ -269,7 +269,7 @@ public sealed class GossipCodecTests
         [.. fields.GetProperty("nodes").EnumerateArray().Select(e => new GossipPeerInfo(Peer(e.Text("id")), Data(e)))];
 
     private static GossipScope Scope(JsonElement scope) =>
-        scope.ValueKind == JsonValueKind.Object ? GossipScope.SwarmAt(UInt16(scope, "swarm")) : GossipScope.Neighbors;
+        scope.ValueKind == JsonValueKind.Object ? GossipScope.FromSwarmRound(UInt16(scope, "swarm")) : GossipScope.Neighbors;
 
     private static PeerData? Data(JsonElement fields) =>
         fields.GetProperty("data").GetString() is { } hex ? new PeerData(Convert.FromHexString(hex)) : null;

@@ -22,14 +22,14 @@ public sealed class GossipConnectionTests
     {
         var node = await world.StartAsync();
         var options = new GossipOptions();
-        var context = GossipContext.Of(
-            node.Local, options, new SimulationRandom(1), MosaikDiagnostics.MeterOf(null), node.Logger);
+        var context = GossipContext.Create(
+            node.Local, options, new SimulationRandom(1), MosaikDiagnostics.GetMeter(null), node.Logger);
         var transport = new ClosedConnection(node.Id, world.Scheduler);
         var connection = new GossipConnection(
             transport, context, new GossipInbox(options, world.Scheduler), new LogLimiter(world.Scheduler.TimeProvider));
         var acknowledged = new Completion(world.Scheduler);
-        connection.Queue.Enqueue(new Outgoing(GossipWorld.Topic, GossipMessageKind.Disconnect, new byte[5]));
-        connection.Queue.Finish(acknowledged);
+        connection.SendQueue.Enqueue(new OutboundGossip(GossipWorld.Topic, GossipMessageKind.Disconnect, new byte[5]));
+        connection.SendQueue.EnqueueFinishMarker(acknowledged);
         var run = connection.RunAsync();
         await acknowledged.WaitAsync();
         transport.Closed.TrySetResult(transport.CloseInfo);

@@ -10,7 +10,7 @@ public sealed class GossipCoreTests
 {
     private const char Me = 'M';
 
-    private static readonly TopicId Other = TopicId.Of("other");
+    private static readonly TopicId Other = TopicId.FromNetworkId("other");
 
     private readonly GossipCore _core = new(Peers.Of(Me), null, new GossipOptions(), new SeededRandom(3));
 
@@ -20,13 +20,13 @@ public sealed class GossipCoreTests
         Receive('A', Peers.Topic, new JoinMessage(null));
         _core.Broadcast(Peers.Topic, new byte[1], GossipScope.Swarm, default);
         _core.OnTimer(Peers.Topic, new GossipTimer.DoShuffle(), default);
-        _core.Quit(Peers.Topic);
+        _core.Leave(Peers.Topic);
         Expect();
         Assert.Equal(0, _core.TrackedPeerCount);
         _core.Join(Peers.Topic, []);
         Receive('A', Peers.Topic, new JoinMessage(null));
         Expect("NeighborUp(A)", "Send(A, Neighbor High)");
-        Assert.Equal([Peers.Of('A')], _core.NeighborsOf(Peers.Topic));
+        Assert.Equal([Peers.Of('A')], _core.GetNeighbors(Peers.Topic));
     }
 
     [Fact]
@@ -72,9 +72,9 @@ public sealed class GossipCoreTests
         Receive('B', Peers.Topic, new ShuffleReplyMessage([]));
         Receive('B', Peers.Topic, PruneMessage.Instance);
         _core.Effects.Clear();
-        _core.Quit(Peers.Topic);
+        _core.Leave(Peers.Topic);
         Expect("Send(A, ShuffleReply 0)", "Send(A, Disconnect gone)", "DisconnectPeer(A)");
-        Assert.Null(_core.Find(Peers.Topic));
+        Assert.Null(_core.FindTopic(Peers.Topic));
         Assert.Equal(0, _core.TrackedPeerCount);
     }
 
@@ -142,16 +142,16 @@ public sealed class GossipCoreTests
 
     private static void Check(GossipCore core, GossipOptions options, List<GossipTimer> timers)
     {
-        var topic = core.Find(Peers.Topic)!; // joined at the start
+        var topic = core.FindTopic(Peers.Topic)!; // joined at the start
         var members = topic.Membership;
-        Assert.InRange(members.Active.Count, 0, options.ActiveViewCapacity);
-        Assert.InRange(members.Passive.Count, 0, options.PassiveViewCapacity);
-        Assert.Empty(members.Active.Intersect(members.Passive));
-        PeerId[] roles = [.. members.Active, .. members.Passive, .. members.Pending];
+        Assert.InRange(members.ActiveView.Count, 0, options.ActiveViewCapacity);
+        Assert.InRange(members.PassiveView.Count, 0, options.PassiveViewCapacity);
+        Assert.Empty(members.ActiveView.Intersect(members.PassiveView));
+        PeerId[] roles = [.. members.ActiveView, .. members.PassiveView, .. members.PendingPeers];
         Assert.DoesNotContain(Peers.Of(Me), roles);
-        Assert.Empty(members.Known.Except(roles));
-        Assert.Empty(members.KnownAlive.Except(members.Passive));
-        Assert.Equal(members.Active.Order(), topic.Broadcasts.Eager.Concat(topic.Broadcasts.Lazy).Order());
+        Assert.Empty(members.PeersWithData.Except(roles));
+        Assert.Empty(members.LivePassivePeers.Except(members.PassiveView));
+        Assert.Equal(members.ActiveView.Order(), topic.Broadcasts.EagerPeers.Concat(topic.Broadcasts.LazyPeers).Order());
         foreach (var effect in core.Effects)
         {
             if (effect is GossipEffect.Schedule schedule)
@@ -160,9 +160,9 @@ public sealed class GossipCoreTests
                 continue;
             Assert.NotEqual(Peers.Of(Me), send.Peer);
             var length = GossipCodec.Encode(send.Message).Length - GossipCodec.PrefixLength;
-            Assert.True(GossipCodec.MaySend(length, options.MaxMessageSize), $"{send.Message.Kind} has {length} bytes");
+            Assert.True(GossipCodec.IsWithinSendLimit(length, options.MaxMessageSize), $"{send.Message.Kind} has {length} bytes");
             if (send.Message.IsBroadcastLayer)
-                Assert.Contains(send.Peer, members.Active);
+                Assert.Contains(send.Peer, members.ActiveView);
         }
 
         Assert.Single(timers, static t => t is GossipTimer.DoShuffle);

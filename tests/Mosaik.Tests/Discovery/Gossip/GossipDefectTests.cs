@@ -51,11 +51,11 @@ public sealed class GossipDefectTests
     public void A_join_that_waits_for_its_peer_can_be_withdrawn() => GossipWorld.Run(async world =>
     {
         (var node, var peer, var topic) = await DialSilentPeerAsync(world);
-        var other = await node.Driver.SubscribeAsync(TopicId.Of(NetworkId.From("other")), [peer.Id]);
-        await topic.WithdrawJoinsAsync([peer.Id]);
+        var other = await node.Driver.SubscribeAsync(TopicId.FromNetworkId(NetworkId.From("other")), [peer.Id]);
+        await topic.CancelJoinsAsync([peer.Id]);
         peer.Accept();
         await world.UntilAsync(() => peer.Count<JoinMessage>() == 1, "the Join of the other topic");
-        await topic.WithdrawJoinsAsync([peer.Id]); // the peer is connected and no join is pending
+        await topic.CancelJoinsAsync([peer.Id]); // the peer is connected and no join is pending
         await world.DelayAsync(1);
         Assert.Equal(1, peer.Count<JoinMessage>());
         Assert.Null(Assert.Single(peer.Connections).CloseInfo);
@@ -66,8 +66,8 @@ public sealed class GossipDefectTests
     public void Withdrawing_the_last_pending_join_cancels_the_dial() => GossipWorld.Run(async world =>
     {
         (var node, var peer, var topic) = await DialSilentPeerAsync(world);
-        await topic.WithdrawJoinsAsync([peer.Id]);
-        await world.UntilAsync(() => node.Driver.Dials == 0, "the dial has ended", 1);
+        await topic.CancelJoinsAsync([peer.Id]);
+        await world.UntilAsync(() => node.Driver.DialCount == 0, "the dial has ended", 1);
         peer.Accept();
         await topic.JoinPeersAsync([peer.Id]);
         await world.UntilAsync(() => peer.Count<JoinMessage>() > 0, "the next Join arrives");
@@ -328,8 +328,8 @@ public sealed class GossipDefectTests
         }
 
         await world.DelayAsync(1);
-        Assert.InRange(node.Driver.Dials, 1, GossipDriver.MaxDials + GossipDriver.MaxDialsWaiting);
-        await world.UntilAsync(() => node.Driver.Dials == 0, "all dials have failed", 1000);
+        Assert.InRange(node.Driver.DialCount, 1, GossipDriver.MaxConcurrentDials + GossipDriver.MaxQueuedDials);
+        await world.UntilAsync(() => node.Driver.DialCount == 0, "all dials have failed", 1000);
         Assert.Equal([peer.Id], topic.Neighbors);
         Assert.Null(connection.CloseInfo);
     });

@@ -109,7 +109,7 @@ public sealed class GossipDriverTests
         GossipNode a = await world.StartAsync(), b = await world.StartAsync(), c = await world.StartAsync();
         b.AddAddresses(a);
         c.AddAddresses(a);
-        Assert.Empty(b.Local.ResolveKnown(c.Id));
+        Assert.Empty(b.Local.GetKnownAddresses(c.Id));
         var ta = await a.Driver.SubscribeAsync(Topic, []);
         var tb = await b.Driver.SubscribeAsync(Topic, [a.Id]);
         await world.UntilAsync(() => tb.Neighbors.Count == 1, "the first neighbor");
@@ -199,7 +199,7 @@ public sealed class GossipDriverTests
         var peer = world.Raw("peer");
         var connection = await peer.ConnectAsync(node);
         var early = await RawGossipPeer.OpenAsync(connection, Topic, new JoinMessage(null));
-        await RawGossipPeer.OpenAsync(connection, TopicId.Of("elsewhere"), new JoinMessage(null), Payload("x"));
+        await RawGossipPeer.OpenAsync(connection, TopicId.FromNetworkId("elsewhere"), new JoinMessage(null), Payload("x"));
         await world.DelayAsync(2);
         Assert.Empty(peer.Received);
         Assert.Null(connection.CloseInfo);
@@ -346,5 +346,5 @@ public sealed class GossipDriverTests
     private static string Text(GossipEvent item) =>
         System.Text.Encoding.UTF8.GetString(Assert.IsType<GossipEvent.Received>(item).Content.Span);
 
-    private static BroadcastMessage Payload(string text) => new(MessageId.Of(Bytes(text)), Bytes(text), GossipScope.Swarm);
+    private static BroadcastMessage Payload(string text) => new(MessageId.FromContent(Bytes(text)), Bytes(text), GossipScope.Swarm);
 }

@@ -18,8 +18,8 @@ internal sealed class GossipNode : ISubsystem
     {
         _network = network;
         Logger = new ListLogger();
-        Driver = new GossipDriver(GossipContext.Of(
-            network.Local, options, settings.Random, MosaikDiagnostics.MeterOf(settings.MeterFactory), Logger));
+        Driver = new GossipDriver(GossipContext.Create(
+            network.Local, options, settings.Random, MosaikDiagnostics.GetMeter(settings.MeterFactory), Logger));
     }
 
     public string Name => "gossip";

@@ -22,7 +22,7 @@ public sealed class GossipSendQueueTests
         _sender = _world.Start(async () =>
         {
             var items = new List<GossipSendQueue.Item>();
-            while (await _queue.TakeAsync(items))
+            while (await _queue.DequeueBatchAsync(items))
             {
                 var kinds = items.Select(static i => i.Message?.Kind.ToString() ?? "mark");
                 _taken.Add(string.Create(
@@ -58,7 +58,7 @@ public sealed class GossipSendQueueTests
         Advance(1);
         Put(GossipMessageKind.Graft);
         Advance(1);
-        _queue.Finish();
+        _queue.EnqueueFinishMarker();
         Advance(1);
         Assert.Equal(["1 ms: Gossip", "5 ms: Gossip Neighbor", "7 ms: Graft mark"], _taken);
     }
@@ -90,7 +90,7 @@ public sealed class GossipSendQueueTests
         Assert.Equal(0, _world.PendingTimers);
     }
 
-    private void Put(GossipMessageKind kind) => Assert.True(_queue.Enqueue(new Outgoing(Peers.Topic, kind, [])));
+    private void Put(GossipMessageKind kind) => Assert.True(_queue.Enqueue(new OutboundGossip(Peers.Topic, kind, [])));
 
     private void Advance(int milliseconds) => _world.RunFor(TimeSpan.FromMilliseconds(milliseconds));
 }

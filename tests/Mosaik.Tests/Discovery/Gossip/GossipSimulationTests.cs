@@ -108,10 +108,10 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
         world.RunFor(TimeSpan.FromSeconds(120));
         PeerId[] alive = [.. world.Alive.Order()];
         Assert.Equal(70, alive.Length);
-        Assert.DoesNotContain(alive, p => world.Find(p)!.Membership.Active.Count == 0);
-        var mean = alive.Average(p => world.Find(p)!.Membership.Active.Count);
+        Assert.DoesNotContain(alive, p => world.Find(p)!.Membership.ActiveView.Count == 0);
+        var mean = alive.Average(p => world.Find(p)!.Membership.ActiveView.Count);
         Assert.True(mean >= meanActiveView, $"the mean active view is {mean}");
-        Assert.DoesNotContain(alive, p => world.Find(p)!.Membership.Active.Any(n => world.Find(n) is null));
+        Assert.DoesNotContain(alive, p => world.Find(p)!.Membership.ActiveView.Any(n => world.Find(n) is null));
         (var ldh, var rmr) = Rounds(world, 10, static (w, nodes) => [nodes[w.Random.NextBelow(nodes.Length)]]);
         Assert.Empty(world.Asymmetries());
         output.WriteLine(Line($"seed {seed}: mean active view {mean:F2}, LDH {ldh:F1}, RMR {rmr:F3}"));
@@ -136,10 +136,10 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
         {
             var topic = world.Find(node)!; // everybody has joined
             var membership = topic.Membership;
-            PeerId[] roles = [.. membership.Active, .. membership.Passive, .. membership.Pending];
-            Assert.Superset(membership.Known.ToHashSet(), roles.ToHashSet());
-            Assert.Superset(membership.KnownAlive.ToHashSet(), membership.Passive.ToHashSet());
-            Assert.Superset(topic.Broadcasts.Eager.Concat(topic.Broadcasts.Lazy).ToHashSet(), membership.Active.ToHashSet());
+            PeerId[] roles = [.. membership.ActiveView, .. membership.PassiveView, .. membership.PendingPeers];
+            Assert.Superset(membership.PeersWithData.ToHashSet(), roles.ToHashSet());
+            Assert.Superset(membership.LivePassivePeers.ToHashSet(), membership.PassiveView.ToHashSet());
+            Assert.Superset(topic.Broadcasts.EagerPeers.Concat(topic.Broadcasts.LazyPeers).ToHashSet(), membership.ActiveView.ToHashSet());
         }
     });
 
@@ -176,7 +176,7 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
         ForSeeds(seeds, seed =>
         {
             var world = Swarm(seed, upstreamExact);
-            Assert.DoesNotContain(world.Alive, p => world.Find(p)!.Membership.Active.Count == 0);
+            Assert.DoesNotContain(world.Alive, p => world.Find(p)!.Membership.ActiveView.Count == 0);
             (var ldh, var rmr) = Rounds(world, rounds, senders);
             Assert.True(ldh < ldhBelow, $"LDH {ldh}");
             Assert.True(rmr < rmrBelow, $"RMR {rmr}");
@@ -217,7 +217,7 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
         world.Emitted.Where(static e => e.Event is GossipEvent.Received).Select(static e => (e.At, (GossipEvent.Received)e.Event));
 
     private static int[] Neighbors(GossipSimulator world) =>
-        [.. world.Alive.SelectMany(p => world.Find(p)?.Membership.Active ?? []).Select(Peers.NumberOf).Distinct().Order()];
+        [.. world.Alive.SelectMany(p => world.Find(p)?.Membership.ActiveView ?? []).Select(Peers.NumberOf).Distinct().Order()];
 
     private static string[] Changes(GossipSimulator world)
     {

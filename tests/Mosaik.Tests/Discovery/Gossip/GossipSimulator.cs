@@ -51,7 +51,7 @@ internal sealed class GossipSimulator
 
     public TopicCore? this[int node] => Find(Peers.Of(node));
 
-    public TopicCore? Find(PeerId node) => _nodes.TryGetValue(node, out var core) ? core.Find(Peers.Topic) : null;
+    public TopicCore? Find(PeerId node) => _nodes.TryGetValue(node, out var core) ? core.FindTopic(Peers.Topic) : null;
 
     public string[] Connections => [.. _connections.Select(c => $"{Peers.NumberOf(c.Item1)}-{Peers.NumberOf(c.Item2)}").Order(StringComparer.Ordinal)];
 
@@ -66,7 +66,7 @@ internal sealed class GossipSimulator
     public void Broadcast(PeerId node, byte[] content) =>
         Step(node, core => core.Broadcast(Peers.Topic, content, GossipScope.Swarm, Now));
 
-    public void Quit(int node) => Step(Peers.Of(node), core => core.Quit(Peers.Topic));
+    public void Quit(int node) => Step(Peers.Of(node), core => core.Leave(Peers.Topic));
 
     /// <summary>Crashes a node. Connected peers notice within <paramref name="noticedWithin"/>, and dials to it fail after 1 s.</summary>
     public void Kill(PeerId node, TimeSpan noticedWithin)
@@ -103,15 +103,15 @@ internal sealed class GossipSimulator
         {
             if (Find(a) is not { } own)
                 continue;
-            foreach (var b in own.Membership.Active)
+            foreach (var b in own.Membership.ActiveView)
             {
                 if (Find(b)?.Membership.IsActive(a) != true)
                     found.Add($"{Peers.NumberOf(a)} has the neighbor {Peers.NumberOf(b)}, who has not");
             }
 
-            foreach (var b in own.Broadcasts.Eager)
+            foreach (var b in own.Broadcasts.EagerPeers)
             {
-                if (Find(b)?.Broadcasts.Eager.Contains(a) != true)
+                if (Find(b)?.Broadcasts.EagerPeers.Contains(a) != true)
                     found.Add($"{Peers.NumberOf(a)} pushes to {Peers.NumberOf(b)}, who does not push back");
             }
         }

@@ -33,7 +33,7 @@ internal sealed class GossipWorld : IDisposable
 
     public static NetworkId App { get; } = "my-app";
 
-    public static TopicId Topic { get; } = TopicId.Of(App);
+    public static TopicId Topic { get; } = TopicId.FromNetworkId(App);
 
     public SimulationScheduler Scheduler { get; }
 

@@ -41,7 +41,7 @@ public sealed class HyParViewTraceTests
         Activate("S");
         Receive('S', new ForwardJoinMessage(Peers.Info('P'), 6));
         Expect("Send(P, Neighbor High)");
-        Assert.Contains(Peers.Of('P'), _core.Pending);
+        Assert.Contains(Peers.Of('P'), _core.PendingPeers);
         Receive('P', new NeighborMessage(NeighborPriority.High, null));
         Expect("NeighborUp(P)");
     }
@@ -52,7 +52,7 @@ public sealed class HyParViewTraceTests
         Activate("ST");
         Receive('S', new ForwardJoinMessage(Peers.Info('P'), 3));
         Expect("Send(T, ForwardJoin{P, 2})");
-        Assert.Equal(["P"], Peers.Text(_core.Passive));
+        Assert.Equal(["P"], Peers.Text(_core.PassiveView));
     }
 
     [Fact]
@@ -76,12 +76,12 @@ public sealed class HyParViewTraceTests
     {
         Activate("ABCDE");
         Receive('F', new NeighborMessage(NeighborPriority.High, null));
-        var victim = Assert.Single(_core.Passive);
+        var victim = Assert.Single(_core.PassiveView);
         var v = Peers.Name(victim);
         Expect(
             $"NeighborDown({v})", $"Send({v}, ShuffleReply 4)", $"Send({v}, Disconnect alive)", $"DisconnectPeer({v})",
             "NeighborUp(F)", "Send(F, Neighbor High)");
-        Assert.Contains(victim, _core.KnownAlive);
+        Assert.Contains(victim, _core.LivePassivePeers);
     }
 
     [Fact]
@@ -91,16 +91,16 @@ public sealed class HyParViewTraceTests
         AddPassive("B", from: 'A');
         Receive('A', new DisconnectMessage(true));
         Expect("NeighborDown(A)", "DisconnectPeer(A)", "Send(B, Neighbor Low)", "Schedule(500 ms, B)");
-        Assert.Contains(Peers.Of('A'), _core.Passive);
-        Assert.Contains(Peers.Of('A'), _core.KnownAlive);
+        Assert.Contains(Peers.Of('A'), _core.PassiveView);
+        Assert.Contains(Peers.Of('A'), _core.LivePassivePeers);
 
         _core.OnPeerDisconnected(Peers.Of('A'));
         Expect();
-        Assert.Contains(Peers.Of('A'), _core.Passive);
-        Assert.Empty(_core.KnownAlive);
+        Assert.Contains(Peers.Of('A'), _core.PassiveView);
+        Assert.Empty(_core.LivePassivePeers);
         _core.OnPeerDisconnected(Peers.Of('A'));
         Expect();
-        Assert.DoesNotContain(Peers.Of('A'), _core.Passive);
+        Assert.DoesNotContain(Peers.Of('A'), _core.PassiveView);
     }
 
     [Fact]
@@ -110,8 +110,8 @@ public sealed class HyParViewTraceTests
         AddPassive("B", from: 'A');
         Receive('A', new DisconnectMessage(false));
         Expect("NeighborDown(A)", "DisconnectPeer(A)", "Send(B, Neighbor High)", "Schedule(500 ms, B)");
-        Assert.Equal(["B"], Peers.Text(_core.Passive));
-        Assert.DoesNotContain(Peers.Of('A'), _core.KnownAlive);
+        Assert.Equal(["B"], Peers.Text(_core.PassiveView));
+        Assert.DoesNotContain(Peers.Of('A'), _core.LivePassivePeers);
     }
 
     [Fact]
@@ -120,12 +120,12 @@ public sealed class HyParViewTraceTests
         Activate("A");
         AddPassive("BD", from: 'A');
         Receive('A', new ShuffleReplyMessage([]));
-        var first = Assert.Single(Peers.Text([.. _core.Passive.Where(_core.Pending.Contains)]));
+        var first = Assert.Single(Peers.Text([.. _core.PassiveView.Where(_core.PendingPeers.Contains)]));
         Expect($"Send({first}, Neighbor Low)", $"Schedule(500 ms, {first})");
         _core.OnTimer(new GossipTimer.PendingNeighbor(Peers.Of(first[0])));
         var second = first == "B" ? "D" : "B";
         Expect($"Send({second}, Neighbor Low)", $"Schedule(500 ms, {second})");
-        Assert.Equal([second], Peers.Text(_core.Passive));
+        Assert.Equal([second], Peers.Text(_core.PassiveView));
     }
 
     [Theory]
@@ -136,7 +136,7 @@ public sealed class HyParViewTraceTests
         List<GossipPeerInfo> nodes = [.. "GHIJKNOP".Select(c => Peers.Info(c))];
         Receive('F', new ShuffleMessage(Peers.Of('Z'), nodes, 0));
         Expect("Send(Z, ShuffleReply 8)");
-        Assert.Equal(["G", "H", "I", "J", "K", "N", "O", "P"], Peers.Text(_core.Passive));
+        Assert.Equal(["G", "H", "I", "J", "K", "N", "O", "P"], Peers.Text(_core.PassiveView));
     }
 
     [Fact]
@@ -157,18 +157,18 @@ public sealed class HyParViewTraceTests
     {
         Receive('S', new ShuffleReplyMessage([Peers.Info('B')]));
         Expect("Send(B, Neighbor High)", "Schedule(500 ms, B)", "DisconnectPeer(S)");
-        Assert.Equal(["B"], Peers.Text(_core.Passive));
+        Assert.Equal(["B"], Peers.Text(_core.PassiveView));
     }
 
     [Fact]
     public void Quitting_sends_ShuffleReply_and_Disconnect_to_each_neighbor()
     {
         Activate("AB");
-        _core.Quit();
+        _core.Leave();
         Expect(
             "Send(A, ShuffleReply 1)", "Send(A, Disconnect gone)", "DisconnectPeer(A)",
             "Send(B, ShuffleReply 0)", "Send(B, Disconnect gone)", "DisconnectPeer(B)");
-        Assert.Empty(_core.Active);
+        Assert.Empty(_core.ActiveView);
     }
 
     [Fact]
@@ -184,7 +184,7 @@ public sealed class HyParViewTraceTests
     {
         // Having answered four requests, each of the four is active and pending.
         Activate("ABCD");
-        Assert.Equal(4, _core.Pending.Count);
+        Assert.Equal(4, _core.PendingPeers.Count);
         AddPassive("P", from: 'A');
         Receive('A', new ShuffleReplyMessage([]));
         Expect("Send(P, Neighbor Low)", "Schedule(500 ms, P)");
@@ -203,24 +203,24 @@ public sealed class HyParViewTraceTests
         var data = new PeerData([0, 0]);
         Activate("AC");
         Receive('A', new ShuffleMessage(Peers.Of('A'), [.. "BDEFGH".Select(c => Peers.Info(c, data))], 0));
-        Assert.Equal(["B", "D", "E", "F", "G", "H"], Peers.Text(_core.Known));
+        Assert.Equal(["B", "D", "E", "F", "G", "H"], Peers.Text(_core.PeersWithData));
         foreach (var peer in "BDEFGH")
             _core.OnPeerDisconnected(Peers.Of(peer));
-        Assert.Empty(_core.Known);
-        Assert.Empty(_core.Passive);
+        Assert.Empty(_core.PeersWithData);
+        Assert.Empty(_core.PassiveView);
 
         // No data is retained for a rejected peer, or for peers evicted from a full passive view.
         Activate("JKN");
         Receive('O', new NeighborMessage(NeighborPriority.Low, data));
-        Assert.Empty(_core.Known);
+        Assert.Empty(_core.PeersWithData);
         for (var i = 0; i < 3; i++)
         {
             GossipPeerInfo[] nodes = [.. Enumerable.Range(30 + (30 * i), 30).Select(n => new GossipPeerInfo(Peers.Of(n), data))];
             Receive('A', new ShuffleMessage(Peers.Of('A'), nodes, 0));
         }
 
-        Assert.Equal(30, _core.Passive.Count);
-        Assert.Equal(Peers.Text(_core.Passive), Peers.Text(_core.Known));
+        Assert.Equal(30, _core.PassiveView.Count);
+        Assert.Equal(Peers.Text(_core.PassiveView), Peers.Text(_core.PeersWithData));
     }
 
     [Fact]
@@ -238,8 +238,8 @@ public sealed class HyParViewTraceTests
         Expect();
         Receive('S', new ShuffleMessage(Peers.Of('O'), [Peers.Info(Me, new PeerData([1]))], 0));
         Expect("Send(O, ShuffleReply 1)");
-        Assert.DoesNotContain(Peers.Of(Me), _core.Passive);
-        Assert.Empty(_core.Known);
+        Assert.DoesNotContain(Peers.Of(Me), _core.PassiveView);
+        Assert.Empty(_core.PeersWithData);
 
         var exact = Make(upstreamExact: true);
         exact.Join([Peers.Of(Me)]);
@@ -261,13 +261,13 @@ public sealed class HyParViewTraceTests
     {
         Activate("ABCDE"); // all five replies are pending
         Receive('F', new JoinMessage(null));
-        var victim = Assert.Single(_core.Passive);
-        _core.OnConnectionsEnded(victim);
-        Assert.Equal([victim], _core.Passive);
-        Assert.Empty(_core.KnownAlive);
-        Assert.DoesNotContain(victim, _core.Pending);
+        var victim = Assert.Single(_core.PassiveView);
+        _core.OnLastConnectionClosed(victim);
+        Assert.Equal([victim], _core.PassiveView);
+        Assert.Empty(_core.LivePassivePeers);
+        Assert.DoesNotContain(victim, _core.PendingPeers);
         _effects.Clear();
-        _core.OnConnectionsEnded(Peers.Of('F')); // a neighbor without connections is dropped
+        _core.OnLastConnectionClosed(Peers.Of('F')); // a neighbor without connections is dropped
         Expect("NeighborDown(F)", "DisconnectPeer(F)", $"Send({Peers.Name(victim)}, Neighbor Low)", $"Schedule(500 ms, {Peers.Name(victim)})");
     }
 
@@ -308,10 +308,10 @@ public sealed class HyParViewTraceTests
         _effects.Clear();
         core.Receive(Peers.Of('J'), new NeighborMessage(NeighborPriority.High, null)); // J's reply, sent before J received the Disconnect
         Expect("Send(J, ShuffleReply 2)", "Send(J, Disconnect alive)", "DisconnectPeer(J)", "DisconnectPeer(J)");
-        Assert.Equal(["K"], Peers.Text(core.Active));
+        Assert.Equal(["K"], Peers.Text(core.ActiveView));
 
         core.Receive(Peers.Of('J'), new NeighborMessage(NeighborPriority.High, null)); // this is a request
-        Assert.Equal(["J"], Peers.Text(core.Active));
+        Assert.Equal(["J"], Peers.Text(core.ActiveView));
         Assert.Contains(_effects.OfType<GossipEffect.Send>(), e => e.Peer == Peers.Of('J') && e.Message is NeighborMessage);
     }
 
@@ -322,7 +322,7 @@ public sealed class HyParViewTraceTests
         core.Receive(Peers.Of('F'), new NeighborMessage(NeighborPriority.Low, null));
         Expect("NeighborUp(F)", "Send(F, Neighbor Low)"); // F need not reply
         core.Receive(Peers.Of('K'), new JoinMessage(null)); // evicts F
-        Assert.Equal(["K"], Peers.Text(core.Active));
+        Assert.Equal(["K"], Peers.Text(core.ActiveView));
         _effects.Clear();
         core.Receive(Peers.Of('F'), new NeighborMessage(NeighborPriority.High, null));
         Assert.Contains("Send(F, Neighbor High)", Peers.Text(_effects));
@@ -367,7 +367,7 @@ public sealed class HyParViewTraceTests
         Receive('J', new NeighborMessage(NeighborPriority.High, data));
         Receive('J', new NeighborMessage(NeighborPriority.High, new PeerData([])));
         Expect("Send(J, Neighbor High)"); // the first Neighbor message was only a reply
-        Receive('K', new JoinMessage(new PeerData(new byte[PeerData.MaxStored + 1])));
+        Receive('K', new JoinMessage(new PeerData(new byte[PeerData.MaxStoredLength + 1])));
         Expect("Refuse(K, BadPeerData)", "NeighborUp(K)", "Send(K, Neighbor High)", "Send(J, ForwardJoin{K, 6})");
     }
 
@@ -376,7 +376,7 @@ public sealed class HyParViewTraceTests
     public void Every_message_fits_a_frame_with_maximum_peer_data(int maxMessageSize)
     {
         var options = new GossipOptions { MaxMessageSize = maxMessageSize };
-        var data = new PeerData(new byte[PeerData.LimitFor(maxMessageSize)]);
+        var data = new PeerData(new byte[PeerData.GetMaxLength(maxMessageSize)]);
         var own = new PeerData(new byte[150]);
         var core = new HyParViewCore(Peers.Of(Me), own, options, new SeededRandom(1), false, new TopicEffects(Peers.Topic, _effects));
         for (var i = 0; i < 5; i++)
@@ -388,12 +388,12 @@ public sealed class HyParViewTraceTests
         core.OnTimer(new GossipTimer.DoShuffle());
         core.Join([Peers.Of(92)]);
         core.Receive(Peers.Of(93), new NeighborMessage(NeighborPriority.High, data));
-        core.Quit();
+        core.Leave();
         var shuffles = 0;
         foreach (var send in _effects.OfType<GossipEffect.Send>())
         {
             var length = GossipCodec.Encode(send.Message).Length - GossipCodec.PrefixLength;
-            Assert.True(GossipCodec.MaySend(length, maxMessageSize), $"{send.Message.Kind} has {length} bytes");
+            Assert.True(GossipCodec.IsWithinSendLimit(length, maxMessageSize), $"{send.Message.Kind} has {length} bytes");
             if (send.Message is ShuffleMessage { Nodes: var told } shuffle && shuffle.Origin == Peers.Of(Me))
             {
                 Assert.Equal(own, told[^1].Data); // the local peer data is trimmed last
@@ -421,7 +421,7 @@ public sealed class HyParViewTraceTests
     {
         foreach (var peer in peers)
             core.Receive(Peers.Of(peer), new NeighborMessage(NeighborPriority.High, null));
-        Assert.Superset(peers.Select(Peers.Of).ToHashSet(), core.Active.ToHashSet());
+        Assert.Superset(peers.Select(Peers.Of).ToHashSet(), core.ActiveView.ToHashSet());
         _effects.Clear();
     }
 

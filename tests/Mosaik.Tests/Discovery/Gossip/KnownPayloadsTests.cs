@@ -11,45 +11,45 @@ public sealed class KnownPayloadsTests
     [Fact]
     public void Only_the_same_bytes_are_known()
     {
-        var known = new KnownPayloads();
+        var known = new VerifiedPayloadCache();
         byte[] content = [1, 2, 3];
-        var id = MessageId.Of(content);
+        var id = MessageId.FromContent(content);
         Assert.False(known.TryGet(id, content, out _));
         known.Add(id, content);
         Assert.True(known.TryGet(id, [1, 2, 3], out var shared));
         Assert.True(shared.Equals(content));
         Assert.False(known.TryGet(id, [1, 2, 4], out _));
-        Assert.False(known.TryGet(MessageId.Of([4]), content, out _));
+        Assert.False(known.TryGet(MessageId.FromContent([4]), content, out _));
     }
 
     [Fact]
     [Slow]
     public void Recently_used_payloads_survive_eviction()
     {
-        var known = new KnownPayloads();
-        for (var i = 0; i < 3 * KnownPayloads.MaxCount; i++)
+        var known = new VerifiedPayloadCache();
+        for (var i = 0; i < 3 * VerifiedPayloadCache.MaxCount; i++)
         {
             var content = BitConverter.GetBytes(i);
-            known.Add(MessageId.Of(content), content);
+            known.Add(MessageId.FromContent(content), content);
             var first = BitConverter.GetBytes(0);
-            Assert.True(known.TryGet(MessageId.Of(first), first, out _));
-            Assert.InRange(known.Count, 1, 2 * KnownPayloads.MaxCount);
+            Assert.True(known.TryGet(MessageId.FromContent(first), first, out _));
+            Assert.InRange(known.Count, 1, 2 * VerifiedPayloadCache.MaxCount);
         }
 
         var second = BitConverter.GetBytes(1);
-        Assert.False(known.TryGet(MessageId.Of(second), second, out _));
+        Assert.False(known.TryGet(MessageId.FromContent(second), second, out _));
     }
 
     [Fact]
     public void Bytes_are_bounded()
     {
-        var known = new KnownPayloads();
+        var known = new VerifiedPayloadCache();
         const int Size = 4000;
-        for (var i = 0; i < 3 * KnownPayloads.MaxBytes / Size; i++)
+        for (var i = 0; i < 3 * VerifiedPayloadCache.MaxBytes / Size; i++)
         {
             byte[] content = [.. BitConverter.GetBytes(i), .. new byte[Size - sizeof(int)]];
-            known.Add(MessageId.Of(content), content);
-            Assert.InRange(known.Count, 1, 2 * (KnownPayloads.MaxBytes / Size + 1));
+            known.Add(MessageId.FromContent(content), content);
+            Assert.InRange(known.Count, 1, 2 * (VerifiedPayloadCache.MaxBytes / Size + 1));
         }
     }
 }

@@ -21,7 +21,7 @@ internal static class Peers
 
     public static int NumberOf(PeerId peer) => Array.BinarySearch(Ascending, peer);
 
-    public static TopicId Topic { get; } = TopicId.Of("my-app");
+    public static TopicId Topic { get; } = TopicId.FromNetworkId("my-app");
 
     public static string Name(PeerId peer) => Names[peer];
 
@@ -52,8 +52,8 @@ internal static class Peers
         GossipEffect.Schedule s => string.Create(
             CultureInfo.InvariantCulture, $"Schedule({s.Delay.TotalMilliseconds} ms, {Text(s.Timer)})"),
         GossipEffect.DisconnectPeer d => $"DisconnectPeer({Name(d.Peer)})",
-        GossipEffect.PeerDataSeen d => $"PeerDataSeen({Name(d.Peer)}, {d.Data})",
-        GossipEffect.Refuse r => $"Refuse({Name(r.From)}, {r.Reason})",
+        GossipEffect.RecordPeerData d => $"PeerDataSeen({Name(d.Peer)}, {d.Data})",
+        GossipEffect.ReportRejection r => $"Refuse({Name(r.From)}, {r.Reason})",
         _ => throw new ArgumentOutOfRangeException(nameof(effect)),
     };
 

@@ -32,8 +32,8 @@ public sealed class PlumTreeTraceTests
         Expect("Schedule(80 ms, graft)");
         Receive('C', second);
         Expect("Send(B, Graft{none, 2})", "Send(C, Prune)", "Received(from C, swarm, round 9)");
-        Assert.Equal(["B"], Peers.Text(_core.Eager));
-        Assert.Equal(["C"], Peers.Text(_core.Lazy));
+        Assert.Equal(["B"], Peers.Text(_core.EagerPeers));
+        Assert.Equal(["C"], Peers.Text(_core.LazyPeers));
     }
 
     [Fact]
@@ -43,9 +43,9 @@ public sealed class PlumTreeTraceTests
         var good = Payload(0);
         Receive('B', good);
         Expect("Schedule(5 ms, dispatch)", "Received(from B, swarm, round 0)");
-        Receive('B', Payload(0) with { Id = MessageId.Of([9]) });
+        Receive('B', Payload(0) with { Id = MessageId.FromContent([9]) });
         Expect("Refuse(B, BadId)");
-        Assert.Equal(1, _core.Remembered);
+        Assert.Equal(1, _core.RecentIdCount);
     }
 
     [Fact]
@@ -53,14 +53,14 @@ public sealed class PlumTreeTraceTests
     {
         Neighbors("B");
         Receive('B', Payload(0));
-        Assert.Equal(1, _core.Cached);
+        Assert.Equal(1, _core.CachedPayloadCount);
         SweepAt(1);
-        Assert.Equal(1, _core.Cached);
+        Assert.Equal(1, _core.CachedPayloadCount);
         SweepAt(31);
-        Assert.Equal(0, _core.Cached);
-        Assert.Equal(1, _core.Remembered);
+        Assert.Equal(0, _core.CachedPayloadCount);
+        Assert.Equal(1, _core.RecentIdCount);
         SweepAt(91);
-        Assert.Equal(0, _core.Remembered);
+        Assert.Equal(0, _core.RecentIdCount);
     }
 
     [Fact]
@@ -72,8 +72,8 @@ public sealed class PlumTreeTraceTests
         _effects.Clear();
         Receive('B', payload);
         Expect("Send(B, Prune)");
-        Assert.Equal(["B"], Peers.Text(_core.Lazy));
-        Assert.Empty(_core.Eager);
+        Assert.Equal(["B"], Peers.Text(_core.LazyPeers));
+        Assert.Empty(_core.EagerPeers);
     }
 
     [Fact]
@@ -113,7 +113,7 @@ public sealed class PlumTreeTraceTests
         Expect("Send(C, Graft{id, 4})", "Schedule(40 ms, graft)");
         Timer(new GossipTimer.SendGraft(payload.Id));
         Expect();
-        Assert.Equal(0, _core.Missing);
+        Assert.Equal(0, _core.MissingPayloadCount);
     }
 
     [Fact]
@@ -170,8 +170,8 @@ public sealed class PlumTreeTraceTests
         Expect("Send(C, Gossip swarm, round 4)", "Schedule(5 ms, dispatch)", "Received(from B, swarm, round 3)");
         Receive('D', new GraftMessage(payload.Id, 4));
         Expect("Send(D, Gossip swarm, round 4)");
-        Assert.Contains(Peers.Of('D'), _core.Eager);
-        Receive('D', new GraftMessage(MessageId.Of([1, 2, 3]), 4));
+        Assert.Contains(Peers.Of('D'), _core.EagerPeers);
+        Receive('D', new GraftMessage(MessageId.FromContent([1, 2, 3]), 4));
         Expect();
     }
 
@@ -188,9 +188,9 @@ public sealed class PlumTreeTraceTests
         Receive('X', IHave(Payload(0), 1));
         Receive('X', payload);
         Expect();
-        Assert.Equal(["B", "C"], Peers.Text(_core.Eager));
-        Assert.Empty(_core.Lazy);
-        Assert.Equal(0, _core.Missing);
+        Assert.Equal(["B", "C"], Peers.Text(_core.EagerPeers));
+        Assert.Empty(_core.LazyPeers);
+        Assert.Equal(0, _core.MissingPayloadCount);
 
         // A peer that is no longer a neighbor when the timer fires gets no Graft.
         var missing = Payload(0);
@@ -207,7 +207,7 @@ public sealed class PlumTreeTraceTests
         Neighbors("B");
         Receive('X', Payload(2));
         Expect("Send(B, Gossip swarm, round 3)", "Schedule(5 ms, dispatch)", "Received(from X, swarm, round 2)");
-        Assert.Equal(["B"], Peers.Text(_core.Eager));
+        Assert.Equal(["B"], Peers.Text(_core.EagerPeers));
     }
 
     [Fact]
@@ -221,7 +221,7 @@ public sealed class PlumTreeTraceTests
         Receive('B', payload);
         Receive('B', payload);
         Expect("Received(from B, neighbors)", "Received(from B, neighbors)");
-        Assert.Equal(0, _core.Remembered);
+        Assert.Equal(0, _core.RecentIdCount);
     }
 
     [Fact]
@@ -246,8 +246,8 @@ public sealed class PlumTreeTraceTests
         _core.Broadcast(new byte[] { 1 }, GossipScope.Swarm, _now);
         _neighbors.Remove(Peers.Of('B'));
         _core.OnNeighborDown(Peers.Of('B'));
-        Assert.Equal(1, _core.Missing);
-        Assert.Empty(_core.Lazy);
+        Assert.Equal(1, _core.MissingPayloadCount);
+        Assert.Empty(_core.LazyPeers);
         _effects.Clear();
         Timer(new GossipTimer.Dispatch());
         Expect();
@@ -258,10 +258,10 @@ public sealed class PlumTreeTraceTests
     {
         Neighbors("BCDEFGHIJKL");
         for (var i = 0; i < 6000; i++)
-            Receive('B', new IHaveMessage([new AdvertisedPayload(MessageId.Of(BitConverter.GetBytes(i)), 0)]));
-        Assert.Equal(PlumTreeCore.MaxMissing, _core.Missing);
-        Assert.Equal(PlumTreeCore.MaxMissing, _effects.Count(static e => e is GossipEffect.Schedule { Timer: GossipTimer.SendGraft }));
-        var id = MessageId.Of(BitConverter.GetBytes(5999));
+            Receive('B', new IHaveMessage([new AdvertisedPayload(MessageId.FromContent(BitConverter.GetBytes(i)), 0)]));
+        Assert.Equal(PlumTreeCore.MaxMissingPayloads, _core.MissingPayloadCount);
+        Assert.Equal(PlumTreeCore.MaxMissingPayloads, _effects.Count(static e => e is GossipEffect.Schedule { Timer: GossipTimer.SendGraft }));
+        var id = MessageId.FromContent(BitConverter.GetBytes(5999));
         foreach (var peer in "CDEFGHIJKL")
             Receive(peer, new IHaveMessage([new AdvertisedPayload(id, 0)]));
         var asked = 0;
@@ -273,9 +273,9 @@ public sealed class PlumTreeTraceTests
                 break;
         }
 
-        Assert.Equal(PlumTreeCore.MaxSources, asked);
+        Assert.Equal(PlumTreeCore.MaxSourcesPerPayload, asked);
         SweepAt(91);
-        Assert.Equal(0, _core.Missing);
+        Assert.Equal(0, _core.MissingPayloadCount);
     }
 
     [Fact]
@@ -283,17 +283,17 @@ public sealed class PlumTreeTraceTests
     {
         Neighbors("B");
         var content = new byte[4000];
-        for (var i = 0; i < PlumTreeCore.MaxReceived + 100; i++)
+        for (var i = 0; i < PlumTreeCore.MaxRecentIds + 100; i++)
         {
             BitConverter.TryWriteBytes(content, i);
             var bytes = i < 5000 ? content.ToArray() : content[..4];
-            Receive('B', new BroadcastMessage(MessageId.Of(bytes), bytes, GossipScope.Swarm));
+            Receive('B', new BroadcastMessage(MessageId.FromContent(bytes), bytes, GossipScope.Swarm));
             _effects.Clear();
             if (i == 4999)
-                Assert.Equal(PlumTreeCore.MaxCachedBytes / content.Length, _core.Cached);
+                Assert.Equal(PlumTreeCore.MaxCachedBytes / content.Length, _core.CachedPayloadCount);
         }
 
-        Assert.Equal(PlumTreeCore.MaxReceived, _core.Remembered);
+        Assert.Equal(PlumTreeCore.MaxRecentIds, _core.RecentIdCount);
     }
 
     private static IHaveMessage IHave(BroadcastMessage payload, ushort round) => new([new AdvertisedPayload(payload.Id, round)]);
@@ -301,7 +301,7 @@ public sealed class PlumTreeTraceTests
     private BroadcastMessage Payload(ushort round)
     {
         var content = BitConverter.GetBytes(++_payloads);
-        return new BroadcastMessage(MessageId.Of(content), content, GossipScope.SwarmAt(round));
+        return new BroadcastMessage(MessageId.FromContent(content), content, GossipScope.FromSwarmRound(round));
     }
 
     private void Neighbors(string peers)

@@ -25,7 +25,7 @@ internal static class RandomMessages
     {
         var content = Bytes(random, 300);
         return new BroadcastMessage(
-            MessageId.Of(content), content, random.NextBelow(3) == 0 ? GossipScope.Neighbors : GossipScope.SwarmAt(UInt16(random)));
+            MessageId.FromContent(content), content, random.NextBelow(3) == 0 ? GossipScope.Neighbors : GossipScope.FromSwarmRound(UInt16(random)));
     }
 
     private static GossipPeerInfo[] Infos(RandomSource random) =>

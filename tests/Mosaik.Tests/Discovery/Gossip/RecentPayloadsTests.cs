@@ -84,5 +84,5 @@ public sealed class RecentPayloadsTests
 
     private static byte[] ContentOf(int payload) => [(byte)payload, (byte)(payload >> 8), .. new byte[payload % 5]];
 
-    private static MessageId IdOf(int payload) => MessageId.Of(BitConverter.GetBytes(payload));
+    private static MessageId IdOf(int payload) => MessageId.FromContent(BitConverter.GetBytes(payload));
 }

@@ -31,8 +31,8 @@ public sealed class RustPeerMembershipTests
         Join('N', 'R');
         Assert.Equal(["N", "R"], NeighborsOf('P')); // P adds only peers that reply
         Assert.Equal(["N", "P"], NeighborsOf('R'));
-        Assert.DoesNotContain(Peers.Of('N'), MembershipOf('P').Pending); // iroh-gossip does not answer a Join from a peer
-        Assert.DoesNotContain(Peers.Of('N'), MembershipOf('R').Pending); // whose reply is pending
+        Assert.DoesNotContain(Peers.Of('N'), MembershipOf('P').PendingPeers); // iroh-gossip does not answer a Join from a peer
+        Assert.DoesNotContain(Peers.Of('N'), MembershipOf('R').PendingPeers); // whose reply is pending
     }
 
     [Fact]
@@ -63,9 +63,9 @@ public sealed class RustPeerMembershipTests
         Deliver();
     }
 
-    private HyParViewCore MembershipOf(char name) => _nodes[Peers.Of(name)].Find(Peers.Topic)!.Membership; // all have joined it
+    private HyParViewCore MembershipOf(char name) => _nodes[Peers.Of(name)].FindTopic(Peers.Topic)!.Membership; // all have joined it
 
-    private string[] NeighborsOf(char name) => Peers.Text(MembershipOf(name).Active);
+    private string[] NeighborsOf(char name) => Peers.Text(MembershipOf(name).ActiveView);
 
     /// <summary>Delivers messages in order until none is in flight. Timers do not run.</summary>
     private void Deliver()

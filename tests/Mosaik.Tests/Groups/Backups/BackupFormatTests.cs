@@ -57,7 +57,7 @@ public sealed class BackupFormatTests : IDisposable
         await UntilUnreadyAsync(changed, "incompatible types");
 
         var owner = new BackupOwner(UniqueId.From("backup"), UniqueId.From("production"), 0, []);
-        await Assert.IsType<BackupReader>(changed.Groups.Context.Backup?.Source).Client.WriteAsync(BackupNames.Owner, owner.Encode(), default);
+        await Assert.IsType<BackupReader>(changed.Groups.Context.Backup?.Source).Client.WriteAsync(BackupNames.OwnerObject, owner.Encode(), default);
         await using var staging = await StartAsync(options => options with { Backup = Url, RestoreFrom = Url });
         staging.Collections.Map<int, Price>("prices");
         await UntilUnreadyAsync(staging, "a network with another name");
@@ -122,9 +122,9 @@ public sealed class BackupFormatTests : IDisposable
         await _world.DelayAsync(2);
         var reader = Assert.IsType<BackupReader>(node.Groups.Context.Backup?.Destination);
         var snapshot = (await reader.ReadIndexAsync((await reader.ListAsync(default)).Single().Folder, default)).Snapshots.Single();
-        var (foreign, time) = (new BodyBuffer(), snapshot.Time + 1);
+        var (foreign, time) = (new ObjectBodyBuffer(), snapshot.Time + 1);
         foreign.AddEntry(new Term(77), [1], time);
-        await reader.Client.WriteAsync(new LogName(snapshot.Index + 1, snapshot.Index + 1, time, time, IsLinked: true, 0).Format(snapshot.Epoch), foreign.Written, default);
+        await reader.Client.WriteAsync(new LogObjectName(snapshot.Index + 1, snapshot.Index + 1, time, time, IsLinked: true, 0).Format(snapshot.Epoch), foreign.WrittenMemory, default);
         Assert.Contains("continues another log", (await reader.VerifyAsync(default)).Single().Problems.Single().Message, StringComparison.Ordinal);
     });
 

@@ -68,7 +68,7 @@ public sealed class FailoverTimeTests
             var maps = Array.ConvertAll(nodes, node => node.Collections.Map<int, int>("map", new CollectionOptions { ElectionTimeout = Seconds(ofCollection) }));
             await world.DelayAsync(20);
             await maps[0].SetAsync(1, 1);
-            var leader = Array.FindIndex(nodes, node => node.Local.Id == maps[0].Shared.Group.Leader);
+            var leader = Array.FindIndex(nodes, node => node.Local.Id == maps[0].SharedInstance.Group.Leader);
             var start = world.Now;
             world.Partition([nodes[leader]], nodes.Where(node => node != nodes[leader]));
             await maps[(leader + 1) % 3].SetAsync(2, 2);

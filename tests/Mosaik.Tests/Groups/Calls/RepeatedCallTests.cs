@@ -43,7 +43,7 @@ public sealed class RepeatedCallTests : IDisposable
     [InlineData(false, true), InlineData(true, true), InlineData(true, false)]
     public void A_call_whose_id_was_evicted_is_not_executed_again(bool hasSnapshots, bool bondsEnd) => _world.Run(async () =>
     {
-        var (nodes, groups) = await ClusterAsync(GroupOptions.Replicas(3) with { RememberedCalls = 10 }, hasSnapshots);
+        var (nodes, groups) = await ClusterAsync(GroupOptions.Replicas(3) with { DeduplicationCapacity = 10 }, hasSnapshots);
         var leader = Array.FindIndex(groups, static g => g.IsLeader);
         foreach (var other in nodes.Where((_, i) => i != leader))
             _world.Transports.Links.Block(GroupWorld.HostOf(other), GroupWorld.HostOf(nodes[leader]));
@@ -75,7 +75,7 @@ public sealed class RepeatedCallTests : IDisposable
     [Fact]
     public void A_snapshot_with_evicted_ids_does_not_fail_unsubmitted_calls() => _world.Run(async () =>
     {
-        var (nodes, groups) = await ClusterAsync(GroupOptions.Replicas(3) with { RememberedCalls = 10 }, hasSnapshots: true);
+        var (nodes, groups) = await ClusterAsync(GroupOptions.Replicas(3) with { DeduplicationCapacity = 10 }, hasSnapshots: true);
         for (var i = 0; i < 30; i++)
             await groups[0].ExecuteOnceAsync($"{i}");
         var node = await _world.StartAsync();
@@ -172,7 +172,7 @@ public sealed class RepeatedCallTests : IDisposable
     public void The_oldest_call_id_is_evicted_first()
     {
         var calls = new AppliedCalls();
-        for (uint i = 0; i < AppliedCalls.Capacity; i++)
+        for (uint i = 0; i < AppliedCalls.DefaultCapacity; i++)
             Assert.True(calls.TryAdd(UniqueId.FromUInt32(i)));
         Assert.False(calls.TryAdd(UniqueId.FromUInt32(0)));
         Assert.True(calls.TryAdd(UniqueId.From("one more")));
@@ -197,7 +197,7 @@ public sealed class RepeatedCallTests : IDisposable
         var calls = new AppliedCalls();
         Assert.Throws<MosaikDecodeException>(() => calls.Load(new byte[33]));
         Assert.Throws<MosaikDecodeException>(() => calls.Load(new byte[64]));
-        Assert.Throws<MosaikDecodeException>(() => calls.Load(new byte[(AppliedCalls.Capacity + 1) * UniqueId.Length]));
+        Assert.Throws<MosaikDecodeException>(() => calls.Load(new byte[(AppliedCalls.DefaultCapacity + 1) * UniqueId.Length]));
     }
 
     [Fact]

@@ -14,7 +14,7 @@ public sealed class HistoryGateTests
 {
     private readonly VoterCluster _group = new("ABC");
 
-    public HistoryGateTests() => _group.Cluster.Start("X", static settings => settings with { Voters = 3 });
+    public HistoryGateTests() => _group.Cluster.Start("X", static settings => settings with { InitialVoterCount = 3 });
 
     [Theory]
     [InlineData("A")]
@@ -25,7 +25,7 @@ public sealed class HistoryGateTests
         var gate = ReceiveWithoutClaim(voter, rival, voter.Core.Term, []);
         Assert.Equal(new HistoryConflict(GroupHistory.NoId, rival.Peer, IsFenced: true), gate.Conflict);
         Assert.Null(voter.Core.Leader);
-        Assert.Null(gate.Yield);
+        Assert.Null(gate.PendingDiscard);
 
         Assert.Null(gate.KeepLocalHistory([GroupHistory.NoId], new SimulationRandom(1), DateTimeOffset.UnixEpoch, voter.Now, voter.Effects));
         Assert.Null(gate.Conflict);
@@ -44,7 +44,7 @@ public sealed class HistoryGateTests
         Assert.True(gate.Claim is { HasWrites: true, IsEstablished: false });
 
         var id = origin == "same" ? UniqueId.Hash(first.Bytes.Span) : UniqueId.From(origin);
-        var history = origin == "assigned" ? GroupHistory.WithRetroactiveId(id, DateTimeOffset.UnixEpoch) : GroupHistory.Bootstrapped(id, DateTimeOffset.UnixEpoch);
+        var history = origin == "assigned" ? GroupHistory.WithRetroactiveId(id, DateTimeOffset.UnixEpoch) : GroupHistory.CreateBootstrapped(id, DateTimeOffset.UnixEpoch);
         var claim = new HistoryClaim(history, null, HasWrites: true, HasQuorum: false, first.Term, [_group["B"].Member]);
         Assert.Equal(connects, gate.Admit(101, _group["B"].Member, isVoter: true, claim, member.Now, member.Effects));
     }
@@ -53,7 +53,7 @@ public sealed class HistoryGateTests
     public void Only_a_new_quorum_and_the_first_write_need_the_wall_clock()
     {
         var (leader, time) = (_group.Leader, DateTimeOffset.UnixEpoch.AddDays(1));
-        var gate = new HistoryGate(leader.Core, leader.Member, leader.Log, leader.Machine, GroupHistory.Bootstrapped(UniqueId.From("id"), time));
+        var gate = new HistoryGate(leader.Core, leader.Member, leader.Log, leader.Machine, GroupHistory.CreateBootstrapped(UniqueId.From("id"), time));
         foreach (var expected in (bool[])[true, true, false])
         {
             gate.EndStep(leader.Now, leader.Effects);
@@ -66,10 +66,10 @@ public sealed class HistoryGateTests
 
     private static HistoryGate ReceiveWithoutClaim(ClusterNode node, ClusterNode leader, Term term, LogEntry[] entries)
     {
-        var gate = new HistoryGate(node.Core, node.Member, node.Log, node.Machine, stored: null);
+        var gate = new HistoryGate(node.Core, node.Member, node.Log, node.Machine, storedHistory: null);
         Assert.True(gate.Admit(100, leader.Member, isVoter: true, claim: null, node.Now, node.Effects));
-        node.Core.BondUp(100, leader.Member, isExtended: true, isVoter: true, node.Now, node.Effects);
-        var frame = RaftFrames.AppendEntries(term, leader.Peer, default, entries, entries.Sum(static entry => entry.Bytes.Length), default, default);
+        node.Core.OnBondUp(100, leader.Member, supportsExtensions: true, isVoter: true, node.Now, node.Effects);
+        var frame = RaftFrames.EncodeAppendEntries(term, leader.Peer, default, entries, entries.Sum(static entry => entry.Bytes.Length), default, default);
         gate.Receive(leader.Peer, 100, frame.Payload[1..].ToArray(), node.Now, node.Effects);
         frame.Release();
         return gate;

@@ -11,12 +11,12 @@ public sealed class HistoryRuleTests
         new GroupMember(SecretKey.Random(new SimulationRandom((ulong)i)).PeerId, Incarnation.Random(new SimulationRandom((ulong)i))))];
 
     private static readonly Term Recovery = new(1 << 20);
-    private static readonly GroupHistory Blue = GroupHistory.Bootstrapped(UniqueId.From("blue"), At(1));
-    private static readonly GroupHistory Green = GroupHistory.Bootstrapped(UniqueId.From("green"), At(2));
+    private static readonly GroupHistory Blue = GroupHistory.CreateBootstrapped(UniqueId.From("blue"), At(1));
+    private static readonly GroupHistory Green = GroupHistory.CreateBootstrapped(UniqueId.From("green"), At(2));
     private static readonly GroupHistory Upgraded = GroupHistory.WithRetroactiveId(UniqueId.From("upgraded"), At(3));
     private static readonly GroupHistory UpgradedAgain = GroupHistory.WithRetroactiveId(UniqueId.From("again"), At(4));
-    private static readonly GroupHistory Restored = GroupHistory.SuccessorOf(Blue, UniqueId.From("restored"), Recovery, At(5));
-    private static readonly GroupHistory RestoredUnnamed = GroupHistory.SuccessorOf(null, UniqueId.From("unnamed"), Recovery, At(6));
+    private static readonly GroupHistory Restored = GroupHistory.CreateSuccessor(Blue, UniqueId.From("restored"), Recovery, At(5));
+    private static readonly GroupHistory RestoredUnnamed = GroupHistory.CreateSuccessor(null, UniqueId.From("unnamed"), Recovery, At(6));
 
     private static IEnumerable<HistoryClaim> All =>
         from history in (GroupHistory?[])
@@ -38,23 +38,23 @@ public sealed class HistoryRuleTests
             var (here, there) = (Compare(one, other), HistoryRule.Compare(other, Members[3], one, Members[0]));
             Assert.True(here switch
             {
-                HistoryRelation.Prevails => there is HistoryRelation.Superseded or HistoryRelation.Unused,
-                HistoryRelation.Superseded or HistoryRelation.Unused => there == HistoryRelation.Prevails,
-                HistoryRelation.Older => there == HistoryRelation.Younger,
-                HistoryRelation.Younger => there == HistoryRelation.Older,
+                HistoryRelation.LocalWins => there is HistoryRelation.LocalSuperseded or HistoryRelation.LocalHasNoWrites,
+                HistoryRelation.LocalSuperseded or HistoryRelation.LocalHasNoWrites => there == HistoryRelation.LocalWins,
+                HistoryRelation.LocalIsOlder => there == HistoryRelation.LocalIsYounger,
+                HistoryRelation.LocalIsYounger => there == HistoryRelation.LocalIsOlder,
                 _ => there == here,
             });
-            Assert.False(here == HistoryRelation.Unused && one is { HasWrites: true, IsEstablished: true });
+            Assert.False(here == HistoryRelation.LocalHasNoWrites && one is { HasWrites: true, IsEstablished: true });
         }
     }
 
     [Fact]
     public void A_restore_replaces_its_predecessor_and_inherits_its_age()
     {
-        Assert.Equal(HistoryRelation.Superseded, Compare(Of(Blue, 0), Of(Restored, 0)));
-        Assert.Equal(HistoryRelation.Younger, Compare(Of(Green, 0), Of(Restored, 1)));
-        Assert.Equal(HistoryRelation.Superseded, Compare(Of(null, 0), Of(RestoredUnnamed, 1)));
-        Assert.Equal(HistoryRelation.Superseded, Compare(Of(Upgraded, 0), Of(RestoredUnnamed, 1)));
+        Assert.Equal(HistoryRelation.LocalSuperseded, Compare(Of(Blue, 0), Of(Restored, 0)));
+        Assert.Equal(HistoryRelation.LocalIsYounger, Compare(Of(Green, 0), Of(Restored, 1)));
+        Assert.Equal(HistoryRelation.LocalSuperseded, Compare(Of(null, 0), Of(RestoredUnnamed, 1)));
+        Assert.Equal(HistoryRelation.LocalSuperseded, Compare(Of(Upgraded, 0), Of(RestoredUnnamed, 1)));
 
         // This member joined the restored group during a rollback, when nothing recorded the id.
         Assert.Equal(HistoryRelation.Same, Compare(Of(null, 1) with { LastTerm = Recovery }, Of(RestoredUnnamed, 1)));
@@ -64,31 +64,31 @@ public sealed class HistoryRuleTests
     public void A_common_voter_unites_only_histories_that_got_their_ids_late()
     {
         Assert.Equal(HistoryRelation.Same, Compare(Of(Upgraded, 0), Of(UpgradedAgain, 0)));
-        Assert.Equal(HistoryRelation.Older, Compare(Of(Upgraded, 0), Of(UpgradedAgain, 1)));
-        Assert.Equal(HistoryRelation.Older, Compare(Of(Blue, 0), Of(Green, 0)));
-        Assert.Equal(HistoryRelation.Older, Compare(Of(null, 0), Of(Green, 1)));
+        Assert.Equal(HistoryRelation.LocalIsOlder, Compare(Of(Upgraded, 0), Of(UpgradedAgain, 1)));
+        Assert.Equal(HistoryRelation.LocalIsOlder, Compare(Of(Blue, 0), Of(Green, 0)));
+        Assert.Equal(HistoryRelation.LocalIsOlder, Compare(Of(null, 0), Of(Green, 1)));
         Assert.Equal(HistoryRelation.Compatible, Compare(Of(null, 0), Of(Upgraded, 1)));
     }
 
     [Fact]
     public void A_disk_that_lost_its_id_in_a_rollback_yields_to_a_recovery_of_one_of_its_voters()
     {
-        Assert.Equal(HistoryRelation.Superseded, Compare(Of(null, 1), Of(Restored, 1)));
-        Assert.Equal(HistoryRelation.Superseded, Compare(Of(Upgraded, 1), Of(Restored, 1)));
+        Assert.Equal(HistoryRelation.LocalSuperseded, Compare(Of(null, 1), Of(Restored, 1)));
+        Assert.Equal(HistoryRelation.LocalSuperseded, Compare(Of(Upgraded, 1), Of(Restored, 1)));
         Assert.Equal(HistoryRelation.Same, Compare(Of(Upgraded, 1) with { LastTerm = Recovery }, Of(Restored, 1)));
     }
 
     [Fact]
     public void The_first_write_decides_only_between_simultaneous_bootstraps()
     {
-        var (blue, later) = (Blue.WithWrite(At(9)), GroupHistory.Bootstrapped(Green.Id, At(3)));
-        Assert.Equal(HistoryRelation.Younger, Compare(Of(blue, 0), Of(Green.WithWrite(At(8)), 1)));
-        Assert.Equal(HistoryRelation.Older, Compare(Of(blue, 0), Of(later.WithWrite(At(8)), 1)));
+        var (blue, later) = (Blue.WithWrite(At(9)), GroupHistory.CreateBootstrapped(Green.Id, At(3)));
+        Assert.Equal(HistoryRelation.LocalIsYounger, Compare(Of(blue, 0), Of(Green.WithWrite(At(8)), 1)));
+        Assert.Equal(HistoryRelation.LocalIsOlder, Compare(Of(blue, 0), Of(later.WithWrite(At(8)), 1)));
     }
 
     [Fact]
     public void Without_writes_the_history_with_a_quorum_remains() => Assert.Equal(
-        HistoryRelation.Unused, Compare(Of(Blue, 0) with { HasWrites = false }, Of(Green, 1) with { HasWrites = false, HasQuorum = true }));
+        HistoryRelation.LocalHasNoWrites, Compare(Of(Blue, 0) with { HasWrites = false }, Of(Green, 1) with { HasWrites = false, HasQuorum = true }));
 
     [Fact]
     public void A_member_that_missed_the_resolution_cannot_bring_the_fence_back()

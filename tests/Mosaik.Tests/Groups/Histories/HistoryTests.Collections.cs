@@ -78,10 +78,10 @@ public sealed partial class HistoryTests
 
         var kept = await OpenAsync(blue, TableOf);
         await kept.When.Online();
-        await World.UntilAsync(() => table.Shared.BlockingSuspension is not null, 30, "green is fenced");
+        await World.UntilAsync(() => table.SharedInstance.BlockingSuspension is not null, 30, "green is fenced");
         _stored.Latency = 0.2;
         Assert.Null(await DriverOf(blue[0]).KeepHistoryAsync([HistoryOf(green[0]).Id]));
-        await World.UntilAsync(() => table.Shared.BlockingSuspension is null && calls.TrueForAll(static call => call.IsCompleted), 60, "green serves reads");
+        await World.UntilAsync(() => table.SharedInstance.BlockingSuspension is null && calls.TrueForAll(static call => call.IsCompleted), 60, "green serves reads");
         Assert.Equal(100, table.Find("a")?.Value);
         foreach (var call in calls)
             await Assert.ThrowsAsync<CollectionOfflineException<Unit>>(() => call);

@@ -63,7 +63,7 @@ public sealed partial class HistoryTests
         var lost = await table.SetAsync("a", 2);
         await _stored.CutPowerAsync(hosts[..2]);
         table = await OpenAsync(hosts[2..], TableOf);
-        await World.UntilAsync(() => table.Shared.Group.MissingVoters is not null && table.Count > 0, 30, "the quorum is lost");
+        await World.UntilAsync(() => table.SharedInstance.Group.MissingVoters is not null && table.Count > 0, 30, "the quorum is lost");
 
         Assert.Null(await DriverOf(hosts[2]).RecoverAsync());
         var revision = await table.SetAsync("a", 3);
@@ -96,12 +96,12 @@ public sealed partial class HistoryTests
         }
 
         var revision = await (await OpenAsync(hosts[..1], TableOf)).SetAsync("b", 2);
-        Assert.Equal((1UL, revision.Value - 1), Assert.Single(HistoryOf(hosts[0]).Gaps));
+        Assert.Equal((1UL, revision.Value - 1), Assert.Single(HistoryOf(hosts[0]).SkippedRanges));
     });
 
     [Fact]
     public void A_counter_that_is_ahead_of_the_clock_still_skips() =>
-        Assert.True(new NumberSkip(default, 1_700_000_000_000).Apply(1UL << 52) > (1UL << 52) + 1_000_000_000_000);
+        Assert.True(new NumberSkip(default, 1_700_000_000_000).AdvanceCounter(1UL << 52) > (1UL << 52) + 1_000_000_000_000);
 
     private static async Task<bool> IsResetAsync(Table<string, int> table, TableCheckpoint after)
     {

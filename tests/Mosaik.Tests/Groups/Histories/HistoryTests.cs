@@ -82,7 +82,7 @@ public sealed partial class HistoryTests : IDisposable
         await RestartAsync([hosts[1], hosts[2], hosts[0]]);
         await AssertOneHistoryAsync(["before", "after"], hosts);
         Assert.Equal(before.Origin, HistoryOf(hosts[1]).Origin);
-        Assert.Equal(before.Id, Assert.Single(HistoryOf(hosts[1]).Superseded));
+        Assert.Equal(before.Id, Assert.Single(HistoryOf(hosts[1]).SupersededIds));
         Assert.Equal([false, true, true], hosts.Select(HasReplacedFiles));
     });
 

@@ -39,8 +39,8 @@ public sealed class JournalTests : IDisposable
         var log = new InMemoryLogStore();
         using var again = Open(log, out var restored);
 
-        Assert.Equal((new Term(4), null, new LogIndex(3)), (restored.HardState.Term, restored.HardState.Vote, restored.HardState.Committed));
-        Assert.Equal((lineage, true), (restored.HardState.Lineage, restored.HardState.IsMixed));
+        Assert.Equal((new Term(4), null, new LogIndex(3)), (restored.HardState.Term, restored.HardState.Vote, restored.HardState.CommitIndex));
+        Assert.Equal((lineage, true), (restored.HardState.Lineage, restored.HardState.HasHadLegacyPeer));
         Assert.Equal([1, 2, 3, 4, 5, 6], log.GetRange(log.Available).Select(e => (int)e.Bytes.Span[0]));
     }
 

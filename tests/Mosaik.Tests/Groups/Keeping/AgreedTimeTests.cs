@@ -121,44 +121,44 @@ public sealed class AgreedTimeTests : IDisposable
     public void Neither_a_wrong_clock_at_the_start_nor_a_delayed_sample_nor_isolation_moves_the_time()
     {
         var clock = new QuorumClock(Hour);
-        clock.Update(Hour, isVoter: true, [new(0, 0)], voters: 3);
-        Assert.Equal(0, clock.Read(Hour));
-        clock.Update(0, isVoter: true, [new(-Hour, 0), new(-Hour, 0)], voters: 3);
-        Assert.Equal(0, clock.Read(0));
-        clock.Update(Hour, isVoter: true, [], voters: 3);
-        Assert.Equal((0L, (long?)null), (clock.Read(Hour), clock.UpperBound));
+        clock.Update(Hour, isVoter: true, [new(0, 0)], voterCount: 3);
+        Assert.Equal(0, clock.GetOffset(Hour));
+        clock.Update(0, isVoter: true, [new(-Hour, 0), new(-Hour, 0)], voterCount: 3);
+        Assert.Equal(0, clock.GetOffset(0));
+        clock.Update(Hour, isVoter: true, [], voterCount: 3);
+        Assert.Equal((0L, (long?)null), (clock.GetOffset(Hour), clock.UpperBound));
     }
 
     [Fact]
     public void A_probe_ignores_unrequested_and_truncated_responses_and_bounds_the_time()
     {
-        var (probe, response) = (new ClockProbe(), ClockProbe.ResponseOf(long.MinValue));
-        Assert.False(probe.TryAccept(response, TimeSpan.Zero));
-        Assert.True(probe.TakeRequest(0, TimeSpan.Zero));
-        Assert.False(probe.TryAccept(response.AsSpan(..^1), TimeSpan.Zero));
-        Assert.True(probe.TryAccept(response, TimeSpan.FromSeconds(1)));
+        var (probe, response) = (new ClockProbe(), ClockProbe.EncodeResponse(long.MinValue));
+        Assert.False(probe.TryAcceptResponse(response, TimeSpan.Zero));
+        Assert.True(probe.TryStartRequest(0, TimeSpan.Zero));
+        Assert.False(probe.TryAcceptResponse(response.AsSpan(..^1), TimeSpan.Zero));
+        Assert.True(probe.TryAcceptResponse(response, TimeSpan.FromSeconds(1)));
         Assert.Equal(new ClockSample(-1000, 0), probe.Sample);
     }
 
     [Theory, InlineData(false), InlineData(true)]
     public void Only_an_active_feature_level_lets_the_time_rewind(bool isActive)
     {
-        var (clock, later) = (new AgreedClock { FollowsCalendar = true, MayRewind = isActive }, TimeSpan.FromSeconds(40));
+        var (clock, later) = (new AgreedClock { FollowsWallClock = true, MayRewind = isActive }, TimeSpan.FromSeconds(40));
         clock.Load(BitConverter.GetBytes(Hour), TimeSpan.Zero);
-        clock.Compare(0, TimeSpan.Zero);
-        clock.Advance(clock.NextStamp(40_000, later), later);
+        clock.TrackSkew(0, TimeSpan.Zero);
+        clock.Advance(clock.GetNextTimestamp(40_000, later), later);
         Assert.Equal(isActive ? 40_000 : Hour + 36_000, clock.Time);
     }
 
     [Fact]
     public void A_paused_time_does_not_jump_after_the_quorum_was_lost()
     {
-        var clock = new AgreedClock { FollowsCalendar = true };
+        var clock = new AgreedClock { FollowsWallClock = true };
         clock.Load(BitConverter.GetBytes(40_000L), TimeSpan.Zero);
-        clock.Compare(0, TimeSpan.Zero);
-        clock.Compare(null, TimeSpan.FromSeconds(30));
-        clock.Compare(0, TimeSpan.FromSeconds(32));
-        Assert.Equal(40_000, clock.NextStamp(32_000, TimeSpan.FromSeconds(32)));
+        clock.TrackSkew(0, TimeSpan.Zero);
+        clock.TrackSkew(null, TimeSpan.FromSeconds(30));
+        clock.TrackSkew(0, TimeSpan.FromSeconds(32));
+        Assert.Equal(40_000, clock.GetNextTimestamp(32_000, TimeSpan.FromSeconds(32)));
     }
 
     private static async Task AssertSameAsync(TimesGroup[] groups, int count)

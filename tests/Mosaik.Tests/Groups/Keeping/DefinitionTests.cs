@@ -44,7 +44,7 @@ public sealed class DefinitionTests : IDisposable
         maps = await DeployAsync(hosts, replicas: 3);
         await UntilAllHaveAsync(maps, "apples", writes);
         await UntilAllHaveAsync(maps, "pears", 1);
-        await World.UntilAsync(() => maps[0].Shared.Group.When.Status.Current.IsVoterSetComplete, 60, "all three vote");
+        await World.UntilAsync(() => maps[0].SharedInstance.Group.When.Status.Current.IsVoterSetComplete, 60, "all three vote");
         await maps[0].SetAsync("pears", 2);
         await _stored.CutPowerAsync(hosts);
         await UntilAllHaveAsync(await DeployAsync(hosts, replicas: 3), "pears", 2);
@@ -160,7 +160,7 @@ public sealed class DefinitionTests : IDisposable
         var stock = await DeployAsync(hosts, replicas: 3);
         await stock[0].SetAsync("apples", 12);
         await UntilAllHaveAsync(stock, "apples", 12);
-        var voters = stock[0].Shared.Group.When.Status.Current.Voters.Select(static voter => voter.PeerId).ToList();
+        var voters = stock[0].SharedInstance.Group.When.Status.Current.Voters.Select(static voter => voter.PeerId).ToList();
         var minority = hosts.Where(host => !voters.Contains(host.Node.Local.Id)).Take(3).ToArray();
         var majority = hosts.Except(minority).ToArray();
         World.Transports.Links.Partition([.. minority.Select(static h => GroupWorld.HostOf(h.Node))], [.. majority.Select(static h => GroupWorld.HostOf(h.Node))]);

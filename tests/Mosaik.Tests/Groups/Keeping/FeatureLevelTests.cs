@@ -169,13 +169,13 @@ public sealed class FeatureLevelTests : IDisposable
         var clear = new TableCommand.Clear().Encode();
         Assert.NotNull(TableCommand.Decode(clear));
         Assert.Null(TableCommand.Decode([.. clear, 0]));
-        var job = PostcardSerializer.Default.Encode(new JobCommand(default, new Presence("", 0, 1, []), new Admission(1, 0, []), [], [], [], []));
+        var job = PostcardSerializer.Default.Encode(new JobCommand(default, new WorkerHeartbeat("", 0, 1, []), new AdmissionSettings(1, 0, []), [], [], [], []));
         Assert.True(JobCommandCodec.Instance.TryDecode(job, out _));
         Assert.False(JobCommandCodec.Instance.TryDecode([.. job, 0], out _));
 
-        var pieces = new JobTableCore().Save().ToArray();
+        var pieces = new QueueReplicaCore().Save().ToArray();
         foreach (var changed in Enumerable.Range(0, pieces.Length))
-            Assert.Throws<PostcardDecodeException>(() => new JobTableCore().Load(new(pieces.Select((piece, i) => i == changed ? (byte[])[.. piece.Span, 0] : piece))));
+            Assert.Throws<PostcardDecodeException>(() => new QueueReplicaCore().Load(new(pieces.Select((piece, i) => i == changed ? (byte[])[.. piece.Span, 0] : piece))));
     }
 
     private static async Task AssertPendingAsync(Task call, string text)

@@ -64,7 +64,7 @@ public sealed class ResizedFormatTests : IDisposable
         var maps = nodes.ConvertAll(static node => node.Collections.Map<int, string>("map"));
         await _world.DiscoverAsync([.. nodes]);
         await _world.UntilAsync(
-            () => maps.TrueForAll(static map => map.When.Online().IsMet) && maps[0].Shared.Group.When.Status.Current.Voters.Count == replicas,
+            () => maps.TrueForAll(static map => map.When.Online().IsMet) && maps[0].SharedInstance.Group.When.Status.Current.Voters.Count == replicas,
             90,
             $"the map is online with {replicas} voters");
         await use(maps[^1]);

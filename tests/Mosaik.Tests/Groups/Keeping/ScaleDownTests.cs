@@ -68,7 +68,7 @@ public sealed class ScaleDownTests : IDisposable
 
     private async Task<string> StatusAsync(char pod)
     {
-        await using var watcher = _pods[pod].Node.Monitor.Watch(new() { IncludesSelf = true });
+        await using var watcher = _pods[pod].Node.Monitor.CreateWatcher(new() { IncludesSelf = true });
         await _world.DelayAsync(TimeSpan.FromSeconds(10));
         return string.Join('\n', watcher.Overview.Health.Problems);
     }

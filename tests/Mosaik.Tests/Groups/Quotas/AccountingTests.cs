@@ -23,8 +23,8 @@ public sealed class AccountingTests
             {
                 < 3 => () => tree.Add(0, item),
                 < 6 => () => tree.Insert(at, 0, item),
-                6 => () => tree.Replace(tree.PathOf(at), 0, item),
-                7 => () => tree.Remove(tree.PathOf(at)),
+                6 => () => tree.Replace(tree.GetPath(at), 0, item),
+                7 => () => tree.Remove(tree.GetPath(at)),
                 8 => () => tree.RemoveRange(at, Math.Min(3, tree.Count - at)),
                 _ => () => tree.Reset(tree.Freeze()),
             };
@@ -38,11 +38,11 @@ public sealed class AccountingTests
     {
         var leaf = new TreeNode(null);
         leaf.Append(0, null);
-        leaf.Append(1, SmallItem.Of([3, 7, 7, 7]));
+        leaf.Append(1, SmallItem.Create([3, 7, 7, 7]));
         leaf.Append(2, null);
-        leaf.Pack(new PackedItems([1, 7, 2, 7, 7], 0b101, parts: 1));
-        Assert.Equal(9, leaf.Weigh<StoredItem>(static item => item.Bytes.Length));
-        Assert.NotNull(leaf.Packed);
+        leaf.SetPackedItems(new PackedItems([1, 7, 2, 7, 7], 0b101, partCount: 1));
+        Assert.Equal(9, leaf.ComputeWeight<StoredItem>(static item => item.Bytes.Length));
+        Assert.NotNull(leaf.PackedItems);
     }
 
     [Fact]
@@ -51,7 +51,7 @@ public sealed class AccountingTests
         var bytes = new UsageReport(new(-1, 0), new(3, 4), 5, [new(6, 7, 8)]).Encode();
         Assert.Equal("FFFFFFFFFFFFFFFFFF010003040501060708", Convert.ToHexString(bytes));
         var report = Assert.IsType<UsageReport>(UsageReport.Decode([.. bytes, 9]));
-        Assert.Equal((new Usage(Usage.Unlimited, 0), new Usage(3, 4), 5, new GroupSize(6, 7, 8)), (report.Memory, report.Disk, report.OtherHeap, report.Groups.Single()));
+        Assert.Equal((new Usage(Usage.Unlimited, 0), new Usage(3, 4), 5, new GroupSize(6, 7, 8)), (report.Memory, report.Disk, report.UntrackedHeapBytes, report.Groups.Single()));
         Assert.True(report.Memory.Percent > 100);
         Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Null(UsageReport.Decode(bytes.AsSpan(0, length))));
     }
@@ -62,14 +62,14 @@ public sealed class AccountingTests
     [InlineData("2 GiB", 850_000_000)]
     [InlineData("Off", Usage.Unlimited)]
     public void A_quota_stays_within_the_heap(string setting, long bytes) =>
-        Assert.Equal(bytes, QuotaSetting.Parse(setting)?.Of(1_000_000_000, QuotaRules.MaxHeapPercent));
+        Assert.Equal(bytes, QuotaSetting.Parse(setting)?.GetLimitBytes(1_000_000_000, QuotaRules.MaxHeapPercent));
 
     [Fact]
     public void A_state_that_is_being_loaded_is_not_blamed_on_the_application()
     {
         var heap = new HeapEstimator();
-        Assert.Equal(0, heap.Update(new(1, Live: 200, Allocated: 300), accounted: 0, isLoading: true));
-        Assert.Equal(20, heap.Update(new(2, Live: 220, Allocated: 300), accounted: 200, isLoading: false));
+        Assert.Equal(0, heap.Update(new(1, LiveBytes: 200, AllocatedBytes: 300), trackedBytes: 0, isLoading: true));
+        Assert.Equal(20, heap.Update(new(2, LiveBytes: 220, AllocatedBytes: 300), trackedBytes: 200, isLoading: false));
     }
 
     [Fact]

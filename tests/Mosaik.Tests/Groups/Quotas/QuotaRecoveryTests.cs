@@ -73,7 +73,7 @@ public sealed class QuotaRecoveryTests : IDisposable
     [Fact]
     public void Writes_resume_after_a_removal_although_the_files_exceed_the_disk_quota() => _world.Run(async () =>
     {
-        var options = new NetworkOptions { Replicas = 1, Resources = new VolumeProbe(_disks[0]) };
+        var options = new NetworkOptions { Replicas = 1, ResourceProbe = new VolumeProbe(_disks[0]) };
         var node = await StartAsync(0, options);
         await FillAsync(TableOf(node));
         await node.DisposeAsync();
@@ -117,7 +117,7 @@ public sealed class QuotaRecoveryTests : IDisposable
 
         public HeapSample ReadHeap() => new(0, 0, 0);
 
-        public void Collect() => throw new NotSupportedException();
+        public void CollectGarbage() => throw new NotSupportedException();
 
         public (long Free, long Files) ReadDisk(string directory) => (disk.Capacity - disk.Used, disk.Used);
     }

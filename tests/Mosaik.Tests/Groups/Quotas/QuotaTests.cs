@@ -71,8 +71,8 @@ public sealed class QuotaTests : IDisposable
         var tables = await ClusterAsync("off", "64MiB", "2MiB");
         Assert.Contains("memory quota of the voter node-2MiB", (await FillAsync(tables[0])).Message, StringComparison.Ordinal);
         Assert.InRange(tables[0].Count, 90, 104);
-        await using var watcher = (await StartAsync("off")).Monitor.Watch(new WatchSettings());
-        var problem = Assert.Single((await watcher.SettleAsync(TimeSpan.FromSeconds(30), default)).Health.Problems);
+        await using var watcher = (await StartAsync("off")).Monitor.CreateWatcher(new WatchSettings());
+        var problem = Assert.Single((await watcher.WaitUntilSettledAsync(TimeSpan.FromSeconds(30), default)).Health.Problems);
         Assert.Equal("The memory quota of node-2MiB is full or nearly full.", problem.Summary);
         Assert.Contains("Its largest group is rows", problem.Cause, StringComparison.Ordinal);
         Assert.DoesNotContain("older releases", problem.Impact, StringComparison.Ordinal);
@@ -130,19 +130,19 @@ public sealed class QuotaTests : IDisposable
         await WaitAsync(1);
         Assert.InRange(table.Count, 190, 210);
         Assert.InRange(cache.Bytes, 1, MiB / 4);
-        Assert.InRange(node.Groups.Context.Memory.TailLimit + node.Collections.Decoded.Limit, 1, MiB / 4);
+        Assert.InRange(node.Groups.Context.Memory.TailLimit + node.Collections.DecodedCache.MaxBytes, 1, MiB / 4);
         await cache.DisposeAsync();
         await table.DisposeAsync();
         await WaitAsync(1);
-        Assert.Equal(0, node.Groups.Context.Budget.Memory.Used);
+        Assert.Equal(0, node.Groups.Context.Budget.Memory.UsedBytes);
     });
 
     [Fact]
     public void The_applications_own_allocations_reduce_the_quota_until_they_are_released() => _world.Run(async () =>
     {
         var probe = new Probe(8 * MiB) { Live = 5 * MiB };
-        probe.Collect();
-        var table = TableOf(await StartAsync("70%", options => options with { Resources = probe }));
+        probe.CollectGarbage();
+        var table = TableOf(await StartAsync("70%", options => options with { ResourceProbe = probe }));
         Assert.Matches("application's own allocations.* 5 MiB", (await FillAsync(table)).Message);
         Assert.InRange(table.Count, 80, 95);
         probe.Live = 2 * MiB;
@@ -156,7 +156,7 @@ public sealed class QuotaTests : IDisposable
     {
         var disk = new FakeDisk(new SimulationRandom(1)) { Capacity = 8 * MiB };
         var setup = new DiskSetup { Disk = disk.Root, Limits = new() { SnapshotAfterBytes = 128 << 10, Segments = new(64 << 10, 128 << 10) } };
-        var node = await StartAsync(null, options => options with { Disk = setup, SecretKey = SecretKey.FromText("volume"), Resources = new Probe(1024 * MiB, disk) });
+        var node = await StartAsync(null, options => options with { Disk = setup, SecretKey = SecretKey.FromText("volume"), ResourceProbe = new Probe(1024 * MiB, disk) });
         var table = TableOf(node);
         Assert.Contains("disk quota", (await FillAsync(table)).Message, StringComparison.Ordinal);
         var count = table.Count;
@@ -176,12 +176,12 @@ public sealed class QuotaTests : IDisposable
     [Fact]
     public void A_node_far_below_its_default_quota_announces_nothing() => _world.Run(async () =>
     {
-        var node = await StartAsync(null, static options => options with { Resources = new Probe(384 * MiB) });
+        var node = await StartAsync(null, static options => options with { ResourceProbe = new Probe(384 * MiB) });
         var table = TableOf(node);
         await table.When.Online();
         await table.SetAsync(0, Value);
         await WaitAsync(10);
-        Assert.Null(MemberUsage.Of(node.Discovery.Me, table.GroupId).Report);
+        Assert.Null(MemberUsage.FromPeerEntry(node.Discovery.Me, table.GroupId).Report);
     });
 
     [Theory]
@@ -234,7 +234,7 @@ public sealed class QuotaTests : IDisposable
 
         public HeapSample ReadHeap() => _heap;
 
-        public void Collect() => _heap = new(_heap.Collection + 1, Live, heapLimit);
+        public void CollectGarbage() => _heap = new(_heap.CollectionIndex + 1, Live, heapLimit);
 
         public (long Free, long Files) ReadDisk(string directory) => disk is null ? default : (disk.Capacity - disk.Used, disk.Used);
     }

@@ -25,7 +25,7 @@ public sealed class AvailableScheduleTests
         _cluster.Crash("A");
         _cluster.TimeOut("B");
         var z = _cluster.Execute("B", "z");
-        Assert.True(_cluster["B"].Commands[z].IsDone);
+        Assert.True(_cluster["B"].Commands[z].IsSuccess);
         AssertAll("w0", "z");
     }
 
@@ -36,7 +36,7 @@ public sealed class AvailableScheduleTests
         RestartLeaderAlone(LeadershipPreference.Observer, newWrites);
         _cluster.TimeOut("O");
         _cluster.Settle();
-        Assert.True(_cluster["O"].Core.Online);
+        Assert.True(_cluster["O"].Core.IsOnline);
         AssertAll([.. Enumerable.Range(0, newWrites).Select(static i => $"y{i}")]);
         Assert.Single(_cluster["O"].Divergences);
     }
@@ -63,7 +63,7 @@ public sealed class AvailableScheduleTests
     [Fact]
     public void A_stand_in_does_not_follow_a_leader_that_has_lost_its_log()
     {
-        RestartLeaderAlone(LeadershipPreference.StandIn, newWrites: 0);
+        RestartLeaderAlone(LeadershipPreference.LastResort, newWrites: 0);
         var leader = _cluster.Converge();
         Assert.Equal("O", leader.Name);
         AssertAll("x0", "x1", "x2");
@@ -81,7 +81,7 @@ public sealed class AvailableScheduleTests
         _cluster.DeliverAll();
         _cluster.Unbond("A", "B");
         var w1 = _cluster.Execute("A", "w1");
-        Assert.True(_cluster["A"].Commands[w1].IsDone);
+        Assert.True(_cluster["A"].Commands[w1].IsSuccess);
     }
 
     [Theory]
@@ -100,7 +100,7 @@ public sealed class AvailableScheduleTests
         for (var i = 0; i < own; i++)
         {
             var token = _cluster.Execute("n1", $"own{i}");
-            Assert.True(_cluster["n1"].Commands[token].IsDone);
+            Assert.True(_cluster["n1"].Commands[token].IsSuccess);
         }
 
         _cluster.Mesh();
@@ -111,7 +111,7 @@ public sealed class AvailableScheduleTests
             var divergence = Assert.Single(_cluster["n1"].Divergences);
             Assert.Equal(1UL, divergence.From.Index.Value);
             Assert.Equal(LogCursor.Zero, divergence.To);
-            Assert.Equal("own0", JournalMachine.Decode(Assert.Single(divergence.Lost).Bytes.Span));
+            Assert.Equal("own0", JournalMachine.Decode(Assert.Single(divergence.RolledBackEntries).Bytes.Span));
             Assert.Empty(_cluster["n0"].Divergences);
         }
         else
@@ -132,7 +132,7 @@ public sealed class AvailableScheduleTests
         Trio();
         _cluster.Isolate("A");
         var a2 = _cluster.Execute("A", "A2");
-        Assert.True(_cluster["A"].Commands[a2].IsDone);
+        Assert.True(_cluster["A"].Commands[a2].IsSuccess);
         Elect("B");
         _cluster.Execute("B", "B2");
         _cluster.Execute("B", "B3");
@@ -166,7 +166,7 @@ public sealed class AvailableScheduleTests
         AssertAll("x1", "B2", "B3", "B4", "B5");
         var divergence = Assert.Single(_cluster["A"].Divergences);
         Assert.Equal((4UL, 1UL), (divergence.From.Index.Value, divergence.To.Index.Value));
-        Assert.Equal(["A2", "A3", "A4"], divergence.Lost.Select(e => JournalMachine.Decode(e.Bytes.Span)));
+        Assert.Equal(["A2", "A3", "A4"], divergence.RolledBackEntries.Select(e => JournalMachine.Decode(e.Bytes.Span)));
     }
 
     [Fact]
@@ -222,7 +222,7 @@ public sealed class AvailableScheduleTests
         Elect("n3");
         var z = _cluster.Execute("n3", "z");
         _cluster.Settle();
-        Assert.Equal(LogRange.Of(1, 1), _cluster["n3"].Commands[z].Assigned);
+        Assert.Equal(LogRange.FromBounds(1, 1), _cluster["n3"].Commands[z].AssignedRange);
         AssertAll("z");
     }
 
@@ -238,7 +238,7 @@ public sealed class AvailableScheduleTests
         _cluster.Cut("A", "C");
         var w1 = _cluster.Execute("A", "w1");
         _cluster.DeliverAll();
-        Assert.True(_cluster["A"].Commands[w1].IsDone);
+        Assert.True(_cluster["A"].Commands[w1].IsSuccess);
 
         _cluster.Restart("B", isYoung: true);
         _cluster.Isolate("A");
@@ -248,7 +248,7 @@ public sealed class AvailableScheduleTests
         Assert.True(_cluster["C"].IsLeader);
         var z = _cluster.Execute("C", "z");
         _cluster.Settle();
-        Assert.True(_cluster["C"].Commands[z].IsDone);
+        Assert.True(_cluster["C"].Commands[z].IsSuccess);
 
         _cluster.Mesh();
         _cluster.Converge();
@@ -308,7 +308,7 @@ public sealed class AvailableScheduleTests
         if (bondsTimeOut)
         {
             _cluster.Isolate("A");
-            Assert.True(_cluster["A"].Commands[mine].IsDone);
+            Assert.True(_cluster["A"].Commands[mine].IsSuccess);
             _cluster.Mesh();
         }
         else
@@ -342,7 +342,7 @@ public sealed class AvailableScheduleTests
         _cluster.Start("D");
         _cluster.Mesh();
         _cluster.Settle();
-        Assert.True(_cluster["D"].Core.Online, _cluster.ToString());
+        Assert.True(_cluster["D"].Core.IsOnline, _cluster.ToString());
         Assert.Equal(2UL, _cluster["D"].Core.LogPosition.Index.Value);
         _cluster.Uncut("A", "B");
         _cluster.Uncut("A", "C");
@@ -389,7 +389,7 @@ public sealed class AvailableScheduleTests
         Assert.True(_cluster["D"].IsLeader);
         _cluster.Feed("D", "other");
         _cluster.Converge();
-        Assert.False(_cluster["L"].Commands[w].IsDone);
+        Assert.False(_cluster["L"].Commands[w].IsSuccess);
         AssertAll("other");
         Assert.All(_cluster.Nodes, n => Assert.Empty(n.Divergences));
     }
@@ -486,7 +486,7 @@ public sealed class AvailableScheduleTests
         _cluster.Deliver("B", "A");
         Assert.False(_cluster["A"].IsLeader);
         Assert.Null(_cluster["A"].Core.Leader);
-        Assert.False(_cluster["A"].Core.Online);
+        Assert.False(_cluster["A"].Core.IsOnline);
     }
 
     [Fact]
@@ -564,10 +564,10 @@ public sealed class AvailableScheduleTests
         _cluster.Mesh();
         _cluster.Settle();
         Assert.NotEqual(old.Member, _cluster["C"].Member);
-        Assert.True(_cluster["C"].Core.Online);
+        Assert.True(_cluster["C"].Core.IsOnline);
         var w = _cluster.Execute("A", "w2");
         _cluster.DeliverAll();
-        Assert.True(_cluster["A"].Commands[w].IsDone);
+        Assert.True(_cluster["A"].Commands[w].IsSuccess);
         _cluster.Settle();
         AssertAll("x1", "w2");
     }
@@ -602,7 +602,7 @@ public sealed class AvailableScheduleTests
     {
         Assert.All(cluster.Nodes, n => Assert.Equal(log, n.LoggedCommands));
         Assert.All(cluster.Nodes, n => Assert.Equal(log, n.Machine.State));
-        Assert.All(cluster.Nodes, n => Assert.True(n.Core.Online, n.ToString()));
+        Assert.All(cluster.Nodes, n => Assert.True(n.Core.IsOnline, n.ToString()));
         Assert.All(cluster.Nodes, n => Assert.Null(n.Termination));
         Assert.All(cluster.Nodes, n => Assert.Empty(n.Closes));
     }
@@ -621,7 +621,7 @@ public sealed class AvailableScheduleTests
         cluster.Deliver("L", "C");
         cluster.Deliver("B", "L");
         cluster.Deliver("C", "L");
-        Assert.True(cluster["L"].Commands[w2].IsDone);
+        Assert.True(cluster["L"].Commands[w2].IsSuccess);
         if (isSilent)
         {
             cluster.Cut("L", "B");

@@ -23,7 +23,7 @@ public sealed class HandOverTests
         _cluster.DeliverAll();
         var leader = _cluster.Leaders.Single();
         Assert.NotEqual("A", leader.Name);
-        Assert.True(_cluster["A"].Commands[last].IsDone);
+        Assert.True(_cluster["A"].Commands[last].IsSuccess);
         Assert.Equal(leader.Peer, _cluster["A"].Core.Leader);
         _cluster.Execute(leader.Name, "x3");
         _cluster.Settle();
@@ -53,8 +53,8 @@ public sealed class HandOverTests
         _cluster.Deliver("C", "A");
         Assert.True(HandOver());
         _cluster.DeliverAll();
-        Assert.True(_cluster["B"].Commands[calls[0]].IsDone);
-        Assert.True(_cluster["C"].Commands[calls[1]].IsDone);
+        Assert.True(_cluster["B"].Commands[calls[0]].IsSuccess);
+        Assert.True(_cluster["C"].Commands[calls[1]].IsSuccess);
     }
 
     [Theory]
@@ -70,11 +70,11 @@ public sealed class HandOverTests
         // The successor leads, but C cannot know yet whether A has appended the call.
         Assert.Equal(QueryOutcome.Redirected, _cluster["C"].Queries[query].Outcome);
         Assert.DoesNotContain(command, _cluster["C"].Commands.Keys);
-        Assert.True(_cluster["C"].Core.HoldsCalls);
+        Assert.True(_cluster["C"].Core.ShouldPauseCalls);
         _cluster.Uncut("A", "C");
         _cluster.DeliverAll();
         Assert.Equal(CommandFailure.Redirected, _cluster["C"].Commands[command].Failure);
-        Assert.False(_cluster["C"].Core.HoldsCalls);
+        Assert.False(_cluster["C"].Core.ShouldPauseCalls);
         Assert.All(_cluster.Nodes, n => Assert.Empty(n.LoggedCommands));
     }
 
@@ -93,7 +93,7 @@ public sealed class HandOverTests
         Assert.Equal(_cluster["B"].Core.Term, _cluster["C"].Core.Term);
         _cluster.Uncut("A", "C");
         _cluster.Settle();
-        Assert.True(_cluster["C"].Commands[call].IsDone);
+        Assert.True(_cluster["C"].Commands[call].IsSuccess);
     }
 
     [Fact]
@@ -135,7 +135,7 @@ public sealed class HandOverTests
     private void Start(int voters)
     {
         foreach (var name in (string[])["A", "B", "C"])
-            _cluster.Start(name, s => s with { Voters = voters });
+            _cluster.Start(name, s => s with { InitialVoterCount = voters });
         _cluster.Mesh();
         AvailableScheduleTests.Elect(_cluster, "A");
         _cluster.Settle();

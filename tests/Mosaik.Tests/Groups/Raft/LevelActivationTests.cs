@@ -67,10 +67,10 @@ public sealed class LevelActivationTests
         log.Reset(1, entry);
         Assert.False(log.TryAppend(2, entry with { Level = 2 }));
         Assert.False(log.TryAppend(2, entry with { Change = ConfigChangeKind.Resize, Level = 4 }));
-        Assert.False(log.TryAppend(2, ConfigEntry.Recovery(member)));
-        Assert.True(log.TryAppend(2, ConfigEntry.Recovery(member, entry)));
+        Assert.False(log.TryAppend(2, ConfigEntry.CreateRecovery(member)));
+        Assert.True(log.TryAppend(2, ConfigEntry.CreateRecovery(member, entry)));
     }
 
     private void Request(string name) =>
-        _group.Cluster.Step(_group[name], "requests level 2", static n => Assert.Null(n.Core.RequestLevel(2, n.Now, n.Effects)));
+        _group.Cluster.Step(_group[name], "requests level 2", static n => Assert.Null(n.Core.RequestFeatureLevel(2, n.Now, n.Effects)));
 }

@@ -12,7 +12,7 @@ public sealed class LogStoreTests
     {
         Fill(5);
         _store.PrunePrefix(At(2));
-        Assert.Equal(LogRange.Of(2, 5), _store.Available);
+        Assert.Equal(LogRange.FromBounds(2, 5), _store.Available);
         Assert.False(_store.TryGet(At(1), out _));
         Assert.False(_store.TryGet(At(2), out _));
         for (ulong i = 3; i <= 5; i++)
@@ -42,11 +42,11 @@ public sealed class LogStoreTests
     {
         Fill(5);
         _store.PrunePrefix(At(2));
-        Assert.Equal(3, _store.GetRange(LogRange.Of(3, 5)).Count);
-        Assert.Equal([3, 4], _store.GetRange(LogRange.Of(1, 4)).Select(e => e.Bytes.Span[0]));
-        Assert.Empty(_store.GetRange(LogRange.Of(1, 2)));
-        Assert.Equal(3, _store.GetRange(LogRange.Of(0, ulong.MaxValue)).Count);
-        Assert.Empty(_store.GetRange(LogRange.Of(5, 4)));
+        Assert.Equal(3, _store.GetRange(LogRange.FromBounds(3, 5)).Count);
+        Assert.Equal([3, 4], _store.GetRange(LogRange.FromBounds(1, 4)).Select(e => e.Bytes.Span[0]));
+        Assert.Empty(_store.GetRange(LogRange.FromBounds(1, 2)));
+        Assert.Equal(3, _store.GetRange(LogRange.FromBounds(0, ulong.MaxValue)).Count);
+        Assert.Empty(_store.GetRange(LogRange.FromBounds(5, 4)));
     }
 
     [Fact]
@@ -55,7 +55,7 @@ public sealed class LogStoreTests
         Fill(5);
         _store.PrunePrefix(At(2));
         _store.Truncate(At(4));
-        Assert.Equal(LogRange.Of(2, 3), _store.Available);
+        Assert.Equal(LogRange.FromBounds(2, 3), _store.Available);
         AssertEntry(3);
         Assert.False(_store.TryGet(At(4), out _));
     }
@@ -67,7 +67,7 @@ public sealed class LogStoreTests
         _store.PrunePrefix(At(3));
         _store.PrunePrefix(At(3));
         _store.PrunePrefix(At(1));
-        Assert.Equal(LogRange.Of(3, 5), _store.Available);
+        Assert.Equal(LogRange.FromBounds(3, 5), _store.Available);
     }
 
     [Fact]
@@ -75,7 +75,7 @@ public sealed class LogStoreTests
     {
         Fill(3);
         _store.PrunePrefix(At(9));
-        Assert.Equal(LogRange.Of(3, 3), _store.Available);
+        Assert.Equal(LogRange.FromBounds(3, 3), _store.Available);
         Assert.Equal(new LogCursor(Term.One, At(3)), _store.Last);
         Assert.Equal(At(4), _store.Append(Term.One, Bytes(4)));
         AssertEntry(4);
@@ -86,7 +86,7 @@ public sealed class LogStoreTests
     {
         Fill(3);
         _store.PrunePrefix(LogIndex.Zero);
-        Assert.Equal(LogRange.Of(0, 3), _store.Available);
+        Assert.Equal(LogRange.FromBounds(0, 3), _store.Available);
     }
 
     [Fact]
@@ -96,7 +96,7 @@ public sealed class LogStoreTests
         _store.PrunePrefix(At(3));
         _store.Truncate(At(3));
         Assert.Equal(new LogCursor(Term.One, At(3)), _store.Last);
-        Assert.Equal(LogRange.Of(3, 3), _store.Available);
+        Assert.Equal(LogRange.FromBounds(3, 3), _store.Available);
         Assert.Equal(Term.One, _store.TermAt(At(3)));
         Assert.Null(_store.TermAt(At(4)));
     }
@@ -113,7 +113,7 @@ public sealed class LogStoreTests
         Assert.Null(_store.TermAt(At(99)));
         Assert.Equal(Term.Zero, _store.TermAt(LogIndex.Zero));
         Assert.Equal(At(101), _store.Append(new Term(8), Bytes(1)));
-        Assert.Equal(LogRange.Of(100, 101), _store.Available);
+        Assert.Equal(LogRange.FromBounds(100, 101), _store.Available);
     }
 
     [Fact]
@@ -157,7 +157,7 @@ public sealed class LogStoreTests
                     break;
             }
 
-            Assert.Equal(LogRange.Of((ulong)pruned, (ulong)model.Count), store.Available);
+            Assert.Equal(LogRange.FromBounds((ulong)pruned, (ulong)model.Count), store.Available);
             for (var probe = 0; probe < 8; probe++)
             {
                 var index = random.NextBelow(model.Count + 3);

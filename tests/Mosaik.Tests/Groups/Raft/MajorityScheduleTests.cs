@@ -30,7 +30,7 @@ public sealed class MajorityScheduleTests
         Assert.Equal(RaftRole.Candidate, _cluster["B"].Core.Role);
         var z = _cluster.Execute("B", "z");
         Assert.Equal(new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.Candidate), FailureOf("B", z));
-        Assert.Contains(_cluster["B"].Events, e => e is RaftEvent.NoQuorum { Present: 1, Needed: 2 });
+        Assert.Contains(_cluster["B"].Events, e => e is RaftEvent.NoQuorum { PresentCount: 1, QuorumSize: 2 });
     }
 
     [Fact]
@@ -101,10 +101,10 @@ public sealed class MajorityScheduleTests
         _cluster.Settle();
         _cluster.Isolate("A");
         ulong[] lost = [.. Enumerable.Range(2, byA).Select(i => _cluster.Execute("A", $"A{i}"))];
-        Assert.True(_cluster["A"].Core.Online);
+        Assert.True(_cluster["A"].Core.IsOnline);
         _cluster.Advance("A", TimeSpan.FromSeconds(2));
         Assert.False(_cluster["A"].IsLeader);
-        Assert.False(_cluster["A"].Core.Online);
+        Assert.False(_cluster["A"].Core.IsOnline);
         Assert.All(lost, t => Assert.Equal(new CommandFailure(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), FailureOf("A", t)));
         Elect("B");
         string[] kept = [.. Enumerable.Range(2, byB).Select(i => $"B{i}")];
@@ -133,7 +133,7 @@ public sealed class MajorityScheduleTests
         _cluster.Crash("O");
         foreach (var name in (string[])["C", "D", "E"])
         {
-            _cluster.Start(name, s => s with { Voters = 3, IsVoter = false });
+            _cluster.Start(name, s => s with { InitialVoterCount = 3, IsVoter = false });
             _cluster.Bond("A", name);
             _cluster.Bond("B", name);
         }
@@ -228,7 +228,7 @@ public sealed class MajorityScheduleTests
     [Fact]
     public void A_strong_read_after_a_failover_sees_everything_acknowledged()
     {
-        AvailableScheduleTests.CleanFailover(_cluster, s => s with { Voters = 3 });
+        AvailableScheduleTests.CleanFailover(_cluster, s => s with { InitialVoterCount = 3 });
         var read = _cluster.Query("B", isStrong: true);
         var forwarded = _cluster.Query("C", isStrong: true);
         Assert.Null(_cluster.AnswerTo("B", read));
@@ -271,10 +271,10 @@ public sealed class MajorityScheduleTests
         _cluster.Cut("A", "B");
         _cluster.Cut("A", "C");
         _cluster.Feed("A", "w2");
-        _cluster.Start("D", s => s with { Voters = 3, IsVoter = false });
+        _cluster.Start("D", s => s with { InitialVoterCount = 3, IsVoter = false });
         _cluster.Mesh();
         _cluster.DeliverAll();
-        Assert.True(_cluster["D"].Core.Online, _cluster.ToString());
+        Assert.True(_cluster["D"].Core.IsOnline, _cluster.ToString());
         Assert.Equal(["w1", "w2"], _cluster["D"].LoggedCommands);
         Assert.Equal(["w1"], _cluster["D"].Machine.State);
         _cluster.Uncut("A", "B");
@@ -350,7 +350,7 @@ public sealed class MajorityScheduleTests
     private void Start(int voters, params string[] names)
     {
         foreach (var name in names)
-            _cluster.Start(name, s => s with { Voters = voters });
+            _cluster.Start(name, s => s with { InitialVoterCount = voters });
     }
 
     private void Bootstrap(int voters, params string[] names) => Bootstrap(_cluster, voters, names);
@@ -358,7 +358,7 @@ public sealed class MajorityScheduleTests
     internal static void Bootstrap(RaftCluster cluster, int voters, params string[] names)
     {
         foreach (var name in names)
-            cluster.Start(name, s => s with { Voters = voters });
+            cluster.Start(name, s => s with { InitialVoterCount = voters });
         cluster.Mesh();
         AvailableScheduleTests.Elect(cluster, names[0]);
         cluster.Settle();

@@ -45,7 +45,7 @@ public sealed class PlainMemberTests
     public void A_Rust_follower_that_lacks_only_the_tail_is_eventually_offered_the_whole_log()
     {
         var commands = Start(answerBytes: 100, 40);
-        _rust.Log.AddRange(_cluster["A"].Log.GetRange(LogRange.Of(1, 30)));
+        _rust.Log.AddRange(_cluster["A"].Log.GetRange(LogRange.FromBounds(1, 30)));
         Join("A");
         Pump();
         Assert.Empty(_rust.Asked);
@@ -63,7 +63,7 @@ public sealed class PlainMemberTests
         DeliverToRust("B");
         DeliverFromRust("A");
         DeliverToRust("A");
-        Assert.Equal([("A", LogRange.Of(1, 8))], _rust.Asked);
+        Assert.Equal([("A", LogRange.FromBounds(1, 8))], _rust.Asked);
         _cluster.Authorize("A", false);
         DeliverFromRust("A");
         _cluster.Advance("A", TimeSpan.FromSeconds(1));
@@ -145,7 +145,7 @@ public sealed class PlainMemberTests
         _cluster.Settle();
         AvailableScheduleTests.AssertAll(_cluster, "shared", "of P");
         var divergence = Assert.Single(_cluster["X"].Divergences);
-        Assert.Equal("of Q", JournalMachine.Decode(Assert.Single(divergence.Lost).Bytes.Span));
+        Assert.Equal("of Q", JournalMachine.Decode(Assert.Single(divergence.RolledBackEntries).Bytes.Span));
     }
 
     [Fact]
@@ -158,7 +158,7 @@ public sealed class PlainMemberTests
         _cluster.Bond("P", "X");
         _cluster.Settle();
         Assert.Equal(commands, _cluster["X"].Machine.State);
-        Assert.InRange(sizes.Greatest, 1, (LegacyBatchLimit.First + 1) * 130);
+        Assert.InRange(sizes.Greatest, 1, (LegacyBatchLimit.InitialLimit + 1) * 130);
         Assert.InRange(sizes.Answers, 10, 40);
     }
 
@@ -188,7 +188,7 @@ public sealed class PlainMemberTests
     private string[] LargeLog(long answerBytes)
     {
         _cluster.Start("P", isPlain: true);
-        _cluster.Start("X", s => s with { ReplayResponseBytes = answerBytes });
+        _cluster.Start("X", s => s with { MaxReplayResponseBytes = answerBytes });
         AvailableScheduleTests.Elect(_cluster, "P");
         string[] commands = [.. Enumerable.Range(0, 300).Select(i => $"{i:000}{new string('x', 97)}")];
         _cluster.Execute("P", commands);
@@ -200,7 +200,7 @@ public sealed class PlainMemberTests
     {
         foreach (var name in (string[])["A", "B"])
         {
-            _cluster.Start(name, s => s with { ReplayBatchSize = Batch, ReplayResponseBytes = answerBytes }, isPlain: name == "B");
+            _cluster.Start(name, s => s with { ReplayBatchSize = Batch, MaxReplayResponseBytes = answerBytes }, isPlain: name == "B");
         }
 
         _cluster.Mesh();

@@ -42,7 +42,7 @@ public sealed class PreVoteTests
         _cluster.Deliver("B", "C");
         _cluster.Settle();
         Assert.All(_cluster.Nodes, node => Assert.Equal(term, node.Core.Term));
-        Assert.True(_cluster["C"].Commands[call].IsDone);
+        Assert.True(_cluster["C"].Commands[call].IsSuccess);
     }
 
     [Theory]
@@ -108,7 +108,7 @@ public sealed class PreVoteTests
         {
             _cluster.Start(name, settings => settings with
             {
-                Voters = voters,
+                InitialVoterCount = voters,
                 UsesPreVote = usesPreVote?.Invoke(name) ?? true,
                 ElectionTimeout = TimeSpan.FromSeconds(1),
                 FallbackElectionTimeout = TimeSpan.FromSeconds(2),

@@ -18,7 +18,7 @@ public sealed class RaftCallTests
         _cluster.TimeOut("A");
         var token = _cluster.Execute("A", "a", "b", "c");
         Assert.Equal(
-            new CommandCompletion(token, null, LogRange.Of(1, 3)), _cluster["A"].Commands[token]);
+            new CommandCompletion(token, null, LogRange.FromBounds(1, 3)), _cluster["A"].Commands[token]);
         Assert.Equal(["a", "b", "c"], _cluster["A"].Machine.State);
     }
 
@@ -31,13 +31,13 @@ public sealed class RaftCallTests
         Assert.Empty(_cluster["B"].Commands);
         _cluster.Deliver("B", "A");
         _cluster.Deliver("A", "B");
-        Assert.Equal(LogRange.Of(1, 2), _cluster["B"].Commands[feed].Assigned);
+        Assert.Equal(LogRange.FromBounds(1, 2), _cluster["B"].Commands[feed].AssignedRange);
         Assert.False(_cluster["B"].Commands.ContainsKey(execute));
         _cluster.Deliver("B", "A");
         Assert.Equal(3UL, _cluster["A"].Core.Committed.Index.Value);
         _cluster.Deliver("A", "B");
         Assert.Equal(
-            new CommandCompletion(execute, null, LogRange.Of(3, 3)),
+            new CommandCompletion(execute, null, LogRange.FromBounds(3, 3)),
             _cluster["B"].Commands[execute]);
         Assert.Equal(["f1", "f2", "e"], _cluster["B"].Machine.State);
         Assert.Equal(0, _cluster["B"].Core.PendingCount);
@@ -56,8 +56,8 @@ public sealed class RaftCallTests
         var refused = _cluster.Execute("B", [.. commands, "5"]);
         Assert.Equal(new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.TooLarge), _cluster["B"].Commands[refused].Failure);
         _cluster.Settle();
-        Assert.True(_cluster["A"].Commands[led].IsDone);
-        Assert.True(_cluster["B"].Commands[sent].IsDone);
+        Assert.True(_cluster["A"].Commands[led].IsSuccess);
+        Assert.True(_cluster["B"].Commands[sent].IsSuccess);
     }
 
     [Fact]
@@ -65,9 +65,9 @@ public sealed class RaftCallTests
     {
         foreach (var length in (int[])[0, 1, 127, 128, 16_383, 16_384, 2_097_151, 2_097_152])
         {
-            var one = RaftFrames.ForwardCommand([new byte[length]], null);
-            var two = RaftFrames.ForwardCommand([new byte[length], new byte[length]], null);
-            Assert.Equal(RaftFrames.SizeOf([new byte[length]]), two.PayloadLength - one.PayloadLength);
+            var one = RaftFrames.EncodeForwardCommand([new byte[length]], null);
+            var two = RaftFrames.EncodeForwardCommand([new byte[length], new byte[length]], null);
+            Assert.Equal(RaftFrames.GetEncodedSize([new byte[length]]), two.PayloadLength - one.PayloadLength);
             one.Release();
             two.Release();
         }
@@ -81,12 +81,12 @@ public sealed class RaftCallTests
         _cluster.Step(leader, "three calls", n =>
         {
             for (ulong i = 0; i < 3; i++)
-                n.Core.Submit(100 + i, [JournalMachine.Encode($"c{i}")], SubmitMode.Execute, n.Now, n.Effects);
+                n.Core.Submit(100 + i, [JournalMachine.Encode($"c{i}")], SubmitMode.AppendedCall, n.Now, n.Effects);
         });
         Assert.Equal(1, _cluster.InFlight("A", "B"));
         _cluster.DeliverAll();
         for (ulong i = 0; i < 3; i++)
-            Assert.Equal(LogRange.Of(1 + i, 1 + i), leader.Commands[100 + i].Assigned);
+            Assert.Equal(LogRange.FromBounds(1 + i, 1 + i), leader.Commands[100 + i].AssignedRange);
     }
 
     [Fact]
@@ -106,8 +106,8 @@ public sealed class RaftCallTests
             n.Core.Submit(103UL, six.AsSpan(0, 1), SubmitMode.Feed, n.Now, n.Effects);
         });
         Assert.Equal(3, _cluster.InFlight("A", "B"));
-        Assert.Equal(LogRange.Of(5, 10), _cluster["A"].Commands[102].Assigned);
-        Assert.Equal(LogRange.Of(11, 11), _cluster["A"].Commands[103].Assigned);
+        Assert.Equal(LogRange.FromBounds(5, 10), _cluster["A"].Commands[102].AssignedRange);
+        Assert.Equal(LogRange.FromBounds(11, 11), _cluster["A"].Commands[103].AssignedRange);
         _cluster.Settle();
         Assert.Equal(11, _cluster["B"].Machine.State.Count);
     }
@@ -139,9 +139,9 @@ public sealed class RaftCallTests
         Assert.Equal(RaftRole.Follower, _cluster["A"].Core.Role);
         AvailableScheduleTests.Elect(_cluster, "B");
         _cluster.Settle();
-        Assert.False(_cluster["A"].Core.Online);
+        Assert.False(_cluster["A"].Core.IsOnline);
         _cluster.Step(_cluster["A"], "tickets", n => n.Core.SetAuthorized(true, n.Now, n.Effects));
-        Assert.True(_cluster["A"].Core.Online);
+        Assert.True(_cluster["A"].Core.IsOnline);
     }
 
     [Fact]
@@ -258,7 +258,7 @@ public sealed class RaftCallTests
         var read = _cluster.Query("A", isStrong: true);
         _cluster.Advance("A", TimeSpan.FromSeconds(3));
         Assert.Equal(QueryOutcome.Offline, _cluster["A"].Queries[read].Outcome);
-        Assert.False(_cluster["A"].Core.Online);
+        Assert.False(_cluster["A"].Core.IsOnline);
     }
 
     [Fact]
@@ -294,7 +294,7 @@ public sealed class RaftCallTests
         _cluster.DeliverAll();
         _cluster.Settle();
         Assert.Equal(["x1", "b1", "mine"], _cluster["A"].LoggedCommands);
-        Assert.True(_cluster["A"].Commands[mine].IsDone);
+        Assert.True(_cluster["A"].Commands[mine].IsSuccess);
     }
 
     [Fact]
@@ -308,7 +308,7 @@ public sealed class RaftCallTests
         Assert.Equal(1, b.Core.PendingCount);
 
         // The request id is unpredictable, so this acknowledgement matches no call.
-        _cluster.Inject("A", "B", [.. SharedPayload(RaftFrames.ForwardCommandAck(1, LogRange.Of(1, 2)))]);
+        _cluster.Inject("A", "B", [.. SharedPayload(RaftFrames.EncodeForwardCommandAck(1, LogRange.FromBounds(1, 2)))]);
         _cluster.Deliver("A", "B");
         Assert.Empty(b.Closes);
         Assert.Equal(1, b.Core.PendingCount);

@@ -58,7 +58,7 @@ public sealed class RaftCatchUpTests
         _cluster.Trace = _ => late.AddRange(joiner.Log.Last.Term > Term.One ? [joiner.Log.Last.Term] : []);
         _cluster.DeliverAll();
         Assert.Equal([.. shared, "a1", "a2", "a3"], joiner.LoggedCommands);
-        Assert.True(joiner.Core.Online);
+        Assert.True(joiner.Core.IsOnline);
         Assert.Empty(late);
     }
 
@@ -107,7 +107,7 @@ public sealed class RaftCatchUpTests
         _cluster.Drop("A", "B");
         _cluster.Feed("A", "x3");
         _cluster.Deliver("A", "B");
-        Assert.False(_cluster["B"].Core.Online);
+        Assert.False(_cluster["B"].Core.IsOnline);
         _cluster.DeliverAll();
         AvailableScheduleTests.AssertAll(_cluster, "x1", "x2", "x3");
     }
@@ -125,7 +125,7 @@ public sealed class RaftCatchUpTests
         _cluster.DeliverAll();
         _cluster.Settle();
         Assert.Equal(_cluster["A"].LoggedCommands, _cluster["D"].LoggedCommands);
-        Assert.True(_cluster["D"].Core.Online);
+        Assert.True(_cluster["D"].Core.IsOnline);
     }
 
     [Fact]
@@ -139,7 +139,7 @@ public sealed class RaftCatchUpTests
         _cluster.Start("D");
         _cluster.Mesh();
         _cluster.Settle();
-        Assert.True(_cluster["D"].Core.Online, _cluster["D"].Core.LogPosition.ToString());
+        Assert.True(_cluster["D"].Core.IsOnline, _cluster["D"].Core.LogPosition.ToString());
         Assert.Equal(4UL, _cluster["D"].Core.Committed.Index.Value);
     }
 
@@ -235,7 +235,7 @@ public sealed class RaftCatchUpTests
         var request = _cluster.Take("D", "B").Select(m => ReplayMessage.Read(m, true)).OfType<ReplayMessage.FetchRequest>().Single();
         LogEntry[] entries = [.. _cluster["B"].Log.GetRange(request.Range)];
         entries[forged] = entries[forged] with { Bytes = JournalMachine.Encode("forged") };
-        var answer = ReplayMessage.FetchResponseFrame(request.Range, entries, _cluster["B"].Core.BootstrapLineage);
+        var answer = ReplayMessage.EncodeFetchResponse(request.Range, entries, _cluster["B"].Core.BootstrapLineage);
         _cluster.Inject("B", "D", answer.Payload[1..].ToArray());
         answer.Release();
         _cluster.Deliver("B", "D");
@@ -313,7 +313,7 @@ public sealed class RaftCatchUpTests
         _cluster.Deliver("D", "A");
         _cluster.Deliver("A", "D");
         Assert.Empty(node.LoggedCommands);
-        Assert.False(node.Core.Online);
+        Assert.False(node.Core.IsOnline);
 
         // B still has A's original lineage.
         AvailableScheduleTests.Elect(_cluster, "B");
@@ -392,7 +392,7 @@ public sealed class RaftCatchUpTests
         var node = _cluster["B"];
         Assert.Equal(RaftState.Diverged, node.Core.State);
         Assert.False(Assert.Single(node.Divergences).IsRebuilt);
-        Assert.False(node.Core.Online);
+        Assert.False(node.Core.IsOnline);
         Assert.Equal(QueryOutcome.Diverged, node.Queries[_cluster.Query("B", isStrong: false)].Outcome);
         _cluster.TimeOut("B");
         Assert.Equal(RaftRole.Follower, node.Core.Role);
@@ -408,7 +408,7 @@ public sealed class RaftCatchUpTests
         AvailableScheduleTests.Elect(_cluster, "A");
         _cluster.Execute("A", "x1", "x2");
         _cluster.Settle();
-        Assert.Equal(Lineage.Of(new GroupMember(_cluster["A"].Peer, Incarnation.None)), _cluster["B"].Core.BootstrapLineage);
+        Assert.Equal(Lineage.Compute(new GroupMember(_cluster["A"].Peer, Incarnation.None)), _cluster["B"].Core.BootstrapLineage);
 
         // A new bond requires a new comparison.
         _cluster.Unbond("A", "B");
@@ -468,8 +468,8 @@ public sealed class RaftCatchUpTests
         }
 
         // The availability response is the last message on each link.
-        Assert.Equal(LogRange.Of(0, 3), Availability("A"));
-        Assert.Equal(LogRange.Of(0, 2), Availability("B"));
+        Assert.Equal(LogRange.FromBounds(0, 3), Availability("A"));
+        Assert.Equal(LogRange.FromBounds(0, 2), Availability("B"));
         _cluster.Inject("A", "D", [(byte)RaftMessageKind.StateSync, 0]);
         _cluster.Deliver("A", "D");
         Assert.Equal(default, Availability("D", "A"));

@@ -20,14 +20,14 @@ public sealed class RaftCodecTests
     [Fact]
     public void Append_entries()
     {
-        AssertFrame("raft/ae-heartbeat", RaftFrames.AppendEntries(Term.One, Leader, default, [], 0, default, default));
+        AssertFrame("raft/ae-heartbeat", RaftFrames.EncodeAppendEntries(Term.One, Leader, default, [], 0, default, default));
         var heartbeat = ReadEntries("raft/ae-heartbeat");
         Assert.Equal(
             (Term.One, Leader, LogCursor.Zero, 0), (heartbeat.Term, heartbeat.Leader, heartbeat.Previous, heartbeat.Entries.Count));
 
         LogEntry[] entries = [new(new Term(3), Increment7), new(new Term(3), new byte[] { 1, 0x80, 1 })];
         AssertFrame("raft/ae-entries",
-            RaftFrames.AppendEntries(new Term(3), Leader, Cursor(2, 200), entries, 5, new LogIndex(199), default));
+            RaftFrames.EncodeAppendEntries(new Term(3), Leader, Cursor(2, 200), entries, 5, new LogIndex(199), default));
         var read = ReadEntries("raft/ae-entries");
         Assert.Equal(Cursor(2, 200), read.Previous);
         Assert.Equal(199UL, read.LeaderCommit.Value);
@@ -40,17 +40,17 @@ public sealed class RaftCodecTests
     {
         var lineage = Vectors["extension/lineage-net"];
         var bootstrapper = new GroupMember(Leader, Incarnation.FromRaw(lineage.Bytes("incarnation")));
-        Assert.Equal(UniqueId.FromRaw(lineage.Expected), Lineage.Of(bootstrapper));
-        Assert.Equal(UniqueId.FromRaw(Vectors["extension/lineage-plain"].Expected), Lineage.Of(new GroupMember(Leader, Incarnation.None)));
+        Assert.Equal(UniqueId.FromRaw(lineage.Expected), Lineage.Compute(bootstrapper));
+        Assert.Equal(UniqueId.FromRaw(Vectors["extension/lineage-plain"].Expected), Lineage.Compute(new GroupMember(Leader, Incarnation.None)));
 
-        var tail = new MessageTail(Lineage.Of(bootstrapper), null);
+        var tail = new MessageTail(Lineage.Compute(bootstrapper), null);
         AssertFrame("extension/ae-lineage",
-            RaftFrames.AppendEntries(Term.One, Leader, Cursor(1, 3), [], 0, new LogIndex(3), tail));
+            RaftFrames.EncodeAppendEntries(Term.One, Leader, Cursor(1, 3), [], 0, new LogIndex(3), tail));
         Assert.Equal(tail, ReadEntries("extension/ae-lineage").Tail);
 
         var round = new MessageTail(null, 300);
         AssertFrame("extension/ae-round",
-            RaftFrames.AppendEntries(new Term(3), Leader, Cursor(3, 202), [], 0, new LogIndex(202), round));
+            RaftFrames.EncodeAppendEntries(new Term(3), Leader, Cursor(3, 202), [], 0, new LogIndex(202), round));
         Assert.Equal(round, ReadEntries("extension/ae-round").Tail);
 
         // Trailing extensions from a plain peer are ignored.
@@ -62,11 +62,11 @@ public sealed class RaftCodecTests
     public void Append_entries_response()
     {
         AssertFrame("raft/aer-granted",
-            RaftFrames.AppendEntriesResponse(new Term(3), new LogIndex(202), Vote.Granted, default));
+            RaftFrames.EncodeAppendEntriesResponse(new Term(3), new LogIndex(202), Vote.Granted, default));
         AssertFrame("raft/aer-abstained",
-            RaftFrames.AppendEntriesResponse(new Term(3), new LogIndex(202), Vote.Abstained, default));
+            RaftFrames.EncodeAppendEntriesResponse(new Term(3), new LogIndex(202), Vote.Abstained, default));
         AssertFrame("extension/aer-round",
-            RaftFrames.AppendEntriesResponse(new Term(3), new LogIndex(202), Vote.Granted, new MessageTail(null, 300)));
+            RaftFrames.EncodeAppendEntriesResponse(new Term(3), new LogIndex(202), Vote.Granted, new MessageTail(null, 300)));
         Assert.True(AppendEntriesResponse.TryRead(Message("extension/aer-round").Span, true, out var read));
         Assert.Equal(new AppendEntriesResponse(new Term(3), new LogIndex(202), Vote.Granted, new MessageTail(null, 300)), read);
         Assert.True(AppendEntriesResponse.TryRead(Message("raft/aer-abstained").Span, true, out read));
@@ -76,10 +76,10 @@ public sealed class RaftCodecTests
     [Fact]
     public void Votes()
     {
-        AssertFrame("raft/rv", RaftFrames.RequestVote(new Term(4), Leader, Cursor(3, 202)));
+        AssertFrame("raft/rv", RaftFrames.EncodeRequestVote(new Term(4), Leader, Cursor(3, 202)));
         Assert.True(RequestVote.TryRead(Message("raft/rv").Span, true, out var request));
         Assert.Equal(new RequestVote(new Term(4), Leader, Cursor(3, 202)), request);
-        AssertFrame("raft/rvr-denied", RaftFrames.RequestVoteResponse(new Term(4), Vote.Denied));
+        AssertFrame("raft/rvr-denied", RaftFrames.EncodeRequestVoteResponse(new Term(4), Vote.Denied));
         Assert.True(RequestVoteResponse.TryRead(Message("raft/rvr-denied").Span, true, out var response));
         Assert.Equal(new RequestVoteResponse(new Term(4), Vote.Denied), response);
     }
@@ -87,17 +87,17 @@ public sealed class RaftCodecTests
     [Fact]
     public void Forwarded_calls()
     {
-        AssertFrame("raft/fwd-command-id", RaftFrames.ForwardCommand([Increment7], 300));
-        AssertFrame("raft/fwd-command", RaftFrames.ForwardCommand([Increment7], null));
-        AssertFrame("raft/fwd-ack", RaftFrames.ForwardCommandAck(300, LogRange.Of(203, 203)));
-        AssertFrame("raft/fwd-query", RaftFrames.ForwardQuery([], 301));
-        AssertFrame("raft/fwd-query-response", RaftFrames.ForwardQueryResponse(301, [0x3c], new LogIndex(203)));
+        AssertFrame("raft/fwd-command-id", RaftFrames.EncodeForwardCommand([Increment7], 300));
+        AssertFrame("raft/fwd-command", RaftFrames.EncodeForwardCommand([Increment7], null));
+        AssertFrame("raft/fwd-ack", RaftFrames.EncodeForwardCommandAck(300, LogRange.FromBounds(203, 203)));
+        AssertFrame("raft/fwd-query", RaftFrames.EncodeForwardQuery([], 301));
+        AssertFrame("raft/fwd-query-response", RaftFrames.EncodeForwardQueryResponse(301, [0x3c], new LogIndex(203)));
 
         var command = Assert.IsType<ForwardMessage.Command>(ForwardMessage.Read(Message("raft/fwd-command-id"), true));
         Assert.Equal(Increment7, Assert.Single(command.Commands).ToArray());
         Assert.Equal(300UL, command.RequestId);
         Assert.Null(Assert.IsType<ForwardMessage.Command>(ForwardMessage.Read(Message("raft/fwd-command"), true)).RequestId);
-        Assert.Equal(new ForwardMessage.CommandAck(300, LogRange.Of(203, 203)), ForwardMessage.Read(Message("raft/fwd-ack"), true));
+        Assert.Equal(new ForwardMessage.CommandAck(300, LogRange.FromBounds(203, 203)), ForwardMessage.Read(Message("raft/fwd-ack"), true));
         var query = Assert.IsType<ForwardMessage.Query>(ForwardMessage.Read(Message("raft/fwd-query"), true));
         Assert.Equal((301UL, 0), (query.RequestId, query.Bytes.Length));
         var answer = Assert.IsType<ForwardMessage.QueryResponse>(ForwardMessage.Read(Message("raft/fwd-query-response"), true));
@@ -108,19 +108,19 @@ public sealed class RaftCodecTests
     public void Log_replay()
     {
         LogEntry[] entries = [new(Term.One, Increment7), new(Term.One, new byte[] { 0, 8 })];
-        AssertFrame("sync/availability-request", ReplayMessage.AvailabilityRequestFrame());
-        AssertFrame("sync/availability-response", ReplayMessage.AvailabilityResponseFrame(LogRange.Of(0, 200), null));
-        AssertFrame("sync/fetch-request", ReplayMessage.FetchRequestFrame(LogRange.Of(1, 200)));
-        AssertFrame("sync/fetch-response", ReplayMessage.FetchResponseFrame(LogRange.Of(1, 2), entries, null));
-        AssertFrame("sync/fetch-response-empty", ReplayMessage.FetchResponseFrame(default, [], null));
+        AssertFrame("sync/availability-request", ReplayMessage.EncodeAvailabilityRequest());
+        AssertFrame("sync/availability-response", ReplayMessage.EncodeAvailabilityResponse(LogRange.FromBounds(0, 200), null));
+        AssertFrame("sync/fetch-request", ReplayMessage.EncodeFetchRequest(LogRange.FromBounds(1, 200)));
+        AssertFrame("sync/fetch-response", ReplayMessage.EncodeFetchResponse(LogRange.FromBounds(1, 2), entries, null));
+        AssertFrame("sync/fetch-response-empty", ReplayMessage.EncodeFetchResponse(default, [], null));
 
         Assert.IsType<ReplayMessage.AvailabilityRequest>(ReplayMessage.Read(Message("sync/availability-request"), true));
         Assert.Equal(
-            new ReplayMessage.AvailabilityResponse(LogRange.Of(0, 200), null),
+            new ReplayMessage.AvailabilityResponse(LogRange.FromBounds(0, 200), null),
             ReplayMessage.Read(Message("sync/availability-response"), true));
-        Assert.Equal(new ReplayMessage.FetchRequest(LogRange.Of(1, 200)), ReplayMessage.Read(Message("sync/fetch-request"), true));
+        Assert.Equal(new ReplayMessage.FetchRequest(LogRange.FromBounds(1, 200)), ReplayMessage.Read(Message("sync/fetch-request"), true));
         var fetched = Assert.IsType<ReplayMessage.FetchResponse>(ReplayMessage.Read(Message("sync/fetch-response"), true));
-        Assert.Equal(LogRange.Of(1, 2), fetched.Range);
+        Assert.Equal(LogRange.FromBounds(1, 2), fetched.Range);
         AssertEntries(entries, fetched.Entries);
         var empty = ReplayMessage.Read(Message("sync/fetch-response-empty"), true);
         Assert.Equal(0, Assert.IsType<ReplayMessage.FetchResponse>(empty).Entries.Count);
@@ -152,7 +152,7 @@ public sealed class RaftCodecTests
             Assert.False(ConfigEntry.IsWellFormed(vector.Expected, 4));
         }
 
-        AssertFrame("extension/ae-founding", RaftFrames.AppendEntries(
+        AssertFrame("extension/ae-founding", RaftFrames.EncodeAppendEntries(
             Term.One, Peer(0x11), default, [new(Term.One, Vectors["extension/entry-founding"].Expected)], 146, default, default));
     }
 
@@ -168,14 +168,14 @@ public sealed class RaftCodecTests
         var bootstrap = Read("extension/entry-founding");
         var added = Read("extension/entry-roster-add");
         var removed = Read("extension/entry-roster-remove");
-        Assert.True(bootstrap.Follows(null));
-        Assert.True(added.Follows(bootstrap.VoterSet));
-        Assert.True(removed.Follows(added.VoterSet));
-        Assert.False(bootstrap.Follows(bootstrap.VoterSet));
-        Assert.False(added.Follows(added.VoterSet));
-        Assert.False(added.Follows(removed.VoterSet));
-        Assert.False(removed.Follows(bootstrap.VoterSet));
-        Assert.False(added.Follows(null));
+        Assert.True(bootstrap.IsValidTransitionFrom(null));
+        Assert.True(added.IsValidTransitionFrom(bootstrap.VoterSet));
+        Assert.True(removed.IsValidTransitionFrom(added.VoterSet));
+        Assert.False(bootstrap.IsValidTransitionFrom(bootstrap.VoterSet));
+        Assert.False(added.IsValidTransitionFrom(added.VoterSet));
+        Assert.False(added.IsValidTransitionFrom(removed.VoterSet));
+        Assert.False(removed.IsValidTransitionFrom(bootstrap.VoterSet));
+        Assert.False(added.IsValidTransitionFrom(null));
     }
 
     [Fact]

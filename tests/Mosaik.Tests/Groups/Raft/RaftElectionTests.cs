@@ -19,7 +19,7 @@ public sealed class RaftElectionTests
         Assert.Equal(RaftRole.Follower, node.Core.Role);
         _cluster.Advance("A", TimeSpan.FromSeconds(0.6));
         Assert.True(node.IsLeader);
-        Assert.True(node.Core.Online);
+        Assert.True(node.Core.IsOnline);
         Assert.Equal(Term.One, node.Core.Term);
         Assert.Equal(node.Peer, node.Core.Leader);
     }
@@ -64,9 +64,9 @@ public sealed class RaftElectionTests
         // B abstained, so the candidate alone is a quorum of the remaining members.
         _cluster.Deliver("B", "A");
         Assert.True(_cluster["A"].IsLeader);
-        Assert.Equal(1, _cluster["A"].Core.CommitteeSize);
+        Assert.Equal(1, _cluster["A"].Core.VotingMemberCount);
         _cluster.Settle();
-        Assert.Equal(2, _cluster["A"].Core.CommitteeSize);
+        Assert.Equal(2, _cluster["A"].Core.VotingMemberCount);
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class RaftElectionTests
         _cluster.Mesh();
         AvailableScheduleTests.Elect(_cluster, "A");
         _cluster.Settle();
-        Assert.Equal(2, _cluster["A"].Core.CommitteeSize);
+        Assert.Equal(2, _cluster["A"].Core.VotingMemberCount);
         _cluster.Cut("A", "B");
         var token = _cluster.Execute("A", "x");
         _cluster.DeliverAll();
@@ -132,12 +132,12 @@ public sealed class RaftElectionTests
         _cluster.Bond("A", "B");
         AvailableScheduleTests.Elect(_cluster, "A");
         Assert.Equal(_cluster["A"].Peer, _cluster["B"].Core.Leader);
-        Assert.True(_cluster["B"].Core.Online);
+        Assert.True(_cluster["B"].Core.IsOnline);
         _cluster.Start("C");
         _cluster.Bond("A", "C");
         _cluster.DeliverAll();
-        Assert.True(_cluster["C"].Core.Online);
-        Assert.Equal(3, _cluster["A"].Core.CommitteeSize);
+        Assert.True(_cluster["C"].Core.IsOnline);
+        Assert.Equal(3, _cluster["A"].Core.VotingMemberCount);
     }
 
     [Fact]
@@ -158,7 +158,7 @@ public sealed class RaftElectionTests
         });
         Assert.Equal(1, _cluster.InFlight("B", "A"));
         _cluster.DeliverAll();
-        Assert.All(tokens, t => Assert.True(_cluster["A"].Commands[t].IsDone));
+        Assert.All(tokens, t => Assert.True(_cluster["A"].Commands[t].IsSuccess));
     }
 
     [Fact]
@@ -175,7 +175,7 @@ public sealed class RaftElectionTests
         _cluster.Feed("A", "x2", "x3");
         _cluster.Deliver("A", "B");
         _cluster.Drop("B", "A");
-        var heartbeat = RaftFrames.AppendEntries(Term.One, _cluster["A"].Peer, new LogCursor(Term.One, LogIndex.One), [], 0,
+        var heartbeat = RaftFrames.EncodeAppendEntries(Term.One, _cluster["A"].Peer, new LogCursor(Term.One, LogIndex.One), [], 0,
             new LogIndex(3), new MessageTail(_cluster["A"].Core.BootstrapLineage, null));
         _cluster.Inject("A", "B", heartbeat.Payload[1..].ToArray());
         heartbeat.Release();

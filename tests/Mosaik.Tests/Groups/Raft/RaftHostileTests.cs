@@ -18,8 +18,8 @@ public sealed class RaftHostileTests
     public void A_leader_or_candidate_that_is_not_the_peer()
     {
         var unknown = PeerId.FromRawUnchecked(Enumerable.Repeat((byte)7, 32).ToArray());
-        AssertCloses(0, RaftFrames.AppendEntries(new Term(9), unknown, default, [], 0, default, default));
-        AssertCloses(0, RaftFrames.RequestVote(new Term(9), unknown, default));
+        AssertCloses(0, RaftFrames.EncodeAppendEntries(new Term(9), unknown, default, [], 0, default, default));
+        AssertCloses(0, RaftFrames.EncodeRequestVote(new Term(9), unknown, default));
     }
 
     [Theory]
@@ -34,15 +34,15 @@ public sealed class RaftHostileTests
     public void Undecodable_messages(string hex) => AssertCloses(0, Convert.FromHexString(hex));
 
     [Fact]
-    public void A_reversed_fetch_request() => AssertCloses(0, ReplayMessage.FetchRequestFrame(LogRange.Of(5, 2)));
+    public void A_reversed_fetch_request() => AssertCloses(0, ReplayMessage.EncodeFetchRequest(LogRange.FromBounds(5, 2)));
 
     [Fact]
     public void An_index_that_overflows()
     {
-        var previous = new LogCursor(Term.One, new LogIndex(RaftWire.NumberLimit - 1));
+        var previous = new LogCursor(Term.One, new LogIndex(RaftWire.TermAndIndexLimit - 1));
         LogEntry[] entries = [new(Term.One, new byte[1]), new(Term.One, new byte[1])];
         StartPair(0);
-        AssertCloses(RaftFrames.AppendEntries(Term.One, _cluster["A"].Peer, previous, entries, 2, default, default));
+        AssertCloses(RaftFrames.EncodeAppendEntries(Term.One, _cluster["A"].Peer, previous, entries, 2, default, default));
     }
 
     [Theory]
@@ -55,7 +55,7 @@ public sealed class RaftHostileTests
     {
         StartPair(2);
         LogEntry[] entries = [new(Term.One, Convert.FromHexString(hex))];
-        AssertCloses(RaftFrames.AppendEntries(Term.One, _cluster["A"].Peer, default, entries, hex.Length / 2, default, default));
+        AssertCloses(RaftFrames.EncodeAppendEntries(Term.One, _cluster["A"].Peer, default, entries, hex.Length / 2, default, default));
         Assert.Equal(0UL, _cluster["B"].Core.LogPosition.Index.Value);
     }
 
@@ -67,7 +67,7 @@ public sealed class RaftHostileTests
         var voterSet = new VoterSet([_cluster["A"].Member, unknown, _cluster["B"].Member]);
         var entry = new ConfigEntry(ConfigChangeKind.Remove, _cluster["C"].Member, voterSet).Encode();
         var last = _cluster["B"].Core.LogPosition;
-        AssertCloses(RaftFrames.AppendEntries(
+        AssertCloses(RaftFrames.EncodeAppendEntries(
             Term.One, _cluster["A"].Peer, last, [new(Term.One, entry)], entry.Length, default, default));
         Assert.Equal(last, _cluster["B"].Core.LogPosition);
     }
@@ -79,14 +79,14 @@ public sealed class RaftHostileTests
         LogEntry[] entries = [new(Term.One, new byte[1])];
         foreach (var frame in (SharedFrame[])
         [
-            ReplayMessage.FetchResponseFrame(LogRange.Of(1, 1), entries, null),
-            ReplayMessage.AvailabilityResponseFrame(LogRange.Of(0, 100), null),
-            RaftFrames.ForwardCommandAck(3, LogRange.Of(1, 1)),
-            RaftFrames.ForwardQueryResponse(3, [], default),
-            RaftFrames.ForwardCommand([new byte[1]], 3),
-            RaftFrames.ForwardQuery([], 3),
-            RaftFrames.AppendEntriesResponse(Term.Zero, default, Vote.Granted, default),
-            RaftFrames.RequestVoteResponse(Term.Zero, Vote.Granted),
+            ReplayMessage.EncodeFetchResponse(LogRange.FromBounds(1, 1), entries, null),
+            ReplayMessage.EncodeAvailabilityResponse(LogRange.FromBounds(0, 100), null),
+            RaftFrames.EncodeForwardCommandAck(3, LogRange.FromBounds(1, 1)),
+            RaftFrames.EncodeForwardQueryResponse(3, [], default),
+            RaftFrames.EncodeForwardCommand([new byte[1]], 3),
+            RaftFrames.EncodeForwardQuery([], 3),
+            RaftFrames.EncodeAppendEntriesResponse(Term.Zero, default, Vote.Granted, default),
+            RaftFrames.EncodeRequestVoteResponse(Term.Zero, Vote.Granted),
         ])
             Send(frame);
         Assert.Empty(_cluster["B"].Closes);
@@ -105,7 +105,7 @@ public sealed class RaftHostileTests
         _cluster.Cut("C", "B");
         _cluster.Feed("B", "x");
         _cluster.Drop("A", "B");
-        Send(RaftFrames.AppendEntriesResponse(_cluster["B"].Core.Term, new LogIndex(1000), Vote.Granted, default));
+        Send(RaftFrames.EncodeAppendEntriesResponse(_cluster["B"].Core.Term, new LogIndex(1000), Vote.Granted, default));
         Assert.Equal(1UL, _cluster["B"].Core.Committed.Index.Value);
         _cluster.Feed("B", "y");
         Assert.Equal(1UL, _cluster["B"].Core.Committed.Index.Value);
@@ -120,19 +120,19 @@ public sealed class RaftHostileTests
             var cluster = new RaftCluster((ulong)round + 1) { ChecksState = false };
             var voters = round % 2 * 3;
             foreach (var name in (string[])["A", "B", "C"])
-                cluster.Start(name, s => s with { Voters = voters });
+                cluster.Start(name, s => s with { InitialVoterCount = voters });
             cluster.Mesh();
             AvailableScheduleTests.Elect(cluster, "A");
             cluster.Execute("A", "x");
             cluster.Settle();
             var good = new List<byte[]>
             {
-                Payload(RaftFrames.AppendEntries(new Term(1), cluster["A"].Peer, cluster["A"].Core.LogPosition,
+                Payload(RaftFrames.EncodeAppendEntries(new Term(1), cluster["A"].Peer, cluster["A"].Core.LogPosition,
                     [new(Term.One, new byte[] { 0, 1 })], 2, new LogIndex(2), default)),
-                Payload(RaftFrames.RequestVote(new Term(2), cluster["A"].Peer, cluster["A"].Core.LogPosition)),
-                Payload(RaftFrames.AppendEntriesResponse(Term.One, new LogIndex(2), Vote.Granted, default)),
-                Payload(ReplayMessage.FetchRequestFrame(LogRange.Of(1, 2))),
-                Payload(RaftFrames.ForwardCommand([new byte[2]], 5)),
+                Payload(RaftFrames.EncodeRequestVote(new Term(2), cluster["A"].Peer, cluster["A"].Core.LogPosition)),
+                Payload(RaftFrames.EncodeAppendEntriesResponse(Term.One, new LogIndex(2), Vote.Granted, default)),
+                Payload(ReplayMessage.EncodeFetchRequest(LogRange.FromBounds(1, 2))),
+                Payload(RaftFrames.EncodeForwardCommand([new byte[2]], 5)),
             };
             foreach (var message in good.SelectMany(g => Mutator.Mutate(g, 60, (ulong)round)))
             {
@@ -156,8 +156,8 @@ public sealed class RaftHostileTests
 
     private void StartPair(int voters)
     {
-        _cluster.Start("A", s => s with { Voters = voters });
-        _cluster.Start("B", s => s with { Voters = voters });
+        _cluster.Start("A", s => s with { InitialVoterCount = voters });
+        _cluster.Start("B", s => s with { InitialVoterCount = voters });
         _cluster.Bond("A", "B");
     }
 
@@ -167,7 +167,7 @@ public sealed class RaftHostileTests
     {
         var cluster = new RaftCluster();
         foreach (var name in (string[])["A", "B"])
-            cluster.Start(name, s => s with { Voters = voters });
+            cluster.Start(name, s => s with { InitialVoterCount = voters });
         cluster.Bond("A", "B");
         cluster.Inject("A", "B", message);
         cluster.Deliver("A", "B");

@@ -96,14 +96,14 @@ public sealed class RaftRandomTests
         var cluster = Create(seed, faults);
         string[] names = [.. Enumerable.Range(0, voters).Select(i => $"n{i}")];
         foreach (var name in names)
-            cluster.Start(name, s => s with { Voters = voters });
-        cluster.Start("x0", s => s with { Voters = voters, IsVoter = false });
+            cluster.Start(name, s => s with { InitialVoterCount = voters });
+        cluster.Start("x0", s => s with { InitialVoterCount = voters, IsVoter = false });
         cluster.Mesh();
         AvailableScheduleTests.Elect(cluster, "n0");
         cluster.Settle();
         if (faults == Faults.Restarts)
         {
-            cluster.Start("s0", s => s with { Voters = voters });
+            cluster.Start("s0", s => s with { InitialVoterCount = voters });
             cluster.Mesh();
         }
 
@@ -215,7 +215,7 @@ public sealed class RaftRandomTests
         {
             cluster.DeliverAll();
             ClusterNode[] leaders = [.. cluster.Leaders];
-            if (round >= 20 && leaders.Length == 1 && cluster.Nodes.All(n => n.Core.Online))
+            if (round >= 20 && leaders.Length == 1 && cluster.Nodes.All(n => n.Core.IsOnline))
                 break;
             Assert.True(round < rounds, $"No single leader:\n{cluster}");
             if (leaders.Length == 0)
@@ -231,14 +231,14 @@ public sealed class RaftRandomTests
 
             foreach (var leader in leaders)
                 cluster.Heartbeat(leader.Name);
-            foreach (var node in cluster.Nodes.Where(n => leaders.Length > 0 && !n.IsLeader && !n.Core.Online).ToArray())
+            foreach (var node in cluster.Nodes.Where(n => leaders.Length > 0 && !n.IsLeader && !n.Core.IsOnline).ToArray())
                 cluster.Advance(node.Name, node.Settings.HeartbeatInterval);
         }
 
         var last = cluster.Leaders.Single();
         var token = cluster.Execute(last.Name, "last");
         cluster.Settle();
-        Assert.True(last.Commands[token].IsDone);
+        Assert.True(last.Commands[token].IsSuccess);
         AvailableScheduleTests.AssertAll(cluster, [.. last.LoggedCommands]);
 
         // Forwarded calls whose response was lost with a bond must time out.

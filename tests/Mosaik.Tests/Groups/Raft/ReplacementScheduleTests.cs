@@ -13,8 +13,8 @@ public sealed class ReplacementScheduleTests
     public void A_vote_belongs_to_an_incarnation()
     {
         foreach (var name in (string[])["V0", "V1", "V2"])
-            _cluster.Start(name, s => s with { Voters = 3 });
-        _cluster.Start("L1", s => s with { Voters = 3, IsVoter = false });
+            _cluster.Start(name, s => s with { InitialVoterCount = 3 });
+        _cluster.Start("L1", s => s with { InitialVoterCount = 3, IsVoter = false });
         _cluster.Mesh();
         _cluster.TimeOut("V0");
         foreach (var voter in (string[])["V1", "V2"])
@@ -37,7 +37,7 @@ public sealed class ReplacementScheduleTests
         Assert.True(_cluster["V0"].IsLeader);
         Assert.Equal(new Term(2), _cluster["V0"].Core.Term);
         _cluster.Settle();
-        Assert.All(_cluster.Nodes, n => Assert.True(n.Core.Online, n.ToString()));
+        Assert.All(_cluster.Nodes, n => Assert.True(n.Core.IsOnline, n.ToString()));
         Assert.Null(_cluster["L1"].Termination);
     }
 
@@ -45,7 +45,7 @@ public sealed class ReplacementScheduleTests
     public void Empty_voters_do_not_bootstrap_a_second_time()
     {
         foreach (var name in (string[])["V0", "V1", "V2"])
-            _cluster.Start(name, s => s with { Voters = 3 });
+            _cluster.Start(name, s => s with { InitialVoterCount = 3 });
         _cluster.Mesh();
         _cluster.TimeOut("V0");
         foreach (var voter in (string[])["V1", "V2"])
@@ -84,7 +84,7 @@ public sealed class ReplacementScheduleTests
     public void Too_many_voters_prevent_the_bootstrap()
     {
         foreach (var name in (string[])["V0", "V1", "V2", "V3"])
-            _cluster.Start(name, s => s with { Voters = 3 });
+            _cluster.Start(name, s => s with { InitialVoterCount = 3 });
         _cluster.Mesh();
         for (var i = 0; i < 3; i++)
         {
@@ -94,7 +94,7 @@ public sealed class ReplacementScheduleTests
         }
 
         Assert.Empty(_cluster.Leaders);
-        Assert.Contains(_cluster["V0"].Events, e => e is RaftEvent.TooManyVoters { Seen: 4, Limit: 3 });
+        Assert.Contains(_cluster["V0"].Events, e => e is RaftEvent.TooManyVoters { Count: 4, Limit: 3 });
     }
 
     [Theory]
@@ -111,7 +111,7 @@ public sealed class ReplacementScheduleTests
             if (withNewIdentities)
             {
                 _cluster.Crash(name, departs: true);
-                _cluster.Start(name, s => s with { Voters = voters }, identity: 1);
+                _cluster.Start(name, s => s with { InitialVoterCount = voters }, identity: 1);
             }
             else
             {
@@ -136,7 +136,7 @@ public sealed class ReplacementScheduleTests
             var leader = _cluster.Converge();
             var token = _cluster.Execute(leader.Name, command);
             _cluster.DeliverAll();
-            Assert.True(leader.Commands[token].IsDone);
+            Assert.True(leader.Commands[token].IsSuccess);
             acknowledged.Add(command);
         }
     }
@@ -162,7 +162,7 @@ public sealed class ReplacementScheduleTests
     public void A_new_leader_commits_in_its_own_term_before_it_proposes()
     {
         MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
-        _cluster.Start("S", s => s with { Voters = 3 });
+        _cluster.Start("S", s => s with { InitialVoterCount = 3 });
         _cluster.Mesh();
         _cluster.Settle();
         _cluster.Unbond("A", "C");
@@ -212,7 +212,7 @@ public sealed class ReplacementScheduleTests
     public void A_member_votes_for_a_new_voter_before_it_has_the_entry_that_adds_it()
     {
         MajorityScheduleTests.Bootstrap(_cluster, 5, "A", "B", "C", "D", "E");
-        _cluster.Start("F", s => s with { Voters = 5 });
+        _cluster.Start("F", s => s with { InitialVoterCount = 5 });
         _cluster.Mesh();
         _cluster.Settle();
         foreach (var other in (string[])["A", "B", "C", "F"])
@@ -282,11 +282,11 @@ public sealed class ReplacementScheduleTests
     public void A_change_that_cannot_be_committed_is_not_proposed()
     {
         foreach (var name in (string[])["A", "B"])
-            _cluster.Start(name, s => s with { Voters = 2, VoterReplacementDelay = s.ElectionTimeout });
+            _cluster.Start(name, s => s with { InitialVoterCount = 2, VoterReplacementDelay = s.ElectionTimeout });
         _cluster.Bond("A", "B");
         AvailableScheduleTests.Elect(_cluster, "A");
         _cluster.Settle();
-        _cluster.Start("C", s => s with { Voters = 2, VoterReplacementDelay = s.ElectionTimeout });
+        _cluster.Start("C", s => s with { InitialVoterCount = 2, VoterReplacementDelay = s.ElectionTimeout });
         _cluster.Mesh();
         _cluster.Settle();
 
@@ -331,7 +331,7 @@ public sealed class ReplacementScheduleTests
     public void One_standby_replaces_one_of_two_lost_voters()
     {
         MajorityScheduleTests.Bootstrap(_cluster, 5, "A", "B", "C", "D", "E");
-        _cluster.Start("F", s => s with { Voters = 5 });
+        _cluster.Start("F", s => s with { InitialVoterCount = 5 });
         _cluster.Mesh();
         _cluster.Settle();
         _cluster.Crash("D", departs: true);
@@ -341,19 +341,19 @@ public sealed class ReplacementScheduleTests
         Assert.Contains(_cluster["F"].Member, _cluster["A"].Core.Voters);
         Assert.Equal((1, 1), Changes(_cluster["A"]));
         Assert.False(_cluster["A"].Core.IsVoterSetComplete);
-        _cluster.Start("G", s => s with { Voters = 5 });
+        _cluster.Start("G", s => s with { InitialVoterCount = 5 });
         _cluster.Mesh();
         _cluster.Settle();
         Assert.Equal((2, 2), Changes(_cluster["A"]));
         Assert.All(_cluster.Nodes, n => Assert.Equal(_cluster.Nodes.Select(o => o.Member).Order(), n.Core.Voters));
-        Assert.All(_cluster["A"].Events.OfType<RaftEvent.VoterAdded>().Skip(5), e => Assert.Equal(6, e.Members));
+        Assert.All(_cluster["A"].Events.OfType<RaftEvent.VoterAdded>().Skip(5), e => Assert.Equal(6, e.VoterCount));
     }
 
     [Fact]
     public void The_longest_log_is_outside_the_voter_set()
     {
         foreach (var name in (string[])["A", "B", "C", "D", "E"])
-            _cluster.Start(name, s => s with { Voters = 5 });
+            _cluster.Start(name, s => s with { InitialVoterCount = 5 });
         _cluster.Mesh();
         _cluster.TimeOut("A");
         foreach (var voter in (string[])["B", "C", "D", "E"])
@@ -424,7 +424,7 @@ public sealed class ReplacementScheduleTests
     public void A_standby_backs_off_until_a_reluctant_voter_leads()
     {
         MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
-        _cluster.Start("S", s => s with { Voters = 3, ElectionTimeoutJitter = TimeSpan.Zero });
+        _cluster.Start("S", s => s with { InitialVoterCount = 3, ElectionTimeoutJitter = TimeSpan.Zero });
         _cluster.Mesh();
         _cluster.Settle();
         _cluster["B"].Machine.Preference = LeadershipPreference.Reluctant(10);
@@ -449,7 +449,7 @@ public sealed class ReplacementScheduleTests
         for (ulong i = 1; i <= node.Core.Committed.Index.Value; i++)
         {
             if (node.Log.TryGet(new LogIndex(i), out var entry)
-                && ConfigEntry.TryRead(entry.Bytes.Span, node.Settings.Voters, out var change))
+                && ConfigEntry.TryRead(entry.Bytes.Span, node.Settings.InitialVoterCount, out var change))
             {
                 added += change!.Change == ConfigChangeKind.Add ? 1 : 0;
                 removed += change.Change == ConfigChangeKind.Remove ? 1 : 0;
@@ -463,7 +463,7 @@ public sealed class ReplacementScheduleTests
     private void AddInFlight(string standby)
     {
         MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
-        _cluster.Start(standby, s => s with { Voters = 3 });
+        _cluster.Start(standby, s => s with { InitialVoterCount = 3 });
         _cluster.Mesh();
         _cluster.Settle();
         _cluster.Isolate("C");

@@ -79,9 +79,9 @@ public sealed class ResizeTests
         Assert.Equal([4, 2, 4], bytes[..3]);
         Assert.True(ConfigEntry.TryRead(bytes, 3, out var read));
         Assert.Equal((ConfigChangeKind.Resize, 2), (read!.Change, read.VoterSet.TargetSize));
-        Assert.True(resize.Follows(new VoterSet(members)));
-        Assert.False(resize.Follows(new VoterSet(members[1..])));
-        Assert.False(new ConfigEntry(ConfigChangeKind.Remove, members[0], new VoterSet(members[1..], 2)).Follows(new VoterSet(members)));
+        Assert.True(resize.IsValidTransitionFrom(new VoterSet(members)));
+        Assert.False(resize.IsValidTransitionFrom(new VoterSet(members[1..])));
+        Assert.False(new ConfigEntry(ConfigChangeKind.Remove, members[0], new VoterSet(members[1..], 2)).IsValidTransitionFrom(new VoterSet(members)));
         Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.False(ConfigEntry.IsWellFormed(bytes.AsSpan(0, length), 3)));
         foreach (var (at, value) in (ReadOnlySpan<(int, byte)>)[(2, 0), (2, 5), (3 + GroupMember.Length, 0)])
             Assert.False(ConfigEntry.IsWellFormed([.. bytes[..at], value, .. bytes[(at + 1)..]], 3));
@@ -92,7 +92,7 @@ public sealed class ResizeTests
         Assert.All(group.Cluster.Nodes, node =>
         {
             var status = node.Core.Status;
-            Assert.Equal((size, size, true, true), (status.TargetVoters, status.Voters.Count, status.IsVoterSetComplete, status.IsSettled));
+            Assert.Equal((size, size, true, true), (status.TargetVoterCount, status.Voters.Count, status.IsVoterSetComplete, status.IsSettled));
         });
         group.AssertWritable();
     }

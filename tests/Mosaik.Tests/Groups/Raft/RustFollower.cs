@@ -54,7 +54,7 @@ internal sealed class RustFollower(ulong batchSize)
             case RaftMessageKind.RequestVote when RequestVote.TryRead(message, false, out var request) && request.Term >= Term:
                 Follow(request.Term);
                 var vote = IsRival || request.Last < Last ? Vote.Denied : request.Last == Last ? Vote.Granted : Vote.Abstained;
-                Send(from, RaftFrames.RequestVoteResponse(Term, vote));
+                Send(from, RaftFrames.EncodeRequestVoteResponse(Term, vote));
                 break;
             case RaftMessageKind.StateSync when _session is { } session:
                 session.Receive(from, ReplayMessage.Read(message, false)!);   // the messages under test are well-formed
@@ -98,7 +98,7 @@ internal sealed class RustFollower(ulong batchSize)
 
         // Heartbeats are not answered.
         if (entries.Length > 0)
-            Send(leader, RaftFrames.AppendEntriesResponse(Term, Last.Index, Vote.Granted, default));
+            Send(leader, RaftFrames.EncodeAppendEntriesResponse(Term, Last.Index, Vote.Granted, default));
         Committed = Math.Max(Committed, Math.Min(message.LeaderCommit.Value, (ulong)Log.Count));
     }
 
@@ -179,7 +179,7 @@ internal sealed class RustFollower(ulong batchSize)
             }
 
             foreach (var peer in owner._bonds.Where(_known.Add))
-                owner.Send(peer, ReplayMessage.AvailabilityRequestFrame());
+                owner.Send(peer, ReplayMessage.EncodeAvailabilityRequest());
             Ask();
             return false;
         }
@@ -195,9 +195,9 @@ internal sealed class RustFollower(ulong batchSize)
                 if (next > target || idle is null)
                     return;
                 var end = Math.Min(Math.Min(next + owner.BatchSize - 1, target), _offered[idle].End.Value);
-                _open.Add(idle, LogRange.Of(next, end));
+                _open.Add(idle, LogRange.FromBounds(next, end));
                 owner.Asked.Add((idle, _open[idle]));
-                owner.Send(idle, ReplayMessage.FetchRequestFrame(_open[idle]));
+                owner.Send(idle, ReplayMessage.EncodeFetchRequest(_open[idle]));
                 next = end + 1;
             }
         }
@@ -205,7 +205,7 @@ internal sealed class RustFollower(ulong batchSize)
         // Skips the ranges that are already requested or fetched.
         private ulong Skip(ulong next)
         {
-            foreach (var range in _open.Values.Concat(_fetched.Select(f => LogRange.Of(f.Key, f.Value.End))).OrderBy(r => r.Start.Value))
+            foreach (var range in _open.Values.Concat(_fetched.Select(f => LogRange.FromBounds(f.Key, f.Value.End))).OrderBy(r => r.Start.Value))
             {
                 if (range.Start.Value <= next && range.End.Value >= next)
                     next = range.End.Value + 1;

@@ -23,7 +23,7 @@ public sealed class SnapshotTests
         {
             var replica = new Replica(new VecCore(), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
             _cluster.Start(
-                name, static s => s with { Voters = 3, Heap = new() { IsTooFullForSnapshot = static _ => true } },
+                name, static s => s with { InitialVoterCount = 3, Heap = new() { IsTooFullForSnapshot = static _ => true } },
                 sync: isCollection ? new SnapshotScheme(replica, new()) : new StateScheme(new Store(() => _cluster[name].Machine)));
         }
 
@@ -35,11 +35,11 @@ public sealed class SnapshotTests
         _cluster.Cut("A", "B");
         _cluster.DeliverAll();
         Assert.True(_cluster["B"].Core.Committed < _cluster["C"].Core.Committed);
-        _cluster.Step(_cluster["C"], "unloads", static n => ((ICatchUpHost)n.Core).MakeRoomFor(n.Core.LogPosition.Index.Next, 1));
+        _cluster.Step(_cluster["C"], "unloads", static n => ((ICatchUpHost)n.Core).FreeMemoryForSnapshot(n.Core.LogPosition.Index.Next, 1));
         Assert.True(_cluster["C"].Core.IsUnloaded);
         _cluster.Crash("A");
         AdvanceAll(30);
-        Assert.True(_cluster["C"].Core is { Online: true, IsUnloaded: false }, _cluster.ToString());
+        Assert.True(_cluster["C"].Core is { IsOnline: true, IsUnloaded: false }, _cluster.ToString());
         Assert.Equal(_cluster["B"].Core.LogPosition, _cluster["C"].Core.Committed);
     }
 
@@ -54,7 +54,7 @@ public sealed class SnapshotTests
         Join("D", voters, tail: 2);
         _cluster.Mesh();
         AdvanceAll(1);
-        Assert.True(_cluster["D"].Core.Online);
+        Assert.True(_cluster["D"].Core.IsOnline);
         Execute("A", 1);
         AssertEqual();
         Assert.Equal(1, _stores["B"].Saves);
@@ -103,7 +103,7 @@ public sealed class SnapshotTests
         foreach (var message in early)
             _cluster.Inject("A", "D", message);
         _cluster.Deliver("A", "D");
-        Assert.True(_cluster["D"].Core is { Online: true, IsCatchingUp: false });
+        Assert.True(_cluster["D"].Core is { IsOnline: true, IsCatchingUp: false });
     }
 
     [Theory]
@@ -154,7 +154,7 @@ public sealed class SnapshotTests
         Execute("A", newWrites);
         _cluster.Mesh();
         AdvanceAll(20);
-        Assert.True(_cluster["O"].Core.Online);
+        Assert.True(_cluster["O"].Core.IsOnline);
         if (newWrites == 0)
             Execute("A", 1); // before this, there is no snapshot to fetch
         AdvanceAll(1);
@@ -184,7 +184,7 @@ public sealed class SnapshotTests
         const int Kept = 40;
         const int Size = 1 + 32;
         var store = new Store(() => _cluster["A"].Machine);
-        var node = _cluster.Start("A", sync: new StateScheme(store) { TailBytes = Kept * Size });
+        var node = _cluster.Start("A", sync: new StateScheme(store) { MaxRetainedBytes = Kept * Size });
         Elect("A");
         for (var i = 0; i < 100; i++)
             _cluster.Execute("A", "x");
@@ -193,7 +193,7 @@ public sealed class SnapshotTests
         // Install another history's snapshot at a lower index, then append entries beyond the old end of the log.
         var peer = new BondView(1, new GroupMember(PeerId.FromRawUnchecked(new byte[PeerId.Length]), Incarnation.None), true, true);
         var anchor = new LogCursor(node.Core.Term, new LogIndex(90));
-        _cluster.Step(node, "install", n => ((ICatchUpHost)n.Core).Install(peer, anchor, null, null));
+        _cluster.Step(node, "install", n => ((ICatchUpHost)n.Core).InstallSnapshot(peer, anchor, null, null));
         _cluster.Execute("A", [.. Enumerable.Repeat("y", 30)]);
         Assert.Equal((90UL, 120UL), (node.Log.Available.Start.Value, node.Log.Available.End.Value));
     }
@@ -215,7 +215,7 @@ public sealed class SnapshotTests
         _cluster.Deliver("C", "A");
         _cluster.Deliver("A", "C");
         _cluster.Deliver("C", "A");
-        Assert.True(_cluster["A"].Commands[last].IsDone);
+        Assert.True(_cluster["A"].Commands[last].IsSuccess);
         Assert.Equal(_cluster["A"].Core.Committed.Index.Previous, _cluster["C"].Core.Committed.Index);
 
         // B misses an entry, and the other members have pruned their logs past B's committed index.
@@ -252,7 +252,7 @@ public sealed class SnapshotTests
         Execute("A", 20);
         Join("D", 0, tail: 2);
         _cluster.Mesh();
-        for (var i = 0; i < 30 && !_cluster["D"].Core.Online; i++)
+        for (var i = 0; i < 30 && !_cluster["D"].Core.IsOnline; i++)
         {
             foreach (var name in names)
                 _cluster.Deliver(name, "D");
@@ -273,7 +273,7 @@ public sealed class SnapshotTests
             }
         }
 
-        Assert.True(_cluster["D"].Core.Online);
+        Assert.True(_cluster["D"].Core.IsOnline);
         Assert.Equal((1, 1), (_stores[names[^1]].Saves, _stores["D"].Loads));
     }
 
@@ -331,7 +331,7 @@ public sealed class SnapshotTests
     {
         var store = _stores[name] = new Store(() => _cluster[name].Machine);
         _cluster.Start(
-            name, s => s with { Voters = voters, IsVoter = isVoter || voters == 0 }, sync: new StateScheme(store) { TailEntries = tail });
+            name, s => s with { InitialVoterCount = voters, IsVoter = isVoter || voters == 0 }, sync: new StateScheme(store) { MaxRetainedEntries = tail });
     }
 
     private void Execute(string name, int count)
@@ -356,7 +356,7 @@ public sealed class SnapshotTests
     {
         var leader = _cluster.Leaders.Single();
         Assert.All(_cluster.Nodes, n => Assert.Equal(leader.Machine.State, n.Machine.State));
-        Assert.All(_cluster.Nodes, n => Assert.True(n.Core.Online));
+        Assert.All(_cluster.Nodes, n => Assert.True(n.Core.IsOnline));
     }
 
     /// <summary>Snapshots a node's state machine, with three commands per chunk.</summary>
@@ -374,10 +374,10 @@ public sealed class SnapshotTests
             return new Saved(machine(), FailsAfter);
         }
 
-        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks)
         {
             Loads++;
-            machine().Load(pieces.SelectMany(p => JournalMachine.Decode(p.Span).Split('\n')).Where(l => l.Length > 0));
+            machine().Load(chunks.SelectMany(p => JournalMachine.Decode(p.Span).Split('\n')).Where(l => l.Length > 0));
         }
 
         private sealed class Saved(JournalMachine machine, int failsAfter) : ISnapshotReader
@@ -385,15 +385,15 @@ public sealed class SnapshotTests
             private readonly Queue<string[]> _pieces = new(machine.Save().Chunk(3).ToArray());
             private int _taken;
 
-            public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
+            public SnapshotReadResult ReadNext(out ReadOnlyMemory<byte> chunk)
             {
-                piece = default;
+                chunk = default;
                 if (_taken++ == failsAfter)
-                    return SnapshotPiece.Failed;
+                    return SnapshotReadResult.Failed;
                 if (!_pieces.TryDequeue(out var lines))
-                    return SnapshotPiece.End;
-                piece = JournalMachine.Encode(string.Join('\n', lines));
-                return SnapshotPiece.Piece;
+                    return SnapshotReadResult.End;
+                chunk = JournalMachine.Encode(string.Join('\n', lines));
+                return SnapshotReadResult.Chunk;
             }
 
             public void Dispose()

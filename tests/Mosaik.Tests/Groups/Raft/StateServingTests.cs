@@ -24,7 +24,7 @@ public sealed class StateServingTests
 
         _cluster.Turn(leader, RequestEvent(late, new StateMessage.Request(Transfer)));
         Assert.IsType<StateMessage.Offer>(Assert.Single(Answers()));
-        _cluster.Turn(leader, [.. Enumerable.Range(0, Pieces + 1).Select(_ => RequestEvent(late, new StateMessage.Next(Transfer)))]);
+        _cluster.Turn(leader, [.. Enumerable.Range(0, Pieces + 1).Select(_ => RequestEvent(late, new StateMessage.ChunkRequest(Transfer)))]);
         Assert.Equal([0], Numbers());
         _cluster.Advance("A", TimeSpan.Zero);
         Assert.Equal([.. Enumerable.Range(1, Pieces - 1), -1], Numbers());
@@ -44,7 +44,7 @@ public sealed class StateServingTests
         [.. _cluster.Take("A", "B").Where(m => (RaftMessageKind)m[0] == RaftMessageKind.StateSync).Select(m => StateMessage.Read(m, 0)!)];
 
     /// <summary>Returns the numbers of the chunks that were sent. The end marker is -1.</summary>
-    private List<int> Numbers() => [.. Answers().Cast<StateMessage.Piece>().Select(p => p.IsEnd ? -1 : p.Bytes.Span[0])];
+    private List<int> Numbers() => [.. Answers().Cast<StateMessage.Chunk>().Select(p => p.IsEnd ? -1 : p.Bytes.Span[0])];
 
     private sealed class Store : IStateStore, ISnapshotReader
     {
@@ -52,12 +52,12 @@ public sealed class StateServingTests
 
         public ISnapshotReader Save() => this;
 
-        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Assert.Fail("nobody lacks anything");
+        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => Assert.Fail("nobody lacks anything");
 
-        public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
+        public SnapshotReadResult ReadNext(out ReadOnlyMemory<byte> chunk)
         {
-            piece = new[] { _next };
-            return _next++ < Pieces ? SnapshotPiece.Piece : SnapshotPiece.End;
+            chunk = new[] { _next };
+            return _next++ < Pieces ? SnapshotReadResult.Chunk : SnapshotReadResult.End;
         }
 
         public void Dispose()

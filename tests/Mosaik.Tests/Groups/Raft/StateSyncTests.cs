@@ -25,11 +25,11 @@ public sealed class StateSyncTests
         _cluster.Settle();
         var a = _cluster["A"];
         Assert.Equal(a.Core.Committed.Index.Previous, a.Log.Available.Start);
-        _cluster.Start("D", s => s with { Voters = voters, IsVoter = false }, sync: new CopyScheme(_cluster));
+        _cluster.Start("D", s => s with { InitialVoterCount = voters, IsVoter = false }, sync: new CopyScheme(_cluster));
         _cluster.Mesh();
         _cluster.Settle();
         var d = _cluster["D"];
-        Assert.True(d.Core.Online);
+        Assert.True(d.Core.IsOnline);
         Assert.Equal(["x1", "x2", "x3"], d.Machine.State);
         Assert.Equal(a.Core.Committed, d.Core.Committed);
         Assert.Equal(a.Core.BootstrapLineage, d.Core.BootstrapLineage);
@@ -57,7 +57,7 @@ public sealed class StateSyncTests
         Assert.All(_cluster.Nodes, n => Assert.Equal(["x1", "B2"], n.Machine.State));
         var divergence = Assert.Single(_cluster["A"].Divergences);
         Assert.Equal((4UL, 2UL), (divergence.From.Index.Value, divergence.To.Index.Value));
-        Assert.True(_cluster["A"].Core.Online);
+        Assert.True(_cluster["A"].Core.IsOnline);
     }
 
     [Fact]
@@ -66,9 +66,9 @@ public sealed class StateSyncTests
         Start(0, "A", "B");
         AvailableScheduleTests.Elect(_cluster, "A");
         var isFed = false;
-        _cluster.Step(_cluster["A"], "feed", n => isFed = ((ISyncHost)n.Core).TryFeed(JournalMachine.Encode("own")));
+        _cluster.Step(_cluster["A"], "feed", n => isFed = ((ISyncHost)n.Core).TryPropose(JournalMachine.Encode("own")));
         Assert.True(isFed);
-        _cluster.Step(_cluster["B"], "feed", n => isFed = ((ISyncHost)n.Core).TryFeed(JournalMachine.Encode("own")));
+        _cluster.Step(_cluster["B"], "feed", n => isFed = ((ISyncHost)n.Core).TryPropose(JournalMachine.Encode("own")));
         Assert.False(isFed);
         _cluster.Settle();
         Assert.All(_cluster.Nodes, n => Assert.Equal(["own"], n.Machine.State));
@@ -78,13 +78,13 @@ public sealed class StateSyncTests
     private void Start(int voters, params string[] names)
     {
         foreach (var name in names)
-            _cluster.Start(name, s => s with { Voters = voters }, sync: new CopyScheme(_cluster));
+            _cluster.Start(name, s => s with { InitialVoterCount = voters }, sync: new CopyScheme(_cluster));
         _cluster.Mesh();
     }
 
     private sealed class CopyScheme(RaftCluster cluster) : ISyncScheme
     {
-        public bool KeepsHistory => false;
+        public bool RetainsFullLog => false;
 
         public SyncProvider CreateProvider(ISyncHost host) => new Provider(host);
 
@@ -94,13 +94,13 @@ public sealed class StateSyncTests
 
     private sealed class Provider(ISyncHost host) : SyncProvider
     {
-        public override LogIndex SafeToPrune => host.Committed.Index;
+        public override LogIndex MaxPrunableIndex => host.Committed.Index;
 
         public override TimeSpan NextDeadline => TimeSpan.MaxValue;
 
-        public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message) => SyncReception.ForCatchUp;
+        public override SyncMessageResult Receive(BondView sender, ReadOnlyMemory<byte> message) => SyncMessageResult.ForCatchUp;
 
-        public override void BondDown(BondView bond)
+        public override void OnBondDown(BondView bond)
         {
         }
 
@@ -116,7 +116,7 @@ public sealed class StateSyncTests
 
         public override bool Receive(BondView sender, ReadOnlyMemory<byte> message) => false;
 
-        public override void BondDown(BondView bond)
+        public override void OnBondDown(BondView bond)
         {
         }
 
@@ -125,7 +125,7 @@ public sealed class StateSyncTests
             var source = cluster.Nodes.Single(n => n.Peer == Leader.Peer);
             var own = cluster.Nodes.Single(n => ReferenceEquals(n.Core, Host));
             own.Machine.CopyFrom(source.Machine);
-            Host.Install(Leader, source.Core.Committed, LeaderLineage, ((ISyncHost)source.Core).CommittedConfigEntry);
+            Host.InstallSnapshot(Leader, source.Core.Committed, LeaderLineage, ((ISyncHost)source.Core).CommittedConfigEntry);
             Assert.True(TryComplete(Host.Committed.Index, []));
         }
     }

@@ -135,7 +135,7 @@ public sealed class VoteHandoverTests
     [Fact]
     public void A_voter_that_holds_the_quorum_stays_until_the_last_member_stops()
     {
-        var group = new VoterCluster("ABC", static (_, s) => s with { HoldsQuorum = true });
+        var group = new VoterCluster("ABC", static (_, s) => s with { PreservesQuorumOnShutdown = true });
         group.Announce("AB");
         group.Depart("A");
         Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);

@@ -95,9 +95,9 @@ internal sealed class VoterCluster
     {
         var call = Cluster.Execute(Leader.Name, $"x{Leader.Core.LogPosition.Index}");
         Cluster.DeliverAll();
-        Assert.True(Leader.Commands.TryGetValue(call, out var done) && done.IsDone, Cluster.ToString());
+        Assert.True(Leader.Commands.TryGetValue(call, out var done) && done.IsSuccess, Cluster.ToString());
     }
 
     private RaftSettings Common(string name, RaftSettings settings) =>
-        settings with { Voters = _voters, IsDurable = _disks.Contains(name, StringComparison.Ordinal) };
+        settings with { InitialVoterCount = _voters, IsDurable = _disks.Contains(name, StringComparison.Ordinal) };
 }

@@ -48,8 +48,8 @@ public sealed class VoterSelectionTests
     public void A_leader_without_a_disk_leaves_itself_out_of_the_first_voter_set()
     {
         var cluster = new RaftCluster { Announces = static _ => true, Traits = static _ => BondTraits.SupportsBootstrapQuorum };
-        cluster.Start("A", static s => s with { Voters = 1, Members = 2 });
-        cluster.Start("B", static s => s with { Voters = 1, Members = 2, IsDurable = true });
+        cluster.Start("A", static s => s with { InitialVoterCount = 1, MaxBootstrapMembers = 2 });
+        cluster.Start("B", static s => s with { InitialVoterCount = 1, MaxBootstrapMembers = 2, IsDurable = true });
         cluster.Mesh();
         cluster.Advance("A", cluster["A"].Core.ElectionDeadline - cluster["A"].Now);
         cluster.DeliverAll();
@@ -62,7 +62,7 @@ public sealed class VoterSelectionTests
     {
         var group = new VoterCluster("A", disks: "ADE");
         group.Join("BC", desired: 3);
-        Assert.Equal(1, group.Leader.Core.Status.TargetVoters);
+        Assert.Equal(1, group.Leader.Core.Status.TargetVoterCount);
         group.Join("DE", desired: 3);
         Assert.Equal("ADE", group.VoterSet);
     }
@@ -86,7 +86,7 @@ public sealed class VoterSelectionTests
         foreach (var name in VoterCluster.Names("XY").Take((voters.Length / 2) + 1 - remaining.Length))
         {
             Assert.All(group.Cluster.Nodes, static n => Assert.True(n.Core.Status is { IsOnline: false, Leader: null, QuorumStatus.LacksQuorum: true }));
-            Assert.False(group.Leader.Commands[group.Cluster.Execute(group.Leader.Name, $"before {name}")].IsDone);
+            Assert.False(group.Leader.Commands[group.Cluster.Execute(group.Leader.Name, $"before {name}")].IsSuccess);
             group.Join(name);
         }
 
@@ -129,7 +129,7 @@ public sealed class VoterSelectionTests
         progress.RecordContact(standby, TimeSpan.FromSeconds(1), round: 5);
         progress.RecordContact(voter, TimeSpan.FromSeconds(2), round: 4);
         progress.ExtendContact(voter, TimeSpan.FromSeconds(3));
-        Assert.Equal(TimeSpan.FromSeconds(2), progress.RespondedAt(voter));
+        Assert.Equal(TimeSpan.FromSeconds(2), progress.GetLastResponseTime(voter));
         Assert.False(progress.HasRespondedSince(voter, standby));
         progress.RecordContact(standby, TimeSpan.FromSeconds(4), round: 7);
         progress.RecordContact(voter, TimeSpan.FromSeconds(4), round: 6);

@@ -15,35 +15,35 @@ public sealed class RangeFetcherTests
     [Fact]
     public void Ranges_are_delivered_in_order_regardless_of_arrival_order()
     {
-        _ranges.Begin(1, 31);
+        _ranges.Restart(1, 31);
         for (ulong i = 0; i < 3; i++)
             _ranges.AddRequest(Peers[i], 1 + (10 * i), 11 + (10 * i), default);
         Assert.False(_ranges.TryFindGap(out _, out _));
         Arrive(Peers[2], 31);
         Arrive(Peers[1], 21);
-        Assert.False(_ranges.TryTake(out _));
+        Assert.False(_ranges.TryDequeue(out _));
         Arrive(Peers[0], 11);
         List<ulong> taken = [];
-        while (_ranges.TryTake(out var range))
+        while (_ranges.TryDequeue(out var range))
         {
             taken.Add(range.Start);
             _ranges.Advance(range.End);
         }
 
         Assert.Equal([1UL, 11, 21], taken);
-        Assert.Equal((31UL, 0), (_ranges.Next, _ranges.Count));
+        Assert.Equal((31UL, 0), (_ranges.NextPosition, _ranges.Count));
     }
 
     [Fact]
     public void The_remainder_of_a_short_response_becomes_a_gap()
     {
-        _ranges.Begin(0, 30);
+        _ranges.Restart(0, 30);
         _ranges.AddRequest(Peers[0], 0, 10, default);
         _ranges.AddRequest(Peers[1], 10, 20, default);
         Arrive(Peers[0], 4);
         Assert.True(_ranges.TryFindGap(out var start, out var end));
         Assert.Equal((4UL, 10UL), (start, end));
-        Assert.True(_ranges.TryTake(out var first));
+        Assert.True(_ranges.TryDequeue(out var first));
         _ranges.Advance(first.End);
         _ranges.AddRequest(Peers[2], 4, 10, default);
         Assert.True(_ranges.TryFindGap(out start, out end));
@@ -53,34 +53,34 @@ public sealed class RangeFetcherTests
     [Fact]
     public void An_unresponsive_source_times_out_and_backs_off()
     {
-        _ranges.Begin(0, 100);
+        _ranges.Restart(0, 100);
         var now = TimeSpan.Zero;
         foreach (var backoff in new[] { 5, 10, 20, 30, 30 })
         {
             _ranges.AddRequest(Peers[1], 0, 10, now);
-            Assert.Equal(now + Limits.Timeout, _ranges.NextDeadline(now));
-            Assert.Empty(_ranges.TimedOutSources(now + Limits.Timeout - TimeSpan.FromTicks(1)));
+            Assert.Equal(now + Limits.Timeout, _ranges.GetNextDeadline(now));
+            Assert.Empty(_ranges.GetTimedOutSources(now + Limits.Timeout - TimeSpan.FromTicks(1)));
             now += Limits.Timeout;
-            Assert.Equal([Peers[1]], _ranges.TimedOutSources(now));
-            _ranges.SourceOf(Peers[1]).Fail(now);
+            Assert.Equal([Peers[1]], _ranges.GetTimedOutSources(now));
+            _ranges.GetOrAddSource(Peers[1]).OnTimeout(now);
             _ranges.DropInFlight(Peers[1]);
-            Assert.Equal(now + TimeSpan.FromSeconds(backoff), _ranges.NextDeadline(now));
-            now = _ranges.NextDeadline(now);
+            Assert.Equal(now + TimeSpan.FromSeconds(backoff), _ranges.GetNextDeadline(now));
+            now = _ranges.GetNextDeadline(now);
         }
     }
 
     [Fact]
     public void A_response_restarts_the_timeout_of_the_next_request()
     {
-        _ranges.Begin(0, 100);
+        _ranges.Restart(0, 100);
         _ranges.AddRequest(Peers[0], 0, 10, default);
         _ranges.AddRequest(Peers[0], 10, 20, default);
         var now = TimeSpan.FromSeconds(4);
         Arrive(Peers[0], 10);
-        _ranges.SourceOf(Peers[0]).Succeed(10, 10, 100, now, now);
-        Assert.Equal(now + Limits.Timeout, _ranges.NextDeadline(now));
+        _ranges.GetOrAddSource(Peers[0]).OnResponse(10, 10, 100, now, now);
+        Assert.Equal(now + Limits.Timeout, _ranges.GetNextDeadline(now));
         _ranges.DropTimedOut(Peers[0], TimeSpan.FromSeconds(5));
-        Assert.Equal(1, _ranges.InFlightTo(Peers[0]));
+        Assert.Equal(1, _ranges.CountInFlight(Peers[0]));
     }
 
     [Fact]
@@ -88,7 +88,7 @@ public sealed class RangeFetcherTests
         Gen.Select(Gen.Int[0, 2], Gen.Int[0, 3], Gen.ULong[1, 12]).Array[1, 200].ForAll(steps =>
         {
             var parts = new RangeFetcher<string>(Limits);
-            parts.Begin(5, 105);
+            parts.Restart(5, 105);
             var next = 5UL;
             foreach (var (peer, kind, length) in steps.Concat(Enumerable.Range(0, 600).Select(i => (i % 3, 1 + (i % 2), 12UL))))
             {
@@ -97,8 +97,8 @@ public sealed class RangeFetcherTests
                 else if (kind == 3)
                     parts.DropInFlight(Peers[peer]);
                 else if (parts.FindInFlight(Peers[peer], static _ => true) is { } open)
-                    open.Arrive("", Math.Min(open.End, open.Start + length));
-                while (parts.TryTake(out var range))
+                    open.Complete("", Math.Min(open.End, open.Start + length));
+                while (parts.TryDequeue(out var range))
                 {
                     Assert.Equal(next, range.Start);
                     parts.Advance(next = range.End);
@@ -112,6 +112,6 @@ public sealed class RangeFetcherTests
     {
         var range = _ranges.FindInFlight(source, static _ => true);
         Assert.NotNull(range);
-        range.Arrive("", end);
+        range.Complete("", end);
     }
 }

@@ -19,11 +19,11 @@ public sealed class TraceCorrelatorTests
         _correlator.OnApplied(Batch(11, 20), TimeSpan.Zero);
         var traceRecord = RecordOf(9, 12);
         _correlator.Add(traceRecord, TimeSpan.Zero);
-        Assert.Equal([(traceRecord.Call, LogRange.Of(9, 10)), (traceRecord.Call, LogRange.Of(11, 12))], Take());
+        Assert.Equal([(traceRecord.Call, LogRange.FromBounds(9, 10)), (traceRecord.Call, LogRange.FromBounds(11, 12))], Take());
         _correlator.Advance(Retention);
         Assert.Empty(Take());
         Assert.True(_correlator.IsEmpty);
-        Assert.Equal(0, _correlator.Dropped);
+        Assert.Equal(0, _correlator.DroppedCount);
     }
 
     [Fact]
@@ -34,7 +34,7 @@ public sealed class TraceCorrelatorTests
         _correlator.Add(traceRecord, TimeSpan.Zero);
         _correlator.OnApplied(Batch(11, 11), TimeSpan.Zero);
         _correlator.OnApplied(Batch(12, 20), TimeSpan.Zero);
-        Assert.Equal([(traceRecord.Call, LogRange.Of(10, 10)), (traceRecord.Call, LogRange.Of(11, 11)), (traceRecord.Call, LogRange.Of(12, 12))], Take());
+        Assert.Equal([(traceRecord.Call, LogRange.FromBounds(10, 10)), (traceRecord.Call, LogRange.FromBounds(11, 11)), (traceRecord.Call, LogRange.FromBounds(12, 12))], Take());
         _correlator.Advance(Retention);
         Assert.True(_correlator.IsEmpty);
         Assert.Empty(Take());
@@ -47,10 +47,10 @@ public sealed class TraceCorrelatorTests
         _correlator.Advance(Retention - TimeSpan.FromTicks(1));
         Assert.Empty(Take());
         _correlator.Advance(Retention);
-        Assert.Equal([(default, LogRange.Of(1, 10))], Take());
+        Assert.Equal([(default, LogRange.FromBounds(1, 10))], Take());
         _correlator.OnApplied(Batch(11, 12), Retention);
         _correlator.Flush();
-        Assert.Equal([(default, LogRange.Of(11, 12))], Take());
+        Assert.Equal([(default, LogRange.FromBounds(11, 12))], Take());
         Assert.True(_correlator.IsEmpty);
     }
 
@@ -59,13 +59,13 @@ public sealed class TraceCorrelatorTests
     {
         _correlator.OnApplied(Batch(1, 10), TimeSpan.Zero);
         _correlator.Add(RecordOf(3, 3, term: 2), TimeSpan.Zero);
-        Assert.Equal(1, _correlator.Dropped);
+        Assert.Equal(1, _correlator.DroppedCount);
         _correlator.Add(RecordOf(11, 11, term: 2), TimeSpan.Zero);
         _correlator.OnApplied(Batch(11, 11), TimeSpan.Zero);
-        Assert.Equal(2, _correlator.Dropped);
+        Assert.Equal(2, _correlator.DroppedCount);
         _correlator.Add(RecordOf(99, 99), TimeSpan.Zero);
         _correlator.Advance(Retention);
-        Assert.Equal(3, _correlator.Dropped);
+        Assert.Equal(3, _correlator.DroppedCount);
         Assert.Equal([default, default], Take().Select(s => s.Call));
         Assert.True(_correlator.IsEmpty);
     }
@@ -76,8 +76,8 @@ public sealed class TraceCorrelatorTests
         _correlator.OnApplied(Batch(1, 10), TimeSpan.Zero);
         _correlator.OnApplied(Batch(11, 20), TimeSpan.Zero);
         _correlator.OnApplied(Batch(1, 15), TimeSpan.Zero);
-        Assert.Equal([(default, LogRange.Of(1, 10)), (default, LogRange.Of(11, 20))], Take());
-        Assert.Equal(LogRange.Of(1, 15), _correlator.Find(new LogIndex(11))!.Value.Range);
+        Assert.Equal([(default, LogRange.FromBounds(1, 10)), (default, LogRange.FromBounds(11, 20))], Take());
+        Assert.Equal(LogRange.FromBounds(1, 15), _correlator.Find(new LogIndex(11))!.Value.Range);
         Assert.Null(_correlator.Find(new LogIndex(16)));
     }
 
@@ -89,7 +89,7 @@ public sealed class TraceCorrelatorTests
         Assert.Equal(2 * TraceCorrelator.MaxBatches, Take().Length);
         for (var i = 1ul; i <= 2 * TraceCorrelator.MaxRecords; i++)
             _correlator.Add(RecordOf(1_000_000 + i, 1_000_000 + i), TimeSpan.Zero);
-        Assert.Equal(TraceCorrelator.MaxRecords, _correlator.Dropped);
+        Assert.Equal(TraceCorrelator.MaxRecords, _correlator.DroppedCount);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class TraceCorrelatorTests
                 correlator.Add(traceRecord, now);
             correlator.Advance(now + Retention);
             Assert.True(correlator.IsEmpty);
-            Assert.Equal(0, correlator.Dropped);
+            Assert.Equal(0, correlator.DroppedCount);
             foreach (var (call, range) in expected)
                 Assert.Equal(All(range), correlator.Spans.Where(s => s.Parent == call).SelectMany(s => All(s.Batch.Range)).Order());
             var unclaimed = batches.Where(b => !expected.Values.Any(r => r.Start <= b.End && b.Start <= r.End));
@@ -136,7 +136,7 @@ public sealed class TraceCorrelatorTests
         for (var start = 1ul; start <= last;)
         {
             var end = Math.Min(last, start + (ulong)random.NextBelow(9));
-            ranges.Add(LogRange.Of(start, end));
+            ranges.Add(LogRange.FromBounds(start, end));
             start = end + 1;
         }
 
@@ -157,9 +157,9 @@ public sealed class TraceCorrelatorTests
     }
 
     private static AppliedBatch Batch(ulong first, ulong last) =>
-        new(Term.One, LogRange.Of(first, last), DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch, IsLeader: false);
+        new(Term.One, LogRange.FromBounds(first, last), DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch, IsLeader: false);
 
     private static TraceRecord RecordOf(ulong first, ulong last, ulong term = 1) => new(
-        "g", new Term(term), LogRange.Of(first, last),
+        "g", new Term(term), LogRange.FromBounds(first, last),
         new ActivityContext(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded));
 }

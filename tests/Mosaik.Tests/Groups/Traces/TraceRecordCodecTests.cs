@@ -81,7 +81,7 @@ public sealed class TraceRecordCodecTests
     private static TraceRecord RecordOf(byte group, ulong term, ulong first, ulong last, string trace, string span) => new(
         GroupId.FromRaw([.. Enumerable.Repeat(group, UniqueId.Length)]),
         new Term(term),
-        LogRange.Of(first, last),
+        LogRange.FromBounds(first, last),
         new ActivityContext(
             ActivityTraceId.CreateFromString(trace), ActivitySpanId.CreateFromString(span), ActivityTraceFlags.Recorded, null, isRemote: true));
 }

@@ -11,13 +11,13 @@ public sealed class HomeRelaysTests
     public void The_first_to_answer_is_home_and_the_next_is_the_reserve()
     {
         _homes.OnProbed("b", Ms(10));
-        Assert.Equal(["b"], _homes.Chosen);
+        Assert.Equal(["b"], _homes.SelectedUrls);
         _homes.OnProbed("a", null);
         _homes.OnProbed("c", Ms(20));
-        Assert.Equal(["b", "c"], _homes.Chosen);
-        Assert.Null(_homes.Published);
-        _homes.OnConnection("b", true);
-        Assert.Equal("b", _homes.Published);
+        Assert.Equal(["b", "c"], _homes.SelectedUrls);
+        Assert.Null(_homes.PublishedUrl);
+        _homes.OnConnectionChanged("b", true);
+        Assert.Equal("b", _homes.PublishedUrl);
     }
 
     [Fact]
@@ -25,14 +25,14 @@ public sealed class HomeRelaysTests
     {
         Round(10, 20, 30);
         Connect("a", "b");
-        Assert.Equal(["a", "b"], _homes.Chosen);
+        Assert.Equal(["a", "b"], _homes.SelectedUrls);
         Round(10, 7, 30);
         Round(10, 7, 30);
-        Assert.Equal(["a", "b"], _homes.Chosen); // 7 is not below two thirds of 10
+        Assert.Equal(["a", "b"], _homes.SelectedUrls); // 7 is not below two thirds of 10
         Round(10, 6, 30);
         Round(10, 6, 30);
-        Assert.Equal(["b", "a"], _homes.Chosen);
-        Assert.Equal("b", _homes.Published);
+        Assert.Equal(["b", "a"], _homes.SelectedUrls);
+        Assert.Equal("b", _homes.PublishedUrl);
     }
 
     [Fact]
@@ -42,9 +42,9 @@ public sealed class HomeRelaysTests
         Round(10, 20, 30);
         Connect("a", "b");
         Round(100, 20, 30);
-        Assert.Equal("a", _homes.Published);
+        Assert.Equal("a", _homes.PublishedUrl);
         Round(100, 20, 30);
-        Assert.Equal("b", _homes.Published);
+        Assert.Equal("b", _homes.PublishedUrl);
     }
 
     [Fact]
@@ -52,14 +52,14 @@ public sealed class HomeRelaysTests
     {
         Round(10, 20, 30);
         Round(null, 20, 30);
-        Assert.Equal(["a", "b"], _homes.Chosen);
+        Assert.Equal(["a", "b"], _homes.SelectedUrls);
         Round(null, 20, 30);
-        Assert.Equal(["b", "c"], _homes.Chosen);
+        Assert.Equal(["b", "c"], _homes.SelectedUrls);
         Round(null, null, null);
         Round(null, null, null);
-        Assert.Empty(_homes.Chosen);
+        Assert.Empty(_homes.SelectedUrls);
         Round(10, 20, 30);
-        Assert.Equal(["a", "b"], _homes.Chosen);
+        Assert.Equal(["a", "b"], _homes.SelectedUrls);
     }
 
     [Fact]
@@ -67,10 +67,10 @@ public sealed class HomeRelaysTests
     {
         Round(10, 20, 30);
         Connect("a", "b");
-        _homes.OnConnection("a", false);
-        Assert.Equal(("b", 2), (_homes.Published, _homes.Chosen.Count));
-        _homes.OnConnection("a", true);
-        Assert.Equal("b", _homes.Published); // switching back would be a needless address change
+        _homes.OnConnectionChanged("a", false);
+        Assert.Equal(("b", 2), (_homes.PublishedUrl, _homes.SelectedUrls.Count));
+        _homes.OnConnectionChanged("a", true);
+        Assert.Equal("b", _homes.PublishedUrl); // switching back would be a needless address change
     }
 
     private static TimeSpan? Ms(double? milliseconds) => milliseconds is { } known ? TimeSpan.FromMilliseconds(known) : null;
@@ -78,7 +78,7 @@ public sealed class HomeRelaysTests
     private void Connect(params string[] urls)
     {
         foreach (var url in urls)
-            _homes.OnConnection(url, true);
+            _homes.OnConnectionChanged(url, true);
     }
 
     private void Round(double? a, double? b, double? c)

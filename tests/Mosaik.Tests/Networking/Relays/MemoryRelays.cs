@@ -63,12 +63,12 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
         return connection;
     }
 
-    public async ValueTask<RelayPing> PingAsync(string url, CancellationToken cancellationToken)
+    public async ValueTask<RelayPingResult> PingAsync(string url, CancellationToken cancellationToken)
     {
         var relay = _relays.GetValueOrDefault(url);
         await new Signal(scheduler, scheduler.TimeProvider)
             .WaitAsync(relay is { IsUp: true } ? 2 * relay.Latency : Timeout.InfiniteTimeSpan, cancellationToken);
-        return new RelayPing { Latency = 2 * relay!.Latency, AddressPort = AddressPort }; // only one that is up answers
+        return new RelayPingResult { Latency = 2 * relay!.Latency, StunPort = AddressPort }; // only one that is up answers
     }
 
     private void After(TimeSpan delay, Action action)

@@ -85,7 +85,7 @@ public sealed class RelayPathsTests
             TimeSpan.FromMinutes(1));
     }
 
-    private static RelayPaths PathsOf(SimulationScheduler scheduler, MemoryRelays relays) =>
+    private static RelayManager PathsOf(SimulationScheduler scheduler, MemoryRelays relays) =>
         new(OptionsOf(scheduler), relays, [First, Second], NullLogger.Instance);
 
     private static TransportOptions OptionsOf(SimulationScheduler scheduler) => new()

@@ -23,7 +23,7 @@ public sealed class RelayedNodesTests
         Assert.Equal(new TransportAddress.Relay(First), client.Local.PathTo(server.Local.Id));
         Assert.Equal(new TransportAddress.Relay(First), server.Local.PathTo(client.Local.Id));
         Assert.InRange(link.Rtt!.Value.TotalMilliseconds, 15, 60); // four times 5 ms
-        Assert.Contains(new TransportAddress.Relay(First), client.Local.ResolveKnown(server.Local.Id));
+        Assert.Contains(new TransportAddress.Relay(First), client.Local.GetKnownAddresses(server.Local.Id));
     });
 
     [Fact]

@@ -47,7 +47,7 @@ internal sealed class MappingRouter(string? protocol)
             {
                 Core.OnHttpResponse(Now, status, Encoding.UTF8.GetString(TransformResponse(Encoding.UTF8.GetBytes(body))));
             }
-            else if (question is not RouterRequest.Datagram datagram || Answer(datagram) is not { } answer || !Core.OnDatagram(Now, datagram.To[0], TransformResponse(answer)))
+            else if (question is not RouterRequest.Datagram datagram || Answer(datagram) is not { } answer || !Core.OnDatagram(Now, datagram.Destinations[0], TransformResponse(answer)))
             {
                 Now += Core.RequestTimeout;
                 Core.OnNoResponse(Now);
@@ -58,8 +58,8 @@ internal sealed class MappingRouter(string? protocol)
     /// <summary>Advances to the next attempt, runs it, and returns the delay before it.</summary>
     public TimeSpan Next()
     {
-        var pause = Core.NextAttempt - Now;
-        Assert.Null(Core.GetRequest(Core.NextAttempt - TimeSpan.FromTicks(1)));
+        var pause = Core.NextAttemptAt - Now;
+        Assert.Null(Core.GetRequest(Core.NextAttemptAt - TimeSpan.FromTicks(1)));
         Now += pause;
         Exchange();
         return pause;
@@ -67,7 +67,7 @@ internal sealed class MappingRouter(string? protocol)
 
     private byte[]? Answer(RouterRequest.Datagram question)
     {
-        switch (Protocol, question.To[0].Port, question.Bytes)
+        switch (Protocol, question.Destinations[0].Port, question.Bytes)
         {
             case ("PCP", 5351, [2, 1, ..] request):
                 byte[] answer = [2, 0x81, 0, 0, .. new byte[20], .. request[24..44], .. Address.MapToIPv6().GetAddressBytes()];
@@ -105,7 +105,7 @@ internal sealed class MappingRouter(string? protocol)
         Assert.Equal(("http", "192.168.1.1"), (question.Url.Scheme, question.Url.Host));
         if (Protocol != "UPnP")
             return null;
-        if (question.Action is null)
+        if (question.SoapAction is null)
         {
             return (200, """
                 <root xmlns="urn:schemas-upnp-org:device-1-0"><serviceList>
@@ -119,7 +119,7 @@ internal sealed class MappingRouter(string? protocol)
         if (question.Url.PathAndQuery != "/ip?a=1&b=2")
             return (200, "<NewExternalIPAddress>0.0.0.0</NewExternalIPAddress>");
         var call = XDocument.Parse(question.Body).Root!.Elements().Elements().Single(); // a parsed document has a root
-        Assert.Equal($"\"{call.Name.NamespaceName}#{call.Name.LocalName}\"", question.Action);
+        Assert.Equal($"\"{call.Name.NamespaceName}#{call.Name.LocalName}\"", question.SoapAction);
         var port = (int?)call.Element("NewExternalPort") ?? -1;
         switch (call.Name.LocalName)
         {

@@ -16,15 +16,15 @@ public sealed class PortMappingTests
         var router = new MappingRouter(protocol) { OccupiedPort = 4433 };
         router.Exchange();
         var mapped = new IPEndPoint(router.Address, Assert.Single(router.Ports));
-        Assert.Equal((mapped, protocol), (router.Core.Mapped, router.Core.Outcome));
+        Assert.Equal((mapped, protocol), (router.Core.MappedAddress, router.Core.Outcome));
 
         router.Ports.Clear();   // the router has restarted
         var before = router.Now;
-        Assert.Equal(PortMappingCore.Lifetime / 2, router.Next());
-        Assert.Equal(before + (PortMappingCore.Lifetime / 2), router.Now);  // no request timed out
-        Assert.Equal((mapped, mapped.Port), (router.Core.Mapped, Assert.Single(router.Ports)));
+        Assert.Equal(PortMappingCore.RequestedLifetime / 2, router.Next());
+        Assert.Equal(before + (PortMappingCore.RequestedLifetime / 2), router.Now);  // no request timed out
+        Assert.Equal((mapped, mapped.Port), (router.Core.MappedAddress, Assert.Single(router.Ports)));
 
-        router.Core.Leave();
+        router.Core.BeginShutdown();
         router.Exchange();
         Assert.Empty(router.Ports);
         Assert.Null(router.Core.GetRequest(TimeSpan.FromDays(1)));
@@ -35,7 +35,7 @@ public sealed class PortMappingTests
     {
         var router = new MappingRouter("NAT-PMP");
         router.Exchange();
-        router.Core.Leave();
+        router.Core.BeginShutdown();
         router.Exchange();
         string[] sent = [.. router.Requests.Cast<RouterRequest.Datagram>().Select(static d => Convert.ToHexStringLower(d.Bytes))];
         Assert.Matches("^0201 0000 00000258 0{20}ffffc0a80102 .{24} 11000000 1151 1151 0{20}ffff00000000$".Replace(" ", "", StringComparison.Ordinal), sent[0]);
@@ -49,7 +49,7 @@ public sealed class PortMappingTests
         router.Exchange();
         Assert.Equal((9, "PCP: no answer; NAT-PMP: no answer; UPnP: no answer"), (router.Requests.Count, router.Core.Outcome));
         Assert.Equal([1, 2, 4, 8, 16, 30, 30], Enumerable.Range(0, 7).Select(_ => router.Next().TotalMinutes));
-        router.Core.Leave();
+        router.Core.BeginShutdown();
         Assert.Null(router.Core.GetRequest(router.Now));
     }
 
@@ -60,7 +60,7 @@ public sealed class PortMappingTests
         router.Exchange();
         router.Protocol = then;
         Assert.Equal(TimeSpan.FromMinutes(1), router.Next());
-        Assert.Equal(then is not null, router.Core.Mapped is not null);
+        Assert.Equal(then is not null, router.Core.MappedAddress is not null);
     }
 
     [Theory, MemberData(nameof(Protocols))]
@@ -68,13 +68,13 @@ public sealed class PortMappingTests
     {
         var router = new MappingRouter(protocol) { Address = IPAddress.Parse("100.64.0.5") };
         router.Exchange();
-        Assert.Null(router.Core.Mapped);
+        Assert.Null(router.Core.MappedAddress);
         Assert.Empty(router.Ports);
         Assert.Contains("203.0.113.7", router.Core.Outcome, StringComparison.Ordinal);
 
         router.Core.OnAddressObserved(router.Address);
         router.Exchange();
-        Assert.Equal(new IPEndPoint(router.Address, 4433), router.Core.Mapped);
+        Assert.Equal(new IPEndPoint(router.Address, 4433), router.Core.MappedAddress);
     }
 
     [Theory, InlineData("PCP", 1), InlineData("NAT-PMP", 0), InlineData("UPnP", 0)]
@@ -82,7 +82,7 @@ public sealed class PortMappingTests
     {
         var router = new MappingRouter(protocol) { Lifetime = seconds };
         router.Exchange();
-        Assert.Null(router.Core.Mapped);
+        Assert.Null(router.Core.MappedAddress);
         Assert.Equal(PortMappingCore.InitialDelay, router.Next());
     }
 
@@ -95,9 +95,9 @@ public sealed class PortMappingTests
         Assert.False(core.OnDatagram(TimeSpan.Zero, IPEndPoint.Parse("192.168.1.9:5351"), answer));
         Assert.False(core.OnDatagram(TimeSpan.Zero, IPEndPoint.Parse("192.168.1.1:5350"), answer));
         foreach (var at in (int[])[1, 24, 35, 36, 41])
-            Assert.False(core.OnDatagram(TimeSpan.Zero, request.To[0], [.. answer[..at], (byte)~answer[at], .. answer[(at + 1)..]]));
-        Assert.True(core.OnDatagram(TimeSpan.Zero, request.To[0], answer));
-        Assert.NotNull(core.Mapped);
+            Assert.False(core.OnDatagram(TimeSpan.Zero, request.Destinations[0], [.. answer[..at], (byte)~answer[at], .. answer[(at + 1)..]]));
+        Assert.True(core.OnDatagram(TimeSpan.Zero, request.Destinations[0], answer));
+        Assert.NotNull(core.MappedAddress);
     }
 
     [Theory]
@@ -112,7 +112,7 @@ public sealed class PortMappingTests
             TransformResponse = bytes => Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(bytes).Replace(honest, named, StringComparison.Ordinal)),
         };
         router.Exchange();
-        Assert.Null(router.Core.Mapped);
+        Assert.Null(router.Core.MappedAddress);
     }
 
     [Theory, InlineData("PCP", 100_000), InlineData("NAT-PMP", 100_000), InlineData("UPnP", 20_000)]
@@ -134,7 +134,7 @@ public sealed class PortMappingTests
         {
             router.Requests.Clear();
             Assert.InRange(router.Next(), TimeSpan.FromSeconds(5), PortMappingCore.MaxDelay);
-            Assert.True(router.Core.Mapped is null || (router.Core.Mapped.Port > 0 && router.Core.Mapped.Address.Equals(router.Address)));
+            Assert.True(router.Core.MappedAddress is null || (router.Core.MappedAddress.Port > 0 && router.Core.MappedAddress.Address.Equals(router.Address)));
         }
     }
 }

@@ -67,7 +67,7 @@ internal sealed class RoutedHosts(SimulationScheduler scheduler, RandomSource ra
         if (to.Equals(Stun))
         {
             var answer = new byte[StunBinding.MaxResponseLength];
-            After(2 * Far, () => RouteInbound(Stun, outside, answer[..StunBinding.Answer(answer, bytes, outside)]));
+            After(2 * Far, () => RouteInbound(Stun, outside, answer[..StunBinding.HandleRequest(answer, bytes, outside)]));
         }
         else if (!to.Address.Equals(router.Address) || router.Hairpins)
         {

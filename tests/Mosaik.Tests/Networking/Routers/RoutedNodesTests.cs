@@ -54,7 +54,7 @@ public sealed class RoutedNodesTests
                 await world.DelayAsync(100);
                 foreach (var link in (Link[])[.. dials, later])
                     await world.AssertDirectAsync(link);
-                Assert.InRange(symmetric.Mappings.Count, round * GuessOffer.Ports, (round * GuessOffer.Ports) + 10);
+                Assert.InRange(symmetric.Mappings.Count, round * PortGuessOffer.OpenedPortCount, (round * PortGuessOffer.OpenedPortCount) + 10);
             }
 
             await world.DelayAsync(100);
@@ -82,7 +82,7 @@ public sealed class RoutedNodesTests
         await world.DelayAsync(900);
         await EchoAsync(link, "through the relay");
         Assert.Equal(Relay, client.Local.PathTo(server.Local.Id));
-        Assert.InRange(first.Mappings.Count + second.Mappings.Count, GuessOffer.Guesses, 4 * (GuessOffer.Guesses + GuessOffer.Ports + 10));
+        Assert.InRange(first.Mappings.Count + second.Mappings.Count, PortGuessOffer.MaxGuesses, 4 * (PortGuessOffer.MaxGuesses + PortGuessOffer.OpenedPortCount + 10));
         Assert.Equal(2, world.Hosts.OpenSockets);
     });
 
@@ -109,9 +109,9 @@ public sealed class RoutedNodesTests
         await world.DelayAsync(1);
         var connection = await client.Local.Endpoint.ConnectAsync(server.Local.Id, [Relay], PortGuesser.Alpn);
         var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional);
-        await stream.WriteAsync((byte[])[.. new GuessOffer(new NatObservation(new(IPAddress.Parse(named), 5), NatBehavior.Symmetric), 0).Write(), 0]);
+        await stream.WriteAsync((byte[])[.. new PortGuessOffer(new NatObservation(new(IPAddress.Parse(named), 5), NatBehavior.Symmetric), 0).Encode(), 0]);
         await connection.WaitClosedAsync();
-        Assert.InRange(router.Mappings.Count - (guesses ? GuessOffer.Guesses : 0), 1, 10);
+        Assert.InRange(router.Mappings.Count - (guesses ? PortGuessOffer.MaxGuesses : 0), 1, 10);
     });
 
     [Theory]

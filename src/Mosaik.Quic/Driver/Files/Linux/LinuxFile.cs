@@ -16,13 +16,13 @@ internal static partial class LinuxFile
     private const int CloseOnExec = 0x80000;
 
     /// <summary>Mode 0600, because the file contains secrets.</summary>
-    private const int OwnerReadsAndWrites = 0x180;
+    private const int OwnerReadWriteMode = 0x180;
 
     /// <summary>Opens or creates a file with O_APPEND.</summary>
     /// <exception cref="IOException">The file cannot be opened.</exception>
     public static SafeFileHandle OpenToAppend(string path)
     {
-        var handle = Open(path, WriteOnly | Create | Append | CloseOnExec, OwnerReadsAndWrites);
+        var handle = Open(path, WriteOnly | Create | Append | CloseOnExec, OwnerReadWriteMode);
         if (!handle.IsInvalid)
             return handle;
         var error = Marshal.GetLastPInvokeError();

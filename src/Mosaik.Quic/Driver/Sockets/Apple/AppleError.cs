@@ -9,7 +9,7 @@ internal static class AppleError
     public const int WouldBlock = 35;
     public const int MessageSize = 40;
 
-    private const int Invalid = 22;
+    private const int InvalidArgument = 22;
     private const int AddressNotAvailable = 49;
     private const int NetworkDown = 50;
     private const int NetworkUnreachable = 51;
@@ -28,7 +28,7 @@ internal static class AppleError
     {
         WouldBlock => SocketError.WouldBlock,
         MessageSize => SocketError.MessageSize,
-        Invalid => SocketError.InvalidArgument,
+        InvalidArgument => SocketError.InvalidArgument,
         AddressNotAvailable => SocketError.AddressNotAvailable,
         NetworkUnreachable => SocketError.NetworkUnreachable,
         // The interface's queue is temporarily full.

@@ -4,7 +4,7 @@ namespace Mosaik.Quic.Driver.Sockets.Apple;
 internal static class AppleOption
 {
     /// <summary>Options that disable IP fragmentation (RFC 9000 §14).</summary>
-    public static readonly (int Level, int Name, int Value)[] NoFragments = [(LevelIp, DontFragment, 1), (LevelIpv6, Ipv6DontFragment, 1)];
+    public static readonly (int Level, int Name, int Value)[] DontFragmentOptions = [(LevelIp, DontFragment, 1), (LevelIpv6, Ipv6DontFragment, 1)];
 
     public const int LevelIp = 0;
     public const int LevelIpv6 = 41;

@@ -19,15 +19,15 @@ internal unsafe class AppleSocket : MessageSocket
     private int _isClosed;
 
     public AppleSocket(Socket socket)
-        : base(socket, AppleMessages.Addresses)
+        : base(socket, AppleControlMessages.AddressLayout)
     {
         _shutdownReader = _shutdownWriter.ClientSafePipeHandle;
     }
 
     /// <inheritdoc/>
-    public override void Prepare()
+    public override void Configure()
     {
-        SetOptions(AppleOption.NoFragments);
+        SetOptions(AppleOption.DontFragmentOptions);
         SetOptions(
             (AppleOption.LevelIp, AppleOption.PacketInfo, 1),
             (AppleOption.LevelIp, AppleOption.ReceiveTos, 1),
@@ -36,10 +36,10 @@ internal unsafe class AppleSocket : MessageSocket
     }
 
     /// <inheritdoc/>
-    public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait)
+    public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
-        if (mayWait)
-            AppleCalls.WaitForEither(Socket.SafeHandle, _shutdownReader);
+        if (canBlock)
+            AppleNativeMethods.WaitUntilEitherReadable(Socket.SafeHandle, _shutdownReader);
         var count = 0;
         while (count < buffers.Length && TryReceive(buffers[count]))
             count++;
@@ -51,11 +51,11 @@ internal unsafe class AppleSocket : MessageSocket
     {
         fixed (byte* data = payload)
         {
-            var vector = new AppleCalls.IoVector { Base = data, Length = (nuint)payload.Length };
-            var message = new AppleCalls.Message
+            var vector = new AppleNativeMethods.IoVector { Base = data, Length = (nuint)payload.Length };
+            var message = new AppleNativeMethods.Message
             {
-                Name = Name,
-                NameLength = (uint)NameLength,
+                Name = DestinationAddress,
+                NameLength = (uint)DestinationAddressLength,
                 Vectors = &vector,
                 VectorCount = 1,
                 Control = Control,
@@ -88,26 +88,26 @@ internal unsafe class AppleSocket : MessageSocket
     }
 
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn) =>
-        AppleMessages.Write(buffer, family, source, ecn);
+        AppleControlMessages.Write(buffer, family, source, ecn);
 
     /// <summary>Receives one datagram without blocking. Returns its length, or -1 on error.</summary>
-    protected virtual int ReceiveMessage(AppleCalls.Message* message, out int errno)
+    protected virtual int ReceiveMessage(AppleNativeMethods.Message* message, out int errno)
     {
-        var received = (int)AppleCalls.ReceiveMessage(Socket.SafeHandle, message, AppleCalls.FlagDontWait);
+        var received = (int)AppleNativeMethods.ReceiveMessage(Socket.SafeHandle, message, AppleNativeMethods.FlagDontWait);
         errno = received < 0 ? Marshal.GetLastPInvokeError() : 0;
         return received;
     }
 
     /// <summary>Sends one datagram. Returns 0 or the errno value.</summary>
-    protected virtual int SendMessage(AppleCalls.Message* message) =>
-        AppleCalls.SendMessage(Socket.SafeHandle, message, 0) < 0 ? Marshal.GetLastPInvokeError() : 0;
+    protected virtual int SendMessage(AppleNativeMethods.Message* message) =>
+        AppleNativeMethods.SendMessage(Socket.SafeHandle, message, 0) < 0 ? Marshal.GetLastPInvokeError() : 0;
 
     private bool TryReceive(ReceivedDatagrams datagrams)
     {
         var name = stackalloc byte[SocketAddressLayout.MaxLength];
         var control = stackalloc byte[ControlLayout.BufferLength];
-        var vector = new AppleCalls.IoVector { Base = AddressOf(datagrams), Length = (nuint)datagrams.Buffer.Length };
-        var message = new AppleCalls.Message
+        var vector = new AppleNativeMethods.IoVector { Base = GetBufferPointer(datagrams), Length = (nuint)datagrams.Buffer.Length };
+        var message = new AppleNativeMethods.Message
         {
             Name = name,
             NameLength = SocketAddressLayout.MaxLength,
@@ -119,7 +119,7 @@ internal unsafe class AppleSocket : MessageSocket
         var length = ReceiveMessage(&message, out var errno);
         if (length < 0)
             return AppleError.IsTransient(errno) ? false : throw new SocketException((int)AppleError.ToSocketError(errno));
-        if ((message.Flags & AppleCalls.FlagTruncated) != 0)
+        if ((message.Flags & AppleNativeMethods.FlagTruncated) != 0)
         {
             datagrams.Length = -1;
             return true;
@@ -127,7 +127,7 @@ internal unsafe class AppleSocket : MessageSocket
 
         SetMetadata(
             datagrams, length, new ReadOnlySpan<byte>(name, (int)message.NameLength),
-            AppleMessages.Read(new ReadOnlySpan<byte>(control, (int)message.ControlLength)));
+            AppleControlMessages.Read(new ReadOnlySpan<byte>(control, (int)message.ControlLength)));
         return true;
     }
 }

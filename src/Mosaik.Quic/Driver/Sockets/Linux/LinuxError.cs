@@ -12,7 +12,7 @@ internal static class LinuxError
 
     private const int Io = 5;
     private const int AccessDenied = 13;
-    private const int Invalid = 22;
+    private const int InvalidArgument = 22;
     private const int NoNetwork = 64;
     private const int Protocol = 71;
     private const int MessageSize = 90;
@@ -38,7 +38,7 @@ internal static class LinuxError
     {
         WouldBlock => SocketError.WouldBlock,
         Io => SocketError.SocketError,
-        Invalid => SocketError.InvalidArgument,
+        InvalidArgument => SocketError.InvalidArgument,
         MessageSize => SocketError.MessageSize,
         AddressNotAvailable => SocketError.AddressNotAvailable,
         NetworkUnreachable => SocketError.NetworkUnreachable,

@@ -4,7 +4,7 @@ namespace Mosaik.Quic.Driver.Sockets.Linux;
 internal static class LinuxOption
 {
     /// <summary>Options that disable IP fragmentation (RFC 9000 §14). A dual-stack socket needs both.</summary>
-    public static readonly (int Level, int Name, int Value)[] NoFragments =
+    public static readonly (int Level, int Name, int Value)[] DontFragmentOptions =
         [(LevelIp, MtuDiscover, MtuDiscoverProbe), (LevelIpv6, Ipv6MtuDiscover, MtuDiscoverProbe)];
 
     public const int LevelIp = 0;

@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Driver.Sockets.Linux;
 /// segmentation offload (UDP_SEGMENT).
 /// </summary>
 /// <remarks>Closing the socket makes a blocked receive call return a length of 0, the same result as for an empty datagram.</remarks>
-internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, LinuxMessages.Addresses)
+internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, LinuxControlMessages.AddressLayout)
 {
     private const int MessagesPerCall = 4;
     private const int MaxErrorsPerCall = 64;
@@ -21,13 +21,13 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     private bool _hasSegmentation;
 
     /// <inheritdoc/>
-    public override bool HasSegmentation => _hasSegmentation;
+    public override bool SupportsSegmentation => _hasSegmentation;
 
     /// <inheritdoc/>
-    public override void Prepare()
+    public override void Configure()
     {
         _hasSegmentation = TrySetOption(LinuxOption.LevelUdp, LinuxOption.UdpSegment, 0);
-        SetOptions(LinuxOption.NoFragments);
+        SetOptions(LinuxOption.DontFragmentOptions);
         SetOptions(
             (LinuxOption.LevelUdp, LinuxOption.UdpGro, 1),
             (LinuxOption.LevelIp, LinuxOption.ReceiveTos, 1),
@@ -37,30 +37,30 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     }
 
     /// <inheritdoc/>
-    public override void ReportClosedPorts(Action<ReadOnlySpan<byte>> onPortClosed)
+    public override void SetPortUnreachableHandler(Action<ReadOnlySpan<byte>> onPortClosed)
     {
         _onPortClosed = onPortClosed;
         SetOptions((LinuxOption.LevelIp, LinuxOption.ReceiveErrors, 1), (LinuxOption.LevelIpv6, LinuxOption.Ipv6ReceiveErrors, 1));
     }
 
     /// <inheritdoc/>
-    public override bool TryForceBuffers(int size) =>
+    public override bool TryForceBufferSize(int size) =>
         TrySetOption(LinuxOption.LevelSocket, LinuxOption.ReceiveBufferForce, size)
         && TrySetOption(LinuxOption.LevelSocket, LinuxOption.SendBufferForce, size);
 
     /// <inheritdoc/>
-    public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait)
+    public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
         var names = stackalloc byte[MessagesPerCall * SocketAddressLayout.MaxLength];
         var controls = stackalloc byte[MessagesPerCall * ControlLayout.BufferLength];
-        var vectors = stackalloc LinuxCalls.IoVector[MessagesPerCall];
-        var messages = stackalloc LinuxCalls.ReceivedMessage[MessagesPerCall];
+        var vectors = stackalloc LinuxNativeMethods.IoVector[MessagesPerCall];
+        var messages = stackalloc LinuxNativeMethods.ReceivedMessage[MessagesPerCall];
         var bufferCount = Math.Min(buffers.Length, MessagesPerCall);
         for (var i = 0; i < bufferCount; i++)
         {
-            vectors[i].Base = AddressOf(buffers[i]);
+            vectors[i].Base = GetBufferPointer(buffers[i]);
             vectors[i].Length = (nuint)buffers[i].Buffer.Length;
-            messages[i].Header = new LinuxCalls.MessageHeader
+            messages[i].Header = new LinuxNativeMethods.MessageHeader
             {
                 Name = names + (i * SocketAddressLayout.MaxLength),
                 NameLength = SocketAddressLayout.MaxLength,
@@ -71,9 +71,9 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             };
         }
 
-        var received = LinuxCalls.ReceiveMessages(
-            Socket.SafeHandle, messages, (uint)bufferCount, mayWait ? LinuxCalls.FlagWaitForOne : LinuxCalls.FlagDontWait, null);
-        if (received < 0)
+        var messageCount = LinuxNativeMethods.ReceiveMessages(
+            Socket.SafeHandle, messages, (uint)bufferCount, canBlock ? LinuxNativeMethods.FlagWaitForOne : LinuxNativeMethods.FlagDontWait, null);
+        if (messageCount < 0)
         {
             var errno = Marshal.GetLastPInvokeError();
             if (LinuxError.MayBeIcmp(errno))
@@ -83,9 +83,9 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             return 0;
         }
 
-        for (var i = 0; i < received; i++)
+        for (var i = 0; i < messageCount; i++)
             SetMetadata(buffers[i], messages[i]);
-        return received;
+        return messageCount;
     }
 
     /// <inheritdoc/>
@@ -93,11 +93,11 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     {
         fixed (byte* data = payload)
         {
-            var vector = new LinuxCalls.IoVector { Base = data, Length = (nuint)payload.Length };
-            var message = new LinuxCalls.MessageHeader
+            var vector = new LinuxNativeMethods.IoVector { Base = data, Length = (nuint)payload.Length };
+            var message = new LinuxNativeMethods.MessageHeader
             {
-                Name = Name,
-                NameLength = (uint)NameLength,
+                Name = DestinationAddress,
+                NameLength = (uint)DestinationAddressLength,
                 Vectors = &vector,
                 VectorCount = 1,
                 Control = Control,
@@ -105,7 +105,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             };
             try
             {
-                for (var attempt = 1; LinuxCalls.SendMessage(Socket.SafeHandle, &message, 0) < 0; attempt++)
+                for (var attempt = 1; LinuxNativeMethods.SendMessage(Socket.SafeHandle, &message, 0) < 0; attempt++)
                 {
                     var errno = Marshal.GetLastPInvokeError();
                     if (errno == LinuxError.NoBuffers)
@@ -127,7 +127,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     }
 
     /// <inheritdoc/>
-    public override bool SetSegmentSize(int size) => TrySetOption(LinuxOption.LevelUdp, LinuxOption.UdpSegment, size);
+    public override bool TrySetSegmentSize(int size) => TrySetOption(LinuxOption.LevelUdp, LinuxOption.UdpSegment, size);
 
     /// <summary>Sets the ECN mark as a socket option instead of a control message, because it rarely changes.</summary>
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn)
@@ -139,7 +139,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
                 (LinuxOption.LevelIpv6, LinuxOption.Ipv6TrafficClass, (int)ecn), (LinuxOption.LevelIp, LinuxOption.Tos, (int)ecn));
         }
 
-        return source is null ? 0 : LinuxMessages.WriteSource(buffer, source);
+        return source is null ? 0 : LinuxControlMessages.WriteSource(buffer, source);
     }
 
     /// <summary>
@@ -149,24 +149,24 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     {
         var rejectedDatagram = stackalloc byte[RejectedDatagramBytes];
         var control = stackalloc byte[ControlLayout.BufferLength];
-        var vector = new LinuxCalls.IoVector { Base = rejectedDatagram, Length = RejectedDatagramBytes };
+        var vector = new LinuxNativeMethods.IoVector { Base = rejectedDatagram, Length = RejectedDatagramBytes };
         for (var i = 0; i < MaxErrorsPerCall && _onPortClosed is not null; i++)
         {
-            var message = new LinuxCalls.ReceivedMessage
+            var message = new LinuxNativeMethods.ReceivedMessage
             {
                 Header = new() { Vectors = &vector, VectorCount = 1, Control = control, ControlLength = ControlLayout.BufferLength },
             };
-            if (LinuxCalls.ReceiveMessages(Socket.SafeHandle, &message, 1, LinuxCalls.FlagErrorQueue | LinuxCalls.FlagDontWait, null) <= 0)
+            if (LinuxNativeMethods.ReceiveMessages(Socket.SafeHandle, &message, 1, LinuxNativeMethods.FlagErrorQueue | LinuxNativeMethods.FlagDontWait, null) <= 0)
                 return;
-            if (LinuxMessages.IsPortUnreachable(new ReadOnlySpan<byte>(control, (int)message.Header.ControlLength)))
+            if (LinuxControlMessages.IsPortUnreachable(new ReadOnlySpan<byte>(control, (int)message.Header.ControlLength)))
                 _onPortClosed(new ReadOnlySpan<byte>(rejectedDatagram, (int)Math.Min(message.Length, RejectedDatagramBytes)));
         }
     }
 
-    private void SetMetadata(ReceivedDatagrams datagrams, in LinuxCalls.ReceivedMessage message)
+    private void SetMetadata(ReceivedDatagrams datagrams, in LinuxNativeMethods.ReceivedMessage message)
     {
         ref readonly var header = ref message.Header;
-        if ((header.Flags & LinuxCalls.FlagTruncated) != 0)
+        if ((header.Flags & LinuxNativeMethods.FlagTruncated) != 0)
         {
             datagrams.Length = -1;
             return;
@@ -174,6 +174,6 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
 
         SetMetadata(
             datagrams, (int)message.Length, new ReadOnlySpan<byte>(header.Name, (int)header.NameLength),
-            LinuxMessages.Read(new ReadOnlySpan<byte>(header.Control, (int)header.ControlLength)));
+            LinuxControlMessages.Read(new ReadOnlySpan<byte>(header.Control, (int)header.ControlLength)));
     }
 }

@@ -4,10 +4,10 @@ namespace Mosaik.Quic.Driver.Sockets.Windows;
 internal static class WindowsOption
 {
     /// <summary>Options that disable IP fragmentation (RFC 9000 §14). A dual-stack socket needs both.</summary>
-    public static readonly (int Level, int Name, int Value)[] NoFragments = [(LevelIp, DontFragment, 1), (LevelIpv6, DontFragment, 1)];
+    public static readonly (int Level, int Name, int Value)[] DontFragmentOptions = [(LevelIp, DontFragment, 1), (LevelIpv6, DontFragment, 1)];
 
     /// <summary>Prevents another process from binding the same port and stealing datagrams.</summary>
-    public static readonly (int Level, int Name, int Value) Exclusive = (LevelSocket, ExclusiveAddressUse, 1);
+    public static readonly (int Level, int Name, int Value) ExclusiveAddressOption = (LevelSocket, ExclusiveAddressUse, 1);
 
     public const int LevelIp = 0;
     public const int LevelUdp = 17;

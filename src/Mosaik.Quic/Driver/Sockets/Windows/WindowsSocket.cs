@@ -13,7 +13,7 @@ namespace Mosaik.Quic.Driver.Sockets.Windows;
 /// boundaries, which makes the coalesced datagrams unusable.</para> <para>Closing the socket makes a blocked call fail. Tests override the
 /// system calls to run this class on other platforms.</para>
 /// </remarks>
-internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, WindowsMessages.Addresses)
+internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, WindowsControlMessages.AddressLayout)
 {
     private const int TestSegmentSize = 1500;
 
@@ -23,28 +23,28 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     private nint _receiveMessage;
 
     /// <inheritdoc/>
-    public override bool HasSegmentation => _hasSegmentation;
+    public override bool SupportsSegmentation => _hasSegmentation;
 
     /// <inheritdoc/>
-    public override void Prepare()
+    public override void Configure()
     {
         // Prevents another process from binding the same port and stealing datagrams.
         Socket.ExclusiveAddressUse = true;
         DisableIcmpError(WindowsOption.ReportPortUnreachable);
         DisableIcmpError(WindowsOption.ReportTimeToLiveExceeded);
-        _hasSegmentation = SetSegmentSize(TestSegmentSize) && SetSegmentSize(0);
-        SetOptions(WindowsOption.NoFragments);
+        _hasSegmentation = TrySetSegmentSize(TestSegmentSize) && TrySetSegmentSize(0);
+        SetOptions(WindowsOption.DontFragmentOptions);
         SetOptions((WindowsOption.LevelIp, WindowsOption.PacketInfo, 1), (WindowsOption.LevelIpv6, WindowsOption.PacketInfo, 1));
         _hasEcn = TrySetOption(WindowsOption.LevelIp, WindowsOption.Ecn, 1);
         _hasEcnIpv6 = Socket.AddressFamily == AddressFamily.InterNetworkV6 && TrySetOption(WindowsOption.LevelIpv6, WindowsOption.Ecn, 1);
     }
 
     /// <inheritdoc/>
-    public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait)
+    public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
         var count = 0;
         // Windows has no per-call non-blocking flag, so check for available data first.
-        while (count < buffers.Length && ((mayWait && count == 0) || Socket.Available > 0) && TryReceive(buffers[count]))
+        while (count < buffers.Length && ((canBlock && count == 0) || Socket.Available > 0) && TryReceive(buffers[count]))
             count++;
         return count;
     }
@@ -54,14 +54,14 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     {
         fixed (byte* data = payload)
         {
-            var buffer = new WindowsCalls.Buffer { Length = (uint)payload.Length, Base = data };
-            var message = new WindowsCalls.Message
+            var buffer = new WindowsNativeMethods.Buffer { Length = (uint)payload.Length, Base = data };
+            var message = new WindowsNativeMethods.Message
             {
-                Name = Name,
-                NameLength = NameLength,
+                Name = DestinationAddress,
+                NameLength = DestinationAddressLength,
                 Buffers = &buffer,
                 BufferCount = 1,
-                Control = new WindowsCalls.Buffer { Length = (uint)ControlLength, Base = Control },
+                Control = new WindowsNativeMethods.Buffer { Length = (uint)ControlLength, Base = Control },
             };
             try
             {
@@ -75,25 +75,25 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     }
 
     /// <inheritdoc/>
-    public override bool SetSegmentSize(int size) => TrySetOption(WindowsOption.LevelUdp, WindowsOption.SendMessageSize, size);
+    public override bool TrySetSegmentSize(int size) => TrySetOption(WindowsOption.LevelUdp, WindowsOption.SendMessageSize, size);
 
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn) =>
-        WindowsMessages.Write(buffer, family, source, (family == AddressFamily.InterNetworkV6 ? _hasEcnIpv6 : _hasEcn) ? ecn : Ecn.NotEct);
+        WindowsControlMessages.Write(buffer, family, source, (family == AddressFamily.InterNetworkV6 ? _hasEcnIpv6 : _hasEcn) ? ecn : Ecn.NotEct);
 
     /// <summary>Blocks until one datagram is received.</summary>
-    protected virtual SocketError ReceiveMessage(WindowsCalls.Message* message, out int length)
+    protected virtual SocketError ReceiveMessage(WindowsNativeMethods.Message* message, out int length)
     {
         if (_receiveMessage == 0)
-            _receiveMessage = WindowsCalls.FindReceiveMessage(Socket);
-        return WindowsCalls.ReceiveMessage(_receiveMessage, Socket.SafeHandle, message, out length);
+            _receiveMessage = WindowsNativeMethods.GetReceiveMessageFunction(Socket);
+        return WindowsNativeMethods.ReceiveMessage(_receiveMessage, Socket.SafeHandle, message, out length);
     }
 
     /// <summary>Sends one datagram, or several of the current segment size.</summary>
-    protected virtual SocketError SendMessage(WindowsCalls.Message* message)
+    protected virtual SocketError SendMessage(WindowsNativeMethods.Message* message)
     {
         uint sent;
         // SocketError values equal the Winsock error codes.
-        return WindowsCalls.SendMessage(Socket.SafeHandle, message, 0, &sent, null, null) == 0
+        return WindowsNativeMethods.SendMessage(Socket.SafeHandle, message, 0, &sent, null, null) == 0
             ? SocketError.Success
             : (SocketError)Marshal.GetLastPInvokeError();
     }
@@ -115,14 +115,14 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     {
         var name = stackalloc byte[SocketAddressLayout.MaxLength];
         var control = stackalloc byte[ControlLayout.BufferLength];
-        var buffer = new WindowsCalls.Buffer { Length = (uint)datagrams.Buffer.Length, Base = AddressOf(datagrams) };
-        var message = new WindowsCalls.Message
+        var buffer = new WindowsNativeMethods.Buffer { Length = (uint)datagrams.Buffer.Length, Base = GetBufferPointer(datagrams) };
+        var message = new WindowsNativeMethods.Message
         {
             Name = name,
             NameLength = SocketAddressLayout.MaxLength,
             Buffers = &buffer,
             BufferCount = 1,
-            Control = new WindowsCalls.Buffer { Length = ControlLayout.BufferLength, Base = control },
+            Control = new WindowsNativeMethods.Buffer { Length = ControlLayout.BufferLength, Base = control },
         };
         switch (ReceiveMessage(&message, out var length))
         {
@@ -140,7 +140,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
 
         SetMetadata(
             datagrams, length, new ReadOnlySpan<byte>(name, message.NameLength),
-            WindowsMessages.Read(new ReadOnlySpan<byte>(control, (int)message.Control.Length)));
+            WindowsControlMessages.Read(new ReadOnlySpan<byte>(control, (int)message.Control.Length)));
         return true;
     }
 }

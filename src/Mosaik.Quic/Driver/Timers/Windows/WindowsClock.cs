@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Driver.Timers.Windows;
 /// <summary>Controls the process-wide timer resolution on Windows. The OS reference-counts the requests.</summary>
 internal sealed partial class WindowsClock : ICoarseClock
 {
-    private const uint Milliseconds = 1;
+    private const uint ResolutionMilliseconds = 1;
 
     /// <inheritdoc/>
     public void RequestHighResolution(bool isRequested)
@@ -13,7 +13,7 @@ internal sealed partial class WindowsClock : ICoarseClock
         try
         {
             // Both calls fail only for an unsupported period, and then have no effect.
-            _ = isRequested ? BeginPeriod(Milliseconds) : EndPeriod(Milliseconds);
+            _ = isRequested ? BeginPeriod(ResolutionMilliseconds) : EndPeriod(ResolutionMilliseconds);
         }
         catch (DllNotFoundException)
         {

@@ -16,11 +16,11 @@ namespace Mosaik.Collections.Driver.Merging;
 internal sealed class Merger(CollectionInstance instance, GroupsContext context, ILogger logger)
 {
     private readonly TaskSet _tasks = new(context.Scheduler);
-    private int _running;
+    private int _runningCount;
 
     public DivergenceHub<MergeReport> Reports { get; } = new(context.Scheduler);
 
-    public bool IsMerging => Volatile.Read(ref _running) > 0;
+    public bool IsMerging => Volatile.Read(ref _runningCount) > 0;
 
     /// <summary>Call this after the group has been created.</summary>
     public void Start() => _tasks.Start(WatchGroupAsync);
@@ -28,9 +28,9 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
     /// <summary>Waits for the background tasks, which stop with the group.</summary>
     public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
 
-    public void Run(Merge merge)
+    public void StartMerge(Merge merge)
     {
-        Interlocked.Increment(ref _running);
+        Interlocked.Increment(ref _runningCount);
         _tasks.Start(() => RunAsync(merge));
     }
 
@@ -42,12 +42,12 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
             await group.When.Online().WaitAsync().ConfigureAwait(false);
             if (group.Bonds.Count == 0 && group.Options.Safety.Digest is null)
                 CollectionsLog.BootstrappedAlone(logger, instance.StoreId);
-            await GroupCondition.On(group.When.Status, static _ => false).WaitAsync().ConfigureAwait(false);
+            await GroupCondition.Create(group.When.Status, static _ => false).WaitAsync().ConfigureAwait(false);
         }
         catch (MosaikException)
         {
             // The group has stopped, so no further report follows.
-            Reports.End();
+            Reports.Complete();
         }
     }
 
@@ -57,21 +57,21 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         {
             if (!await new Submitter(merge, instance, context).RunAsync(instance.Group.Loop, context).ConfigureAwait(false))
             {
-                if (merge is { HasWork: true, IsFinished: false })
-                    CollectionsLog.LeftWhileMerging(logger, instance.StoreId);
+                if (merge is { HasPendingChanges: true, IsFinished: false })
+                    CollectionsLog.ClosedWhileMerging(logger, instance.StoreId);
             }
             else if (merge.Report is { IsEmpty: false } report)
             {
-                CollectionsLog.Merged(logger, instance.StoreId, report.Merged, report.ConflictCount);
+                CollectionsLog.Merged(logger, instance.StoreId, report.MergedCount, report.ConflictCount);
                 if (!report.IsComplete)
                     CollectionsLog.MergeIncomplete(logger, instance.StoreId);
-                instance.Metrics.Merged(report.Merged, report.ConflictCount);
+                instance.Metrics.RecordMerge(report.MergedCount, report.ConflictCount);
                 Reports.Post(report);
             }
         }
         finally
         {
-            Interlocked.Decrement(ref _running);
+            Interlocked.Decrement(ref _runningCount);
         }
     }
 
@@ -79,17 +79,17 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
     {
         protected override bool IsFinished => merge.IsFinished;
 
-        private int Rank => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
+        private int RankByPeerId => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
 
         protected override Task<BatchOutcome> TrySubmit() =>
-            instance.Group.IsOnline && merge.NextCommands(context.Now, Rank) is { Count: > 0 } commands ? ExecuteAsync(commands) : NotSubmitted;
+            instance.Group.IsOnline && merge.GetNextCommands(context.Now, RankByPeerId) is { Count: > 0 } commands ? ExecuteAsync(commands) : NotSubmitted;
 
         protected override void OnBatchCompleted(BatchOutcome outcome)
         {
             if (outcome == BatchOutcome.TooLarge)
                 merge.Abandon();
             else if (outcome != BatchOutcome.NotSubmitted)
-                merge.OnProposalEnded(outcome == BatchOutcome.Executed);
+                merge.OnProposalCompleted(outcome == BatchOutcome.Executed);
             else if (!instance.Group.IsOnline)
                 merge.PostponeTakeover();
         }

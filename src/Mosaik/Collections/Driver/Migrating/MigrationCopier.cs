@@ -9,10 +9,10 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// Converts the items of a migration's source collection and writes them to the target collection. Only the target's leader writes.
 /// Progress is stored as a <see cref="MigrationRecord"/> in a replicated register (docs/protocol/migrations.md#copying).
 /// </summary>
-internal sealed class MigrationCopier(CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<Func<byte[], int>> scratch)
+internal sealed class MigrationCopier(CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<Func<byte[], int>> createScratchReplica)
 {
-    private const int BatchItems = 4096;
-    private const int BatchBytes = 1 << 20;
+    private const int MaxBatchItems = 4096;
+    private const int MaxBatchBytes = 1 << 20;
 
     /// <summary>Whether the target was restored from a backup, or was recovered after losing its quorum.</summary>
     public bool IsTargetRestored => target.Group.When.Status.Current.Core.History is { RecoveryTerm.IsZero: false };
@@ -24,137 +24,137 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     public bool IsTargetEmpty => target.State.Items.Count == 0 && !(IsTargetRestored && MigrationSource.WasWritten(target));
 
     /// <summary>Converts the current items of the source into commands for the target.</summary>
-    /// <exception cref="MigrationFailure">The conversion has failed.</exception>
+    /// <exception cref="MigrationFailedException">The conversion has failed.</exception>
     public List<byte[]> Convert(CollectionReader source)
     {
         try
         {
-            var commands = plan.Prepare(migration.Convert(source), scratch(), target.Options.MaxCommandBytes);
-            target.Group.Quota.RequireCapacityFor(commands.Sum(static command => (long)command.Length + CollectionCore.MaxItemOverhead));
+            var commands = plan.BuildCommands(migration.Convert(source), createScratchReplica(), target.Options.MaxCommandBytes);
+            target.Group.Quota.ThrowIfStateExceedsQuota(commands.Sum(static command => (long)command.Length + CollectionCore.MaxItemOverhead));
             return commands;
         }
         catch (QuotaExceededException error)
         {
-            throw new MigrationFailure("the copy would exceed a quota; see log event 5032, then raise the quota and restart, or roll back", error);
+            throw new MigrationFailedException("the copy would exceed a quota; see log event 5032, then raise the quota and restart, or roll back", error);
         }
         catch (Exception error) when (error is not (OutOfMemoryException or CollectionOfflineException))
         {
-            throw new MigrationFailure("the conversion has failed, and nothing was changed; see log event 5032, then correct the function or roll back", error);
+            throw new MigrationFailedException("the conversion has failed, and nothing was changed; see log event 5032, then correct the function or roll back", error);
         }
     }
 
     /// <summary>
     /// Makes one attempt to copy the source. Returns the number of items copied if this attempt completed the copy; otherwise, null.
     /// </summary>
-    /// <exception cref="MigrationFailure">The migration has failed, and retrying will not help.</exception>
-    public async Task<int?> CopyAsync(CollectionReader source, Register<string> register, CancellationToken stop)
+    /// <exception cref="MigrationFailedException">The migration has failed, and retrying will not help.</exception>
+    public async Task<int?> CopyAsync(CollectionReader source, Register<string> register, CancellationToken cancellationToken)
     {
         var term = target.Group.When.Status.Current.Core.Term;
-        var storedRecord = await register.GetAsync(stop).ConfigureAwait(false);
+        var storedRecord = await register.GetAsync(cancellationToken).ConfigureAwait(false);
         var record = storedRecord.HasValue ? MigrationRecord.Parse(storedRecord.Value) : null;
-        if (!await IsLeaderInTermAsync(term, stop).ConfigureAwait(false) || (record is { IsComplete: true } && target.Includes(record.TargetRevision)))
+        if (!await IsLeaderInTermAsync(term, cancellationToken).ConfigureAwait(false) || (record is { IsComplete: true } && target.ContainsRevision(record.TargetRevision)))
             return null;
-        await source.CatchUpAsync(stop).ConfigureAwait(false);
-        var isSealed = source.Shared.Group.IsSealed; // sealed means read-only; check this first, so that the state below is final
-        var state = source.State;
+        await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        var isSealed = source.SharedInstance.Group.IsSealed; // sealed means read-only; check this first, so that the state below is final
+        var sourceState = source.State;
         if (record is not { IsComplete: false } && !IsTargetEmpty)
         {
             // Check whether a restored target is already a complete copy. A sealed source cannot have changed since it was copied. Each
             // copied item increments the target's revision, so a backup taken during the copy has a revision below the item count.
-            var isCopy = IsTargetRestored && record is null && isSealed && target.Includes((ulong)Convert(source).Count);
-            if (state.Items.Count > 0 && !isCopy && !(IsTargetRestored && target.Options.IgnoreLateWrites))
+            var isCompleteCopy = IsTargetRestored && record is null && isSealed && target.ContainsRevision((ulong)Convert(source).Count);
+            if (sourceState.Items.Count > 0 && !isCompleteCopy && !(IsTargetRestored && target.Options.IgnoreLateWrites))
             {
-                throw new MigrationFailure("both collections have items, and a migration needs an empty target; migrate to a new name, "
+                throw new MigrationFailedException("both collections have items, and a migration needs an empty target; migrate to a new name, "
                     + (IsTargetRestored ? "or set IgnoreLateWrites to keep the restored collection as it is" : "or remove the declaration"));
             }
 
-            await CompleteWithoutCopyAsync(state, isCopy, register, storedRecord, stop).ConfigureAwait(false);
+            await CompleteWithoutCopyAsync(sourceState, isCompleteCopy, register, storedRecord, cancellationToken).ConfigureAwait(false);
             return null;
         }
 
         if (!isSealed && MigrationSource.CanBeSealed(source))
             return null;
         var commands = Convert(source);
-        if (target.Custom is IFeatureLevels<byte[]> levels && commands.Count > 0)
-            await target.Group.ActivateFeatureLevelAsync(commands.Max(command => levels.GetFeatureLevel(command, CommandCodec.Instance)), stop).ConfigureAwait(false);
-        var digest = MigrationPlan.DigestOf(commands);
+        if (target.CustomStateMachine is IFeatureLevels<byte[]> levels && commands.Count > 0)
+            await target.Group.ActivateFeatureLevelAsync(commands.Max(command => levels.GetFeatureLevel(command, CommandCodec.Instance)), cancellationToken).ConfigureAwait(false);
+        var digest = MigrationPlan.ComputeDigest(commands);
         var copiedDigest = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
 
         // Writing this term to the progress record fences off earlier leaders, whose next compare-exchange fails. Then check leadership
         // again, in case this node has just overwritten a later leader's record.
-        if (!source.State.HasSameItemsAs(state)
-            || !await TryRecordAsync(new MigrationRecord(IsComplete: false, term.Value, copiedDigest)).ConfigureAwait(false)
-            || !await IsLeaderInTermAsync(term, stop).ConfigureAwait(false))
+        if (!source.State.HasSameItemsAs(sourceState)
+            || !await TrySaveRecordAsync(new MigrationRecord(IsComplete: false, term.Value, copiedDigest)).ConfigureAwait(false)
+            || !await IsLeaderInTermAsync(term, cancellationToken).ConfigureAwait(false))
         {
             return null;
         }
 
         if (copiedDigest != digest)
         {
-            await ClearAsync(term, stop).ConfigureAwait(false);
-            if (!await TryRecordAsync(new MigrationRecord(IsComplete: false, term.Value, digest)).ConfigureAwait(false))
+            await ClearAsync(term, cancellationToken).ConfigureAwait(false);
+            if (!await TrySaveRecordAsync(new MigrationRecord(IsComplete: false, term.Value, digest)).ConfigureAwait(false))
                 return null;
         }
 
-        await WriteAsync(commands, term, stop).ConfigureAwait(false);
-        var complete = new MigrationRecord(IsComplete: true, term.Value, MigrationPlan.DigestOf(state), state.Revision, target.State.Revision) { IsFenced = isSealed };
-        await source.CatchUpAsync(stop).ConfigureAwait(false);
-        return source.State.HasSameItemsAs(state) && await TryRecordAsync(complete).ConfigureAwait(false) ? commands.Count : null;
+        await WriteAsync(commands, term, cancellationToken).ConfigureAwait(false);
+        var completedRecord = new MigrationRecord(IsComplete: true, term.Value, MigrationPlan.ComputeDigest(sourceState), sourceState.Revision, target.State.Revision) { KeepsSourceSealed = isSealed };
+        await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        return source.State.HasSameItemsAs(sourceState) && await TrySaveRecordAsync(completedRecord).ConfigureAwait(false) ? commands.Count : null;
 
-        async Task<bool> TryRecordAsync(MigrationRecord next)
+        async Task<bool> TrySaveRecordAsync(MigrationRecord next)
         {
             var (expected, replacement) = (storedRecord, new Optional<string>(next.Encode()));
             storedRecord = replacement;
-            return await register.TryCompareExchangeAsync(expected, replacement, stop).ConfigureAwait(false);
+            return await register.TryCompareExchangeAsync(expected, replacement, cancellationToken).ConfigureAwait(false);
         }
     }
 
     /// <summary>Marks the migration as complete when the target is already in use but the progress record has been lost.</summary>
-    public async Task RestoreRecordAsync(CollectionReader source, Register<string> register, CancellationToken stop)
+    public async Task RestoreRecordAsync(CollectionReader source, Register<string> register, CancellationToken cancellationToken)
     {
-        var storedRecord = await register.GetAsync(stop).ConfigureAwait(false);
+        var storedRecord = await register.GetAsync(cancellationToken).ConfigureAwait(false);
         if (storedRecord.HasValue && MigrationRecord.Parse(storedRecord.Value).IsComplete)
             return;
-        await source.CatchUpAsync(stop).ConfigureAwait(false);
-        await CompleteWithoutCopyAsync(source.State, isCopy: false, register, storedRecord, stop).ConfigureAwait(false);
+        await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        await CompleteWithoutCopyAsync(source.State, isCompleteCopy: false, register, storedRecord, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
-    /// Marks the migration as complete without changing the target. Unless <paramref name="isCopy"/> is true, any items in the source are
+    /// Marks the migration as complete without changing the target. Unless <paramref name="isCompleteCopy"/> is true, any items in the source are
     /// later reported as writes that the target lacks.
     /// </summary>
-    private async Task CompleteWithoutCopyAsync(CollectionState source, bool isCopy, Register<string> register, Optional<string> storedRecord, CancellationToken stop)
+    private async Task CompleteWithoutCopyAsync(CollectionState source, bool isCompleteCopy, Register<string> register, Optional<string> storedRecord, CancellationToken cancellationToken)
     {
-        var digest = isCopy || source.Items.Count == 0 ? MigrationPlan.DigestOf(source) : MigrationRecord.NoDigest;
-        var record = new MigrationRecord(IsComplete: true, Term: 0, digest, source.Revision, target.State.Revision) { IsFenced = isCopy };
-        await register.CompareExchangeAsync(storedRecord, record.Encode(), stop).ConfigureAwait(false);
+        var digest = isCompleteCopy || source.Items.Count == 0 ? MigrationPlan.ComputeDigest(source) : MigrationRecord.NoDigest;
+        var record = new MigrationRecord(IsComplete: true, Term: 0, digest, source.Revision, target.State.Revision) { KeepsSourceSealed = isCompleteCopy };
+        await register.CompareExchangeAsync(storedRecord, record.Encode(), cancellationToken).ConfigureAwait(false);
     }
 
-    private async Task<bool> IsLeaderInTermAsync(Term term, CancellationToken stop)
+    private async Task<bool> IsLeaderInTermAsync(Term term, CancellationToken cancellationToken)
     {
-        await target.Barrier.WaitAsync(target.Options.WriteTimeout, stop).ConfigureAwait(false);
+        await target.Barrier.WaitAsync(target.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
         return target.Group.When.Status.Current is { IsLeader: true } status && status.Core.Term == term;
     }
 
-    private async Task ClearAsync(Term term, CancellationToken stop)
+    private async Task ClearAsync(Term term, CancellationToken cancellationToken)
     {
         if (target.State.Items.Count == 0)
             return;
-        var clear = plan.Clear ?? throw new MigrationFailure("the converted value has changed since it was written, and it can be written only once; migrate to a new name");
-        await target.Group.ExecuteAsLeaderAsync([clear(default)], term, stop).ConfigureAwait(false);
+        var encodeClear = plan.EncodeClear ?? throw new MigrationFailedException("the converted value has changed since it was written, and it can be written only once; migrate to a new name");
+        await target.Group.ExecuteAsLeaderAsync([encodeClear(default)], term, cancellationToken).ConfigureAwait(false);
     }
 
-    private async Task WriteAsync(List<byte[]> commands, Term term, CancellationToken stop)
+    private async Task WriteAsync(List<byte[]> commands, Term term, CancellationToken cancellationToken)
     {
         for (var next = target.State.Items.Count; next < commands.Count;)
         {
             var (first, bytes) = (next, 0L);
-            while (next < commands.Count && next - first < BatchItems && (next == first || bytes + commands[next].Length <= BatchBytes))
+            while (next < commands.Count && next - first < MaxBatchItems && (next == first || bytes + commands[next].Length <= MaxBatchBytes))
                 bytes += commands[next++].Length;
-            await target.Group.ExecuteAsLeaderAsync([.. commands.GetRange(first, next - first)], term, stop).ConfigureAwait(false);
+            await target.Group.ExecuteAsLeaderAsync([.. commands.GetRange(first, next - first)], term, cancellationToken).ConfigureAwait(false);
         }
 
         if (target.State.Items.Count != commands.Count)
-            throw new MigrationFailure("another program has written to the new collection during the copy; migrate to a new name");
+            throw new MigrationFailedException("another program has written to the new collection during the copy; migrate to a new name");
     }
 }

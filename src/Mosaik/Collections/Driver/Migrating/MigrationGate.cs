@@ -11,12 +11,12 @@ namespace Mosaik.Collections.Driver.Migrating;
 internal sealed class MigrationGate(StoreId store, GroupsContext context)
 {
     /// <summary>The maximum number of waiting calls. Further calls fail immediately.</summary>
-    private const int MaxWaiting = 65_536;
+    private const int MaxWaiters = 65_536;
 
     private readonly Lock _lock = new();
-    private readonly LinkedList<Action<bool>> _waiting = [];
-    private volatile bool _isOpen, _isCopied;
-    private volatile GateClosure _closure = new("its migration is starting", FailsFast: false);
+    private readonly LinkedList<Action<bool>> _waiters = [];
+    private volatile bool _isOpen, _isCopyComplete;
+    private volatile ClosedState _closedState = new("its migration is starting", FailsFast: false);
 
     public bool IsOpen => _isOpen;
 
@@ -24,21 +24,21 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     /// Whether the local replica has received all migrated items. If so, other nodes may already be using the collection, even if this
     /// node's gate stays closed.
     /// </summary>
-    public bool IsCopied { get => _isCopied; set => _isCopied = value; }
+    public bool IsCopyComplete { get => _isCopyComplete; set => _isCopyComplete = value; }
 
     /// <summary>Why the gate is closed, phrased to be embedded in a sentence.</summary>
-    public string Reason => _closure.Reason;
+    public string ClosedReason => _closedState.ClosedReason;
 
-    public CollectionOfflineException<T> PendingError<T>(T arguments) => new(store, arguments, OfflineReason.MigrationPending, Reason);
+    public CollectionOfflineException<T> CreatePendingException<T>(T arguments) => new(store, arguments, OfflineReason.MigrationPending, ClosedReason);
 
     /// <summary>Sets why the gate is closed. With <paramref name="failsFast"/>, calls fail immediately instead of waiting.</summary>
     public void SetClosedReason(string reason, bool failsFast)
     {
         lock (_lock)
         {
-            _closure = new GateClosure(reason, failsFast);
+            _closedState = new ClosedState(reason, failsFast);
             if (failsFast)
-                Release(isAdmitted: false);
+                ReleaseWaiters(isAdmitted: false);
         }
     }
 
@@ -47,7 +47,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     {
         lock (_lock)
         {
-            Release(isAdmitted: true);
+            ReleaseWaiters(isAdmitted: true);
             _isOpen = true;
         }
     }
@@ -59,21 +59,21 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     /// <param name="cancellationToken">Cancels the call while it is waiting for the gate.</param>
     public async ValueTask<T> RunWhenOpenAsync<TArguments, T>(TArguments arguments, Func<ValueTask<T>> start, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var decided = new Signal(context.Scheduler, context.TimeProvider);
+        var releaseSignal = new Signal(context.Scheduler, context.TimeProvider);
         Task<T>? call = null;
         LinkedListNode<Action<bool>>? node = null;
         lock (_lock)
         {
             if (_isOpen)
                 call = StartAsync();
-            else if (!_closure.FailsFast && _waiting.Count < MaxWaiting)
-                node = _waiting.AddLast(Decide);
+            else if (!_closedState.FailsFast && _waiters.Count < MaxWaiters)
+                node = _waiters.AddLast(OnReleased);
         }
 
         try
         {
             if (node is not null)
-                await decided.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+                await releaseSignal.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -81,25 +81,25 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
                 node?.List?.Remove(node);
         }
 
-        return await (call ?? throw PendingError(arguments)).ConfigureAwait(false);
+        return await (call ?? throw CreatePendingException(arguments)).ConfigureAwait(false);
 
         async Task<T> StartAsync() => await start().ConfigureAwait(false);
 
-        void Decide(bool isAdmitted)
+        void OnReleased(bool isAdmitted)
         {
             call = isAdmitted ? StartAsync() : null;
-            decided.Set();
+            releaseSignal.Set();
         }
     }
 
-    private void Release(bool isAdmitted)
+    private void ReleaseWaiters(bool isAdmitted)
     {
-        while (_waiting.First is { } first)
+        while (_waiters.First is { } first)
         {
-            _waiting.RemoveFirst();
+            _waiters.RemoveFirst();
             first.Value(isAdmitted);
         }
     }
 
-    private sealed record GateClosure(string Reason, bool FailsFast);
+    private sealed record ClosedState(string ClosedReason, bool FailsFast);
 }

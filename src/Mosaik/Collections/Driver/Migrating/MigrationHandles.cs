@@ -11,14 +11,14 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// The two collections that a migration keeps open in addition to its target: the source, and the register that records progress.
 /// </summary>
 /// <param name="Source">The old collection.</param>
-/// <param name="Record">
+/// <param name="ProgressRegister">
 /// The register that stores the <see cref="MigrationRecord"/>. It is a writable <see cref="Register{T}"/> if the target is open for
 /// writing.
 /// </param>
-internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<string> Record) : IAsyncDisposable
+internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<string> ProgressRegister) : IAsyncDisposable
 {
     public MigrationRecord? ReadRecord() =>
-        Record.Shared is { BlockingSuspension: null, State.Items.Count: > 0 } && Record.TryRead(out var text) ? MigrationRecord.Parse(text) : null;
+        ProgressRegister.SharedInstance is { BlockingSuspension: null, State.Items.Count: > 0 } && ProgressRegister.TryRead(out var text) ? MigrationRecord.Parse(text) : null;
 
     /// <summary>
     /// Returns the peers that can write to a collection but are not configured with the migration. Such peers have not opened the progress
@@ -33,20 +33,20 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
     public List<PeerId> FindWritersWithoutMigration(CollectionInstance collection, GroupsContext context, bool includesUnbonded)
     {
         var peers = context.Definitions.Peers;
-        var declaring = peers.Find(Record.Shared.Group.Definition, includeInferred: false).Where(static s => !s.Has(SightingFacts.Suspended)).Select(static s => s.Peer);
-        var bonded = collection.Group.Bonds.Where(static bond => bond.Connection.Extension?.Role != GroupRole.Learner).Select(static bond => (PeerId?)bond.PeerId);
-        var listed = !includesUnbonded ? [] : peers.Find(collection.Group.Definition, includeInferred: true)
-            .Where(s => s.Id == collection.Group.Id && (s.Has(SightingFacts.Voter) || s.Has(SightingFacts.Inferred)) && !s.Has(SightingFacts.Suspended))
+        var peersWithMigration = peers.Find(ProgressRegister.SharedInstance.Group.Definition, includeInferred: false).Where(static s => !s.HasFlags(GroupStateFlags.Suspended)).Select(static s => s.Peer);
+        var bondedWriters = collection.Group.Bonds.Where(static bond => bond.Connection.Extension?.Role != GroupRole.Learner).Select(static bond => (PeerId?)bond.PeerId);
+        var advertisedWriters = !includesUnbonded ? [] : peers.Find(collection.Group.Definition, includeInferred: true)
+            .Where(s => s.Id == collection.Group.Id && (s.HasFlags(GroupStateFlags.Voter) || s.HasFlags(GroupStateFlags.Inferred)) && !s.HasFlags(GroupStateFlags.Suspended))
             .Select(static s => s.Peer);
-        return [.. bonded.Union(listed).Except(declaring).OfType<PeerId>().Order()];
+        return [.. bondedWriters.Union(advertisedWriters).Except(peersWithMigration).OfType<PeerId>().Order()];
     }
 
     /// <summary>
     /// Whether the source has changed since it was copied. A source that is empty because its data directories were deleted is treated as
     /// unchanged.
     /// </summary>
-    public static bool HasChanged(CollectionState source, MigrationRecord record) =>
-        (source.Items.Count > 0 || source.Revision >= record.SourceRevision) && MigrationPlan.DigestOf(source) != record.Digest;
+    public static bool HasSourceChanged(CollectionState source, MigrationRecord record) =>
+        (source.Items.Count > 0 || source.Revision >= record.SourceRevision) && MigrationPlan.ComputeDigest(source) != record.Digest;
 
-    public async ValueTask DisposeAsync() => await Task.WhenAll(Source.DisposeAsync().AsTask(), Record.DisposeAsync().AsTask()).ConfigureAwait(false);
+    public async ValueTask DisposeAsync() => await Task.WhenAll(Source.DisposeAsync().AsTask(), ProgressRegister.DisposeAsync().AsTask()).ConfigureAwait(false);
 }

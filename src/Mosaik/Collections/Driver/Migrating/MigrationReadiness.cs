@@ -12,7 +12,7 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// </summary>
 internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessComponent
 {
-    private volatile MigrationStep _step = MigrationStep.Verify;
+    private volatile MigrationStep _step = MigrationStep.VerifySourceName;
     private volatile string? _warning;
     private volatile bool _hasBeenReady;
 
@@ -27,32 +27,32 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     /// <summary>A problem that needs attention but does not block the target collection, or null if there is none.</summary>
     public string? Warning { get => _warning; set => _warning = value; }
 
-    public void Settle() => _hasBeenReady = true;
+    public void IgnoreDependencies() => _hasBeenReady = true;
 
-    public ComponentReadiness Check(ReadinessContext node)
+    public ComponentReadiness CheckReadiness(ReadinessContext node)
     {
         var step = Step;
-        if (step == MigrationStep.Refuse)
-            return ComponentReadiness.NotReady($"has stopped: {gate.Reason}");
+        if (step == MigrationStep.RejectCalls)
+            return ComponentReadiness.NotReady($"has stopped: {gate.ClosedReason}");
         if (_hasBeenReady)
             return Warning is { } warning ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") { IsOnlyWarning = true } : ComponentReadiness.Ready;
-        var source = CheckDependency(handles.Source.Shared, $"its source {handles.Source.StoreId:N}", node);
-        var record = CheckDependency(handles.Record.Shared, "the register with its progress", node);
-        var worst = source.State >= record.State ? source : record;
-        var awaited = step switch
+        var sourceReadiness = CheckDependency(handles.Source.SharedInstance, $"its source {handles.Source.StoreId:N}", node);
+        var registerReadiness = CheckDependency(handles.ProgressRegister.SharedInstance, "the register with its progress", node);
+        var worstDependency = sourceReadiness.State >= registerReadiness.State ? sourceReadiness : registerReadiness;
+        var stepReadiness = step switch
         {
-            MigrationStep.AwaitSource => source,
-            MigrationStep.AwaitRecord => record,
+            MigrationStep.AwaitSource => sourceReadiness,
+            MigrationStep.AwaitRegister => registerReadiness,
             MigrationStep.AwaitTarget => CheckDependency(target, "the new collection", node),
-            MigrationStep.Verify => ComponentReadiness.NotReady($"is not complete: {gate.Reason}"),
-            MigrationStep.Open => worst,
-            _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.Reason}"),
+            MigrationStep.VerifySourceName => ComponentReadiness.NotReady($"is not complete: {gate.ClosedReason}"),
+            MigrationStep.Open => worstDependency,
+            _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.ClosedReason}"),
         };
         if (step == MigrationStep.Open)
-            _hasBeenReady = worst.State == ComponentState.Ready;
-        else if (awaited.State == ComponentState.Ready)
-            awaited = ComponentReadiness.NotReady($"is not complete: {gate.Reason}");
-        return worst.State > awaited.State ? worst : awaited;
+            _hasBeenReady = worstDependency.State == ComponentState.Ready;
+        else if (stepReadiness.State == ComponentState.Ready)
+            stepReadiness = ComponentReadiness.NotReady($"is not complete: {gate.ClosedReason}");
+        return worstDependency.State > stepReadiness.State ? worstDependency : stepReadiness;
     }
 
     /// <summary>Reports a migration that blocks calls to its target, or whose target lacks writes.</summary>
@@ -63,20 +63,20 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             return [];
         var name = target.Options.Secret is null ? Name : $"{target.Group.Id:S}";
         var (code, level, state) = warning is not null ? ("migration-late-writes", FindingLevel.Degraded, "has missed writes")
-            : Step == MigrationStep.Refuse ? ("migration-stopped", FindingLevel.Unhealthy, "has stopped")
+            : Step == MigrationStep.RejectCalls ? ("migration-stopped", FindingLevel.Unhealthy, "has stopped")
             : ("migration-pending", FindingLevel.Degraded, "is not complete");
 
         // A reason has the form "cause; fix". It can contain the source's name, which other nodes must not learn if the source has a
         // collection secret.
-        var reason = warning ?? (handles.Source.Shared.Options.Secret is null ? gate.Reason : "the reason is private; see the readiness check of the reporting nodes");
+        var reason = warning ?? (handles.Source.SharedInstance.Options.Secret is null ? gate.ClosedReason : "the reason is private; see the readiness check of the reporting nodes");
         var parts = reason.Split("; ", 2);
         var fix = parts is [_, var advice] ? $"{char.ToUpperInvariant(advice[0])}{advice[1..]}." : "Let the rollout continue on all replicas, or roll it back.";
         var impact = warning is null ? $"Calls to {name} wait or fail on the reporting nodes." : $"{name} serves outdated data.";
         return [new Finding(code, level, $"The migration to {name} {state}.", $"{name}: {parts[0]}.", impact, fix) { Group = target.Group.Id }];
     }
 
-    private static ComponentReadiness CheckDependency(CollectionInstance collection, string role, ReadinessContext node) =>
-        collection.Group.Readiness.Check(node) is var readiness && readiness.State == ComponentState.Ready
+    private static ComponentReadiness CheckDependency(CollectionInstance collection, string role, ReadinessContext context) =>
+        collection.Group.Readiness.CheckReadiness(context) is var readiness && readiness.State == ComponentState.Ready
             ? readiness
             : readiness with { Reason = $"needs {role}, which {readiness.Reason}" };
 }

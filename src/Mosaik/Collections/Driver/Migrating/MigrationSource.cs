@@ -8,9 +8,9 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// <summary>Keeps a migration's source collection sealed (read-only) on behalf of this node, and checks whether the source exists.</summary>
 internal sealed class MigrationSource(CollectionReader source, GroupsContext context)
 {
-    private List<(Primitives.GroupId Id, string? Name)>? _storedAlike;
+    private List<(Primitives.GroupId Id, string? Name)>? _similarStoredGroups;
 
-    public bool IsSealed => source.Shared.Group.IsSealed;
+    public bool IsSealed => source.SharedInstance.Group.IsSealed;
 
     /// <summary>Whether this node requires the source to stay sealed.</summary>
     public bool HoldsSeal
@@ -19,53 +19,53 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
         set
         {
             if (field != value)
-                source.Shared.Group.AddSealHolders(value ? 1 : -1);
+                source.SharedInstance.Group.AddSealHolders(value ? 1 : -1);
             field = value;
         }
     }
 
     /// <summary>Whether the source does not exist: its local log is empty, and no peer reports it as bootstrapped.</summary>
-    public bool IsAbsent => !source.Shared.Group.Quota.IsLoading && source.Shared.Group.LogPosition.Index.IsZero
-        && !context.Definitions.Peers.Find(source.Shared.Group.Definition, includeInferred: true).Exists(static peer => peer.Has(SightingFacts.Bootstrapped));
+    public bool IsAbsent => !source.SharedInstance.Group.Quota.IsLoading && source.SharedInstance.Group.LogPosition.Index.IsZero
+        && !context.Definitions.Peers.Find(source.SharedInstance.Group.Definition, includeInferred: true).Exists(static peer => peer.HasFlags(GroupStateFlags.Bootstrapped));
 
-    private bool IsUnwritten => source.Shared.State.Items.Count == 0
-        && (source.Shared.Group.IsOnline ? !WasWritten(source.Shared) : IsAbsent);
+    private bool IsUnwritten => source.SharedInstance.State.Items.Count == 0
+        && (source.SharedInstance.Group.IsOnline ? !WasWritten(source.SharedInstance) : IsAbsent);
 
-    public static bool WasWritten(CollectionInstance collection) => collection.Group.When.Status.Current.Core.History?.WrittenAt < AgreedClock.MaxTimestamp;
+    public static bool WasWritten(CollectionInstance collection) => collection.Group.When.Status.Current.Core.History?.FirstWriteAt < AgreedClock.MaxTimestamp;
 
-    public static bool CanBeSealed(CollectionReader source) => source.Shared.Options.Safety.Digest is not null;
+    public static bool CanBeSealed(CollectionReader source) => source.SharedInstance.Options.Safety.Digest is not null;
 
     /// <summary>
     /// Asks the source's leader to seal the source, and returns what blocks sealing, if known. A table has to forward its jobs first,
     /// because a sealed table cannot delete jobs from its outbox.
     /// </summary>
-    public async ValueTask<string?> RequestSealAsync() => source.Shared.Custom is { HasJobs: true }
+    public async ValueTask<string?> RequestSealAsync() => source.SharedInstance.CustomStateMachine is { HasOutboxJobs: true }
         ? "its outbox still has jobs; open their work queue in this release and make sure that the queue has free space, or call DiscardOutboxJobsAsync"
-        : await source.Shared.Group.RequestSealAsync().ConfigureAwait(false);
+        : await source.SharedInstance.Group.RequestSealAsync().ConfigureAwait(false);
 
     /// <summary>
     /// Detects a misspelled source name. If the source was never written, looks for a collection of the same kind and types that this node
     /// has not opened, which is probably the intended source. Returns a description of that collection, or null if there is none, as in a
     /// new installation.
     /// </summary>
-    public async ValueTask<string?> FindIntendedAsync()
+    public async ValueTask<string?> FindIntendedSourceAsync()
     {
-        if (!source.Shared.Options.AllowBootstrap || !IsUnwritten)
+        if (!source.SharedInstance.Options.AllowBootstrap || !IsUnwritten)
             return null;
-        var (groups, description) = (context.Definitions, source.Shared.Group.Definition.Description);
-        if (_storedAlike is null && context.Data is { } data)
+        var (groups, description) = (context.Definitions, source.SharedInstance.Group.Definition.Description);
+        if (_similarStoredGroups is null && context.Data is { } data)
         {
             await data.Workers.RunAsync(() =>
             {
-                _storedAlike = [];
+                _similarStoredGroups = [];
                 foreach (var (id, file) in data.Index.Find(file => GroupFile.DescriptionOf(file.Label) == description))
-                    _storedAlike.Add((id, file.Name));
+                    _similarStoredGroups.Add((id, file.Name));
             }).ConfigureAwait(false);
         }
 
-        return (_storedAlike ?? []).Where(stored => groups.Find(stored.Id) is null)
-            .Select(static stored => $"the data directory has {stored.Name ?? $"{stored.Id:S}"}")
-            .Concat(groups.Peers.FindByDescription(description).Where(group => group.Has(SightingFacts.Bootstrapped) && groups.Find(group.Id) is null)
+        return (_similarStoredGroups ?? []).Where(storedGroup => groups.Find(storedGroup.Id) is null)
+            .Select(static storedGroup => $"the data directory has {storedGroup.Name ?? $"{storedGroup.Id:S}"}")
+            .Concat(groups.Peers.FindByDescription(description).Where(group => group.HasFlags(GroupStateFlags.Bootstrapped) && groups.Find(group.Id) is null)
                 .Select(static group => $"{group.Peer:N} has a collection"))
             .FirstOrDefault();
     }

@@ -15,12 +15,12 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// </summary>
 internal sealed class Migrator : IAsyncDisposable
 {
-    private const string LateWrites = "the old collection was written after it had been copied, and the new one lacks those writes; migrate to a "
+    private const string LateWritesReason = "the old collection was written after it had been copied, and the new one lacks those writes; migrate to a "
         + "new name to copy it again, or set IgnoreLateWrites to keep the new collection as it is";
 
     // Polling is needed because the inputs come from three groups and the discovery catalog, which have no common change notification.
-    private static readonly TimeSpan BusyPoll = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan IdlePoll = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan BusyPollInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan IdlePollInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// A peer that advertises the source collection is assumed to have stopped if it has not connected to the source's group within this
@@ -37,18 +37,18 @@ internal sealed class Migrator : IAsyncDisposable
     private readonly MigrationCopier _copier;
     private readonly MigrationSource _source;
     private readonly MigrationReadiness _readiness;
-    private readonly IDisposable _findings;
+    private readonly IDisposable _findingsRegistration;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
     private readonly TaskSet _tasks;
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly MigrationHandles _initialHandles;
     private readonly TimeSpan _startedAt;
     private volatile MigrationHandles _handles;
     private (CollectionState Source, MigrationRecord Record, bool HasChanged)? _lastComparison;
     private (CollectionState Source, bool HasFailed)? _lastConversion;
-    private TimeSpan _nextDryRun;
-    private Dictionary<PeerId, TimeSpan> _newWriterSince = [];
+    private TimeSpan _nextDryRunAt;
+    private Dictionary<PeerId, TimeSpan> _targetWriterFirstSeenAt = [];
 
     public Migrator(CollectionInstance target, MigrationHandles handles, MigrationCopier copier, GroupsContext context, ILogger logger)
     {
@@ -57,23 +57,23 @@ internal sealed class Migrator : IAsyncDisposable
         _source = new MigrationSource(handles.Source, context) { HoldsSeal = true };
         _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
-        target.Group.DeferBackupWhile(() => !Gate.IsOpen && !Gate.IsCopied);
-        _findings = context.Discovery.Driver.Node.Findings.Register(_readiness.ReadFindings);
+        target.Group.DeferBackupWhile(() => !Gate.IsOpen && !Gate.IsCopyComplete);
+        _findingsRegistration = context.Discovery.Driver.Node.Findings.Register(_readiness.ReadFindings);
         _tasks.Start(RunAsync);
     }
 
     private MigrationGate Gate => _target.Gate!; // set for every collection that has a migration
 
-    private StoreId Source => _handles.Source.StoreId;
+    private StoreId SourceId => _handles.Source.StoreId;
 
-    private bool AllowsSourceWrites => _target.Options.IgnoreLateWrites && (Gate.IsOpen || Gate.IsCopied);
+    private bool AllowsSourceWrites => _target.Options.IgnoreLateWrites && (Gate.IsOpen || Gate.IsCopyComplete);
 
     /// <summary>
     /// Switches to writer handles if the migrator has only reader handles. Requires the lock of <see cref="NetworkCollections"/>.
     /// </summary>
     public bool TryUpgradeToWriter(MigrationHandles handles)
     {
-        if (_handles.Record is Register<string> || handles.Record is not Register<string>)
+        if (_handles.ProgressRegister is Register<string> || handles.ProgressRegister is not Register<string>)
             return false;
         _handles = handles;
         return true;
@@ -82,28 +82,28 @@ internal sealed class Migrator : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _context.Discovery.Driver.Readiness.Remove(_readiness);
-        _findings.Dispose();
-        _stop.Cancel();
+        _findingsRegistration.Dispose();
+        _stopSource.Cancel();
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
         await _handles.DisposeAsync().ConfigureAwait(false);
         await _initialHandles.DisposeAsync().ConfigureAwait(false);
         _source.HoldsSeal = false;
-        _stop.Dispose();
+        _stopSource.Dispose();
     }
 
     private async Task RunAsync()
     {
-        var pause = new Signal(_context.Scheduler, _context.TimeProvider);
+        var pollDelay = new Signal(_context.Scheduler, _context.TimeProvider);
         try
         {
             while (_target.Group.State != Groups.GroupState.Terminated)
             {
                 await TryAdvanceAsync().ConfigureAwait(false);
-                _source.HoldsSeal = _readiness.Step != MigrationStep.Refuse && !AllowsSourceWrites; // a failed migration must let the old release write again
-                await pause.WaitAsync(_readiness.Step >= MigrationStep.Refuse ? IdlePoll : BusyPoll, _stop.Token).ConfigureAwait(false);
+                _source.HoldsSeal = _readiness.Step != MigrationStep.RejectCalls && !AllowsSourceWrites; // a failed migration must let the old release write again
+                await pollDelay.WaitAsync(_readiness.Step >= MigrationStep.RejectCalls ? IdlePollInterval : BusyPollInterval, _stopSource.Token).ConfigureAwait(false);
             }
         }
-        catch (OperationCanceledException) when (_stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (_stopSource.IsCancellationRequested)
         {
             // The last handle was closed.
         }
@@ -117,26 +117,26 @@ internal sealed class Migrator : IAsyncDisposable
         {
             await AdvanceAsync(_handles).ConfigureAwait(false);
         }
-        catch (MigrationFailure failure)
+        catch (MigrationFailedException failure)
         {
-            _lastConversion = (_handles.Source.Shared.Published, HasFailed: true);
-            Refuse(failure.Message, failure.InnerException);
+            _lastConversion = (_handles.Source.SharedInstance.PublishedState, HasFailed: true);
+            FailMigration(failure.Message, failure.InnerException);
         }
         catch (InvalidDataException error)
         {
-            Refuse("the register with its progress was overwritten; remove the declaration if the migration was complete, or migrate to a new name", error);
+            FailMigration("the register with its progress was overwritten; remove the declaration if the migration was complete, or migrate to a new name", error);
         }
         catch (Exception error) when (error is MosaikException or IOException or UnauthorizedAccessException or ObjectDisposedException)
         {
-            CollectionsLog.MigrationInterrupted(_logger, error, _target.StoreId, Source);
+            CollectionsLog.MigrationInterrupted(_logger, error, _target.StoreId, SourceId);
         }
     }
 
     private async Task AdvanceAsync(MigrationHandles handles)
     {
-        var (wasSealed, isRecordCurrent) = (_source.IsSealed, handles.Record.Shared.Group.When.Status.Current.Core.IsSettled);
+        var (wasSealed, isRecordCurrent) = (_source.IsSealed, handles.ProgressRegister.SharedInstance.Group.When.Status.Current.Core.IsSettled);
         var record = handles.ReadRecord();
-        Gate.IsCopied = record is { IsComplete: true } && _target.Includes(record.TargetRevision);
+        Gate.IsCopyComplete = record is { IsComplete: true } && _target.ContainsRevision(record.TargetRevision);
         var hasLateWrites = record is { IsComplete: true } ? await HasLateWritesAsync(handles.Source, record).ConfigureAwait(false) : null;
 
         // Treat the source as sealed (read-only) only if it was sealed both before and after the check for late writes. That check catches
@@ -144,55 +144,55 @@ internal sealed class Migrator : IAsyncDisposable
         var isSealed = wasSealed && _source.IsSealed;
         if (Gate.IsOpen)
         {
-            if (record is { IsFenced: true } && !isSealed && !AllowsSourceWrites && _target.Group.IsOnline)
+            if (record is { KeepsSourceSealed: true } && !isSealed && !AllowsSourceWrites && _target.Group.IsOnline)
                 await _source.RequestSealAsync().ConfigureAwait(false);
             if (hasLateWrites is true && _readiness.Warning is null)
-                CollectionsLog.LateWrites(_logger, _target.StoreId, Source);
-            _readiness.Warning = hasLateWrites is true ? LateWrites : null;
-            if (record is not { IsComplete: true } && handles.Record is Register<string> register && register.When.Online().IsMet && handles.Source.When.Online().IsMet)
-                await _copier.RestoreRecordAsync(handles.Source, register, _stop.Token).ConfigureAwait(false);
+                CollectionsLog.LateWrites(_logger, _target.StoreId, SourceId);
+            _readiness.Warning = hasLateWrites is true ? LateWritesReason : null;
+            if (record is not { IsComplete: true } && handles.ProgressRegister is Register<string> register && register.When.Online().IsMet && handles.Source.When.Online().IsMet)
+                await _copier.RestoreRecordAsync(handles.Source, register, _stopSource.Token).ConfigureAwait(false);
             return;
         }
 
-        if (handles.Source.Shared.BlockingSuspension is { Kind: SuspensionKind.DefinitionConflict } conflict)
+        if (handles.Source.SharedInstance.BlockingSuspension is { Kind: SuspensionKind.DefinitionConflict } conflict)
         {
-            Refuse($"its source cannot be opened, because {conflict.Cause}; {conflict.Fix ?? CollectionMigration.SourceFix}", null);
+            FailMigration($"its source cannot be opened, because {conflict.Cause}; {conflict.Fix ?? CollectionMigration.SourceMismatchHint}", null);
             return;
         }
 
-        var oldWriters = isSealed ? [] : handles.FindWritersWithoutMigration(handles.Source.Shared, _context, includesUnbonded: _context.Now - _startedAt < ConnectTimeout);
-        var newWriters = handles.FindWritersWithoutMigration(_target, _context, includesUnbonded: false);
-        _newWriterSince = newWriters.ToDictionary(static peer => peer, peer => _newWriterSince.GetValueOrDefault(peer, _context.Now));
-        if (record is null && oldWriters.Count == 0 && await IsSourceMistypedAsync().ConfigureAwait(false))
+        var sourceWriters = isSealed ? [] : handles.FindWritersWithoutMigration(handles.Source.SharedInstance, _context, includesUnbonded: _context.Now - _startedAt < ConnectTimeout);
+        var targetWriters = handles.FindWritersWithoutMigration(_target, _context, includesUnbonded: false);
+        _targetWriterFirstSeenAt = targetWriters.ToDictionary(static peer => peer, peer => _targetWriterFirstSeenAt.GetValueOrDefault(peer, _context.Now));
+        if (record is null && sourceWriters.Count == 0 && await BlockIfSourceMisspelledAsync().ConfigureAwait(false))
             return;
-        var isRestoredAlone = _copier.IsTargetRestored && _target.Group.IsOnline && isRecordCurrent
-            && !handles.Source.Shared.Options.AllowBootstrap && _context.Now - _startedAt >= ConnectTimeout && _source.IsAbsent;
+        var isRestoredWithoutSource = _copier.IsTargetRestored && _target.Group.IsOnline && isRecordCurrent
+            && !handles.Source.SharedInstance.Options.AllowBootstrap && _context.Now - _startedAt >= ConnectTimeout && _source.IsAbsent;
         var step = new MigrationRule
         {
             Record = record,
-            IsRecordOnline = handles.Record.When.Online().IsMet,
+            IsRegisterOnline = handles.ProgressRegister.When.Online().IsMet,
             IsSourceOnline = handles.Source.When.Online().IsMet,
             HasLateWrites = hasLateWrites,
             NeedsSeal = !isSealed && !AllowsSourceWrites && MigrationSource.CanBeSealed(handles.Source),
-            IsRestoredAlone = isRestoredAlone,
+            IsRestoredWithoutSource = isRestoredWithoutSource,
             IsTargetOnline = _target.Group.IsOnline,
-            LeadsTarget = _target.Group.IsLeader && handles.Record is Register<string>,
+            IsTargetLeader = _target.Group.IsLeader && handles.ProgressRegister is Register<string>,
             TargetRevision = _target.State.Revision,
-            IsCopyDiscarded = record is { IsComplete: true } && !_target.Includes(record.TargetRevision),
+            IsCopyDiscarded = record is { IsComplete: true } && !_target.ContainsRevision(record.TargetRevision),
             IsTargetEmpty = _copier.IsTargetEmpty,
-            HasOldWriters = oldWriters.Count > 0,
-            HasNewWriters = newWriters.Count > 0,
-            AreNewWritersRecent = _newWriterSince.Values.All(since => _context.Now - since < AnnouncementTimeout),
-        }.Next();
-        await ExecuteStepAsync(step, handles, [.. oldWriters.Union(newWriters)]).ConfigureAwait(false);
-        if (isRestoredAlone && Gate.IsOpen)
-            _readiness.Settle();
+            HasUnawareSourceWriters = sourceWriters.Count > 0,
+            HasUnawareTargetWriters = targetWriters.Count > 0,
+            AreTargetWritersRecent = _targetWriterFirstSeenAt.Values.All(firstSeenAt => _context.Now - firstSeenAt < AnnouncementTimeout),
+        }.GetNextStep();
+        await ExecuteStepAsync(step, handles, [.. sourceWriters.Union(targetWriters)]).ConfigureAwait(false);
+        if (isRestoredWithoutSource && Gate.IsOpen)
+            _readiness.IgnoreDependencies();
     }
 
-    private async Task<bool> IsSourceMistypedAsync()
+    private async Task<bool> BlockIfSourceMisspelledAsync()
     {
         if (_target.Options.AllowEmptyStart || _target.Group.Quota.IsLoading || !_copier.IsTargetEmpty
-            || await _source.FindIntendedAsync().ConfigureAwait(false) is not { } other)
+            || await _source.FindIntendedSourceAsync().ConfigureAwait(false) is not { } similarCollection)
         {
             return false;
         }
@@ -201,19 +201,19 @@ internal sealed class Migrator : IAsyncDisposable
         // collection.
         if (_context.Now - _startedAt < AnnouncementTimeout)
         {
-            BlockCalls(MigrationStep.Verify, $"this node is looking for its source {Source:N}");
+            BlockCalls(MigrationStep.VerifySourceName, $"this node is looking for its source {SourceId:N}");
             return true;
         }
 
-        Refuse(
-            $"its source {Source:N} was never written, but {other} with the same types; correct the name or the secret of the source, or set "
+        FailMigration(
+            $"its source {SourceId:N} was never written, but {similarCollection} with the same types; correct the name or the secret of the source, or set "
             + "AllowEmptyStart on the new collection", null);
         return true;
     }
 
     private async Task ExecuteStepAsync(MigrationStep step, MigrationHandles handles, List<PeerId> writersWithoutMigration)
     {
-        if (step is MigrationStep.AwaitRollout or MigrationStep.Seal or MigrationStep.Copy && _lastConversion is (var tried, HasFailed: true) && handles.Source.State.HasSameItemsAs(tried))
+        if (step is MigrationStep.AwaitRollout or MigrationStep.Seal or MigrationStep.Copy && _lastConversion is (var lastSourceState, HasFailed: true) && handles.Source.State.HasSameItemsAs(lastSourceState))
             return; // the same data would fail in the same way
         switch (step)
         {
@@ -223,40 +223,40 @@ internal sealed class Migrator : IAsyncDisposable
                 var status = _target.Group.When.Status;
                 await _target.Group.Loop.PostAsync(() => status.Publish(status.Current)).ConfigureAwait(false); // re-evaluates conditions such as When.Online()
                 break;
-            case MigrationStep.Refuse:
-                Refuse(LateWrites, null);
+            case MigrationStep.RejectCalls:
+                FailMigration(LateWritesReason, null);
                 break;
             case MigrationStep.AwaitRollout:
                 DryRun(handles.Source);
-                var reason = $"it is copied from {Source:N} when all replicas declare the migration, and {writersWithoutMigration[0]:N} does not yet";
+                var reason = $"it is copied from {SourceId:N} when all replicas declare the migration, and {writersWithoutMigration[0]:N} does not yet";
                 if (_readiness.Step != step)
-                    CollectionsLog.MigrationWaits(_logger, _target.StoreId, reason);
+                    CollectionsLog.MigrationPending(_logger, _target.StoreId, reason);
                 BlockCalls(step, reason);
                 break;
             case MigrationStep.Seal:
                 if (handles.ReadRecord() is null)
                     DryRun(handles.Source); // test the conversion first, because sealing raises the feature level irreversibly
-                var obstacle = await _source.RequestSealAsync().ConfigureAwait(false);
-                var sealing = $"its source {Source:N} has to be sealed first, {(obstacle is null ? "which needs a leader and a complete voter set" : $"but {obstacle}")}";
-                if (Gate.Reason != sealing)
-                    CollectionsLog.MigrationWaits(_logger, _target.StoreId, sealing);
-                BlockCalls(step, sealing);
+                var blocker = await _source.RequestSealAsync().ConfigureAwait(false);
+                var sealReason = $"its source {SourceId:N} has to be sealed first, {(blocker is null ? "which needs a leader and a complete voter set" : $"but {blocker}")}";
+                if (Gate.ClosedReason != sealReason)
+                    CollectionsLog.MigrationPending(_logger, _target.StoreId, sealReason);
+                BlockCalls(step, sealReason);
                 break;
             case MigrationStep.Copy:
                 if (_readiness.Step != step && !MigrationSource.CanBeSealed(handles.Source))
-                    CollectionsLog.SourceNotSealed(_logger, _target.StoreId, Source);
-                var copying = $"this node is copying it from {Source:N}";
+                    CollectionsLog.SourceNotSealed(_logger, _target.StoreId, SourceId);
+                var copyReason = $"this node is copying it from {SourceId:N}";
                 if (_readiness.Step != step)
-                    CollectionsLog.MigrationWaits(_logger, _target.StoreId, copying);
-                BlockCalls(step, copying);
-                if (await _copier.CopyAsync(handles.Source, (Register<string>)handles.Record, _stop.Token).ConfigureAwait(false) is { } count)
-                    CollectionsLog.Migrated(_logger, count == 0 ? LogLevel.Warning : LogLevel.Information, _target.StoreId, count, Source);
+                    CollectionsLog.MigrationPending(_logger, _target.StoreId, copyReason);
+                BlockCalls(step, copyReason);
+                if (await _copier.CopyAsync(handles.Source, (Register<string>)handles.ProgressRegister, _stopSource.Token).ConfigureAwait(false) is { } count)
+                    CollectionsLog.Migrated(_logger, count == 0 ? LogLevel.Warning : LogLevel.Information, _target.StoreId, count, SourceId);
                 break;
             case MigrationStep.AwaitLeader:
-                BlockCalls(step, $"its leader {_target.Group.Leader:N} is copying it from {Source:N}; if that does not finish, see the leader's log");
+                BlockCalls(step, $"its leader {_target.Group.Leader:N} is copying it from {SourceId:N}; if that does not finish, see the leader's log");
                 break;
             default:
-                BlockCalls(step, $"this node is waiting for {(step == MigrationStep.AwaitSource ? $"its source {Source:N}" : "the progress of its migration")}");
+                BlockCalls(step, $"this node is waiting for {(step == MigrationStep.AwaitSource ? $"its source {SourceId:N}" : "the progress of its migration")}");
                 break;
         }
     }
@@ -268,11 +268,11 @@ internal sealed class Migrator : IAsyncDisposable
     private void DryRun(CollectionReader source)
     {
         var (state, startedAt) = (source.State, _context.Now);
-        if (_lastConversion is (var tried, HasFailed: false) && (startedAt < _nextDryRun || state.HasSameItemsAs(tried)))
+        if (_lastConversion is (var lastSourceState, HasFailed: false) && (startedAt < _nextDryRunAt || state.HasSameItemsAs(lastSourceState)))
             return;
         _copier.Convert(source);
         _lastConversion = (state, HasFailed: false);
-        _nextDryRun = _context.Now + IdlePoll + (10 * (_context.Now - startedAt)); // the source keeps changing; limit dry runs to 10% of a core
+        _nextDryRunAt = _context.Now + IdlePollInterval + (10 * (_context.Now - startedAt)); // the source keeps changing; limit dry runs to 10% of a core
     }
 
     private async Task<bool?> HasLateWritesAsync(CollectionReader source, MigrationRecord record)
@@ -283,28 +283,28 @@ internal sealed class Migrator : IAsyncDisposable
         {
             if (!source.When.Online().IsMet)
                 return null;
-            await source.CatchUpAsync(_stop.Token).ConfigureAwait(false);
+            await source.CatchUpAsync(_stopSource.Token).ConfigureAwait(false);
             _lastComparison = null;
         }
 
-        var state = source.Shared.State;
-        if (_lastComparison is not { } last || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasSameItemsAs(last.Source)))
-            _lastComparison = last = (state, record, MigrationHandles.HasChanged(state, record));
-        return last.HasChanged;
+        var state = source.SharedInstance.State;
+        if (_lastComparison is not { } comparison || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasSameItemsAs(comparison.Source)))
+            _lastComparison = comparison = (state, record, MigrationHandles.HasSourceChanged(state, record));
+        return comparison.HasChanged;
     }
 
     private void BlockCalls(MigrationStep step, string reason)
     {
-        Gate.SetClosedReason(reason, failsFast: step is MigrationStep.AwaitRollout or MigrationStep.Refuse);
+        Gate.SetClosedReason(reason, failsFast: step is MigrationStep.AwaitRollout or MigrationStep.RejectCalls);
         _readiness.Step = step;
     }
 
-    private void Refuse(string reason, Exception? cause)
+    private void FailMigration(string reason, Exception? cause)
     {
-        if (Gate.Reason != reason)
-            CollectionsLog.MigrationStopped(_logger, cause, _target.StoreId, Source, reason);
+        if (Gate.ClosedReason != reason)
+            CollectionsLog.MigrationStopped(_logger, cause, _target.StoreId, SourceId, reason);
         Gate.SetClosedReason(reason, failsFast: true);
         if (!Gate.IsOpen)
-            _readiness.Step = MigrationStep.Refuse;
+            _readiness.Step = MigrationStep.RejectCalls;
     }
 }

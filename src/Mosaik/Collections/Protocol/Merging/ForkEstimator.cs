@@ -15,7 +15,7 @@ internal sealed class ForkEstimator
 {
     private const int MaxUniqueTerms = 256;
 
-    private static readonly TimeSpan NewBondTime = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan NewBondMaxAge = TimeSpan.FromSeconds(10);
 
     private readonly LogTimeline _timeline = new();
 
@@ -24,17 +24,17 @@ internal sealed class ForkEstimator
 
     // The connected members that replicate the local log: they have requested a catch-up from this node, or connected while the log was
     // empty.
-    private readonly HashSet<PeerId> _served = [];
+    private readonly HashSet<PeerId> _replicatingPeers = [];
 
     // The last entry that was replicated to members that are now unreachable. It can be well before the end of the local log, because
     // detecting a lost member takes seconds.
-    private LogCursor _replicatedToLost;
+    private LogCursor _lastEntryOnLostPeers;
 
     // When the first connection was lost in the latest partition, and the commit index at that time, before the quorum shrank.
-    private (TimeSpan At, LogIndex Committed) _firstLoss;
+    private (TimeSpan At, LogIndex Committed) _firstDisconnect;
 
     // The end of the log when this node lost its last connection. Reset to null once this node has sent its state to another member.
-    private LogCursor? _isolatedAt;
+    private LogCursor? _logEndAtIsolation;
     private (Term Previous, Term Last) _termsWithLeader;
     private bool _hasStarted;
     private bool _hasCommitted;
@@ -42,68 +42,68 @@ internal sealed class ForkEstimator
     /// <summary>
     /// Whether a bond (a connection between two members) is so recent that the peer's log may still turn out to have diverged.
     /// </summary>
-    public static bool IsNew(BondView bond, TimeSpan now) => now < bond.EstablishedAt + NewBondTime;
+    public static bool IsNewBond(BondView bond, TimeSpan now) => now < bond.EstablishedAt + NewBondMaxAge;
 
     /// <summary>
     /// Reconstructs the causal history of a Rust leader's log from its last known entry, <paramref name="end"/>. All later entries have
     /// that leader's term. Returns null if the leader runs .NET or the entry does not fit the snapshot.
     /// </summary>
-    public static CausalHistory? HistoryOfRustLeader(ISyncHost host, CausalHistory local, LogCursor? end, LogCursor lastIncluded) =>
-        !HasDotNetLeader(host) && end is { } last && (last == lastIncluded || (last.Index < lastIncluded.Index && last.Term <= lastIncluded.Term))
-            ? local.Towards(last)
+    public static CausalHistory? InferRustLeaderHistory(ISyncHost host, CausalHistory localHistory, LogCursor? end, LogCursor lastIncluded) =>
+        !HasDotNetLeader(host) && end is { } lastEntry && (lastEntry == lastIncluded || (lastEntry.Index < lastIncluded.Index && lastEntry.Term <= lastIncluded.Term))
+            ? localHistory.InferFrom(lastEntry)
             : null;
 
-    public bool IsUnique(Term term) => _uniqueTerms.LastIndexOf(term) >= 0;
+    public bool IsUniqueTerm(Term term) => _uniqueTerms.LastIndexOf(term) >= 0;
 
     /// <summary>Whether all local entries from an index on are uniquely identified by their term and index.</summary>
-    public bool AreUnique(ISyncHost host, CausalHistory local, LogIndex from) =>
-        !host.IsMixed || local.Terms.All.All(end => end.Index < from || end.Term.IsZero || IsUnique(end.Term));
+    public bool AreEntriesUnique(ISyncHost host, CausalHistory localHistory, LogIndex fromIndex) =>
+        !host.HasHadLegacyPeer || localHistory.Terms.TermEnds.All(end => end.Index < fromIndex || end.Term.IsZero || IsUniqueTerm(end.Term));
 
     /// <summary>
-    /// Estimates the fork point as the earliest of three bounds: the result of comparing the term histories (<paramref name="found"/>), the
-    /// leader's upper <paramref name="bound"/>, and the last entry that this node could have replicated.
+    /// Estimates the fork point as the earliest of three bounds: the result of comparing the term histories (<paramref name="forkFromTerms"/>), the
+    /// leader's upper <paramref name="upperBound"/>, and the last entry that this node could have replicated.
     /// </summary>
-    public (LogCursor? Fork, bool IsExact) Estimate(ISyncHost host, CausalHistory local, CausalHistory? remote, LogCursor? found, LogCursor? bound)
+    public (LogCursor? Fork, bool IsExact) Estimate(ISyncHost host, CausalHistory localHistory, CausalHistory? remoteHistory, LogCursor? forkFromTerms, LogCursor? upperBound)
     {
         // If the remote history has no term in common with the local history, it starts at a snapshot that came from Rust members.
-        var isFromRust = found is null && host.IsMixed && (remote is not null || !HasDotNetLeader(host));
-        var replicated = Earlier(_isolatedAt, isFromRust && IsOtherSide(host, bound ?? remote?.Terms.All[0]) ? _replicatedToLost : null);
-        if (replicated == LogCursor.Zero || found == LogCursor.Zero)
+        var isFromRust = forkFromTerms is null && host.HasHadLegacyPeer && (remoteHistory is not null || !HasDotNetLeader(host));
+        var lastReplicatedEntry = GetEarlier(_logEndAtIsolation, isFromRust && IsFromOtherSide(host, upperBound ?? remoteHistory?.Terms.TermEnds[0]) ? _lastEntryOnLostPeers : null);
+        if (lastReplicatedEntry == LogCursor.Zero || forkFromTerms == LogCursor.Zero)
             return (LogCursor.Zero, true);
-        var fork = Earlier(found ?? remote?.Terms.LastUpTo(host.Committed.Term), Earlier(bound, replicated));
-        return (fork, found is { } common && AreUnique(host, local, common.Index));
+        var fork = GetEarlier(forkFromTerms ?? remoteHistory?.Terms.FindLastEntry(host.Committed.Term), GetEarlier(upperBound, lastReplicatedEntry));
+        return (fork, forkFromTerms is { } sharedEntry && AreEntriesUnique(host, localHistory, sharedEntry.Index));
     }
 
     public void OnAdvance(ISyncHost host)
     {
         // After a restart, assume that the whole restored log may have been replicated.
         if (!_hasStarted)
-            (_isolatedAt, _replicatedToLost) = (host.Bonds.Count == 0 ? host.Log.Last : null, host.Log.Last);
+            (_logEndAtIsolation, _lastEntryOnLostPeers) = (host.Bonds.Count == 0 ? host.Log.Last : null, host.Log.Last);
         _hasStarted = true;
-        Sample(host);
+        RecordSample(host);
     }
 
     public void OnCommitted(ISyncHost host)
     {
         // A joining member does not know which members were lost before it joined, so it assumes that they have the whole log.
         if (!_hasCommitted && !host.IsLeader)
-            _replicatedToLost = host.Log.Last;
+            _lastEntryOnLostPeers = host.Log.Last;
         _hasCommitted = true;
-        Sample(host);
-        if (!IsUnique(host.Term) && HasDotNetLeader(host))
-            AddUnique(host.Term);
+        RecordSample(host);
+        if (!IsUniqueTerm(host.Term) && HasDotNetLeader(host))
+            AddUniqueTerm(host.Term);
     }
 
     /// <summary>
     /// Learns from a snapshot offer which other terms had a .NET leader. A term had a .NET leader if it contains a command with a merge
     /// tag, because Rust leaders strip those tags. The same is true if a merge has claimed entries of the term.
     /// </summary>
-    public void OnFetched(SnapshotOffer offer, CausalHistory local, CollectionCore core)
+    public void OnSnapshotFetched(SnapshotOffer offer, CausalHistory localHistory, CollectionCore core)
     {
-        var tagged = offer.Suffix?.Entries.Where(entry => MergeMarker.IsTagged(core, entry.Bytes.Span)).Select(static entry => entry.Term) ?? [];
-        var claimed = local.Terms.All.Select(static end => end.Term).Where(term => offer.CausalHistory?.Claimed[term.Value] > 0);
-        foreach (var term in tagged.Concat(claimed).Where(term => term != Term.One && !IsUnique(term)))
-            AddUnique(term);
+        var taggedTerms = offer.Suffix?.Entries.Where(entry => MergeMarker.HasMergeTag(core, entry.Bytes.Span)).Select(static entry => entry.Term) ?? [];
+        var claimedTerms = localHistory.Terms.TermEnds.Select(static end => end.Term).Where(term => offer.CausalHistory?.ClaimedEntries[term.Value] > 0);
+        foreach (var term in taggedTerms.Concat(claimedTerms).Where(term => term != Term.One && !IsUniqueTerm(term)))
+            AddUniqueTerm(term);
     }
 
     /// <summary>
@@ -112,87 +112,87 @@ internal sealed class ForkEstimator
     public void OnBondUp(ISyncHost host, BondView bond)
     {
         if (host.Log.Last.Index.IsZero)
-            _served.Add(bond.Peer);
-        if (_isolatedAt == host.Log.Last)
-            _isolatedAt = null;
+            _replicatingPeers.Add(bond.Peer);
+        if (_logEndAtIsolation == host.Log.Last)
+            _logEndAtIsolation = null;
     }
 
     public void OnBondDown(ISyncHost host, BondView bond)
     {
-        _served.Remove(bond.Peer);
+        _replicatingPeers.Remove(bond.Peer);
         if (host.Bonds.Count == 0)
-            _isolatedAt ??= host.Log.Last;
+            _logEndAtIsolation ??= host.Log.Last;
         if (bond.HasDeparted)
             return;
-        var lastReceivedAt = bond.LastHeardAt ?? host.Now;
-        var last = host.IsMixed ? _timeline.LastReplicatedTo(bond.Peer, lastReceivedAt) ?? _replicatedToLost : host.Log.Last;
-        if (lastReceivedAt >= _firstLoss.At)
-            _firstLoss = (host.Now, host.Committed.Index);
+        var lastReceivedAt = bond.LastReceivedAt ?? host.Now;
+        var lastEntry = host.HasHadLegacyPeer ? _timeline.EstimateLastReplicatedEntry(bond.Peer, lastReceivedAt) ?? _lastEntryOnLostPeers : host.Log.Last;
+        if (lastReceivedAt >= _firstDisconnect.At)
+            _firstDisconnect = (host.Now, host.Committed.Index);
 
         // Count only committed entries. An entry without a quorum may be missing from the log of the other side's new leader.
-        var acknowledged = new LogIndex(Math.Min(host.MatchIndexOf(bond).Value, _firstLoss.Committed.Value));
-        if (acknowledged > last.Index)
-            last = new LogCursor(host.Log.TermAt(acknowledged) ?? last.Term, acknowledged);
-        if (last.Index > _replicatedToLost.Index)
-            _replicatedToLost = last;
+        var acknowledgedIndex = new LogIndex(Math.Min(host.GetMatchIndex(bond).Value, _firstDisconnect.Committed.Value));
+        if (acknowledgedIndex > lastEntry.Index)
+            lastEntry = new LogCursor(host.Log.TermAt(acknowledgedIndex) ?? lastEntry.Term, acknowledgedIndex);
+        if (lastEntry.Index > _lastEntryOnLostPeers.Index)
+            _lastEntryOnLostPeers = lastEntry;
     }
 
     /// <summary>Called before a member receives a snapshot or missing entries from this node.</summary>
-    public void OnServing(BondView bond)
+    public void OnCatchUpServing(BondView bond)
     {
-        _isolatedAt = null;
-        _served.Add(bond.Peer);
+        _logEndAtIsolation = null;
+        _replicatingPeers.Add(bond.Peer);
     }
 
     /// <summary>
     /// Records that a snapshot has replaced the log. If the snapshot comes from another side of a partition, this node does not know which
     /// members that side has lost, so it assumes that they have the whole snapshot.
     /// </summary>
-    public void OnReplaced(LogCursor lastIncluded, bool isSameHistory)
+    public void OnLogReplaced(LogCursor lastIncluded, bool isSameHistory)
     {
-        _isolatedAt = null;
+        _logEndAtIsolation = null;
         if (isSameHistory)
             return;
-        _replicatedToLost = lastIncluded;
+        _lastEntryOnLostPeers = lastIncluded;
         _timeline.Clear();
-        _served.Clear();
+        _replicatingPeers.Clear();
     }
 
-    private static LogCursor? Earlier(LogCursor? one, LogCursor? other) => one is null || other?.Index < one.Value.Index ? other : one;
+    private static LogCursor? GetEarlier(LogCursor? first, LogCursor? second) => first is null || second?.Index < first.Value.Index ? second : first;
 
     private static bool HasDotNetLeader(ISyncHost host) =>
-        host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: true });
+        host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { SupportsExtensions: true });
 
     /// <summary>
     /// Whether the remote log probably comes from another side of a partition. <paramref name="entry"/> is the only known entry of that
     /// log, if any.
     /// </summary>
-    private bool IsOtherSide(ISyncHost host, LogCursor? entry)
+    private bool IsFromOtherSide(ISyncHost host, LogCursor? entry)
     {
         // The remote log extends the local log within the same term. This does not apply if the two logs were bootstrapped separately.
-        if (entry?.Term == host.Committed.Term && entry?.Index >= host.Committed.Index && !_replicatedToLost.Index.IsZero)
+        if (entry?.Term == host.Committed.Term && entry?.Index >= host.Committed.Index && !_lastEntryOnLostPeers.Index.IsZero)
             return false;
 
         // If this node never saw a leader in the entry's term, the entry may come from a side that this node has not yet reconnected to.
-        var lastKnown = _termsWithLeader.Last == host.Term ? _termsWithLeader.Previous : _termsWithLeader.Last;
-        var isOtherSide = entry is { Term: var term } && term < host.Term && term > host.Log.Last.Term && term > lastKnown;
+        var lastLeaderTerm = _termsWithLeader.Last == host.Term ? _termsWithLeader.Previous : _termsWithLeader.Last;
+        var isOtherSide = entry is { Term: var term } && term < host.Term && term > host.Log.Last.Term && term > lastLeaderTerm;
         foreach (var bond in host.Bonds)
-            isOtherSide |= IsNew(bond, host.Now) && !_served.Contains(bond.Peer);
+            isOtherSide |= IsNewBond(bond, host.Now) && !_replicatingPeers.Contains(bond.Peer);
         return isOtherSide;
     }
 
-    private void AddUnique(Term term)
+    private void AddUniqueTerm(Term term)
     {
         if (_uniqueTerms.Count == MaxUniqueTerms)
             _uniqueTerms.RemoveAt(0);
         _uniqueTerms.Add(term);
     }
 
-    private void Sample(ISyncHost host)
+    private void RecordSample(ISyncHost host)
     {
-        if (!host.IsMixed)
+        if (!host.HasHadLegacyPeer)
             return;
-        _timeline.Record(host.Now, host.Log.Last, host.Online ? host.Leader : null);
+        _timeline.Record(host.Now, host.Log.Last, host.IsOnline ? host.Leader : null);
         if (host.Leader is not null && host.Term != _termsWithLeader.Last)
             _termsWithLeader = (_termsWithLeader.Last, host.Term);
     }

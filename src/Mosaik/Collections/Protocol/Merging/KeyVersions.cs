@@ -16,7 +16,7 @@ internal sealed class KeyVersions
 
     // The versions that the latest MergeMarker announced. The merge commands after that marker copy existing writes from another log, so
     // they keep these versions instead of counting as new writes.
-    private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announced = [];
+    private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announcedVersions = [];
 
     /// <summary>The keys in the order in which they were added.</summary>
     public IEnumerable<KeyValuePair<ulong, KeyState>> All => _keys;
@@ -29,16 +29,16 @@ internal sealed class KeyVersions
     /// Returns the version that was announced for a merge command's key, and whether this log already had a newer write. Returns null if
     /// the entry is a new write.
     /// </summary>
-    public (EntryId[] Writes, bool IsStale)? AnnouncedFor(AppliedEntry entry, ulong key) =>
-        entry.IsTagged && _announced.TryGetValue(key, out var version) ? version : null;
+    public (EntryId[] Writes, bool IsStale)? FindAnnouncedVersion(AppliedEntry entry, ulong key) =>
+        entry.IsMergeCommand && _announcedVersions.TryGetValue(key, out var version) ? version : null;
 
     public void OnAnnounced(IEnumerable<KeyVersion> versions)
     {
-        _announced.Clear();
+        _announcedVersions.Clear();
         foreach (var (key, writes) in versions)
         {
             var state = this[key];
-            _announced[key] = (writes, writes[^1].IsIn(state.SeenWrites) && state.SeenSince(writes[^1]).Any(write => !write.IsIn(writes)));
+            _announcedVersions[key] = (writes, writes[^1].IsCoveredBy(state.SeenWrites) && state.GetWritesSince(writes[^1]).Any(write => !write.IsCoveredBy(writes)));
             if (state.IsOlderThan(writes))
                 state.StaleChange = null;
             state.AddSeenWrites(writes);
@@ -46,11 +46,11 @@ internal sealed class KeyVersions
     }
 
     /// <summary>Records that an entry has written the current value of a key.</summary>
-    public void OnWritten(AppliedEntry entry, ulong id, StoredItem key)
+    public void OnWritten(AppliedEntry entry, ulong keyHash, StoredItem key)
     {
-        var state = this[id];
-        (state.Key, state.StaleChange, state.IsFromApplication) = (key, null, !entry.IsTagged);
-        state.SetOrigin(AnnouncedFor(entry, id)?.Writes[^1] ?? entry.Id);
+        var state = this[keyHash];
+        (state.Key, state.StaleChange, state.IsFromApplication) = (key, null, !entry.IsMergeCommand);
+        state.SetOrigin(FindAnnouncedVersion(entry, keyHash)?.Writes[^1] ?? entry.Id);
     }
 }
 
@@ -79,38 +79,38 @@ internal sealed class KeyState
     public TreeChange<StoredItem>? StaleChange { get; set; }
 
     /// <summary>
-    /// Returns the value that <see cref="Origin"/> wrote. This is <paramref name="stored"/>, unless a delayed merge command has overwritten
+    /// Returns the value that <see cref="Origin"/> wrote. This is <paramref name="storedValue"/>, unless a delayed merge command has overwritten
     /// it.
     /// </summary>
-    public StoredItem? OriginValue(StoredItem? stored) => StaleChange is { } change ? change.Before : stored;
+    public StoredItem? GetOriginValue(StoredItem? storedValue) => StaleChange is { } change ? change.Before : storedValue;
 
     /// <summary>
     /// Returns the part of <see cref="SeenWrites"/> that starts at the given write's term, or the whole list if that term is not listed.
     /// </summary>
-    public IEnumerable<EntryId> SeenSince(EntryId write) => SeenWrites.Skip(Array.FindIndex(SeenWrites, seen => seen.Term == write.Term));
+    public IEnumerable<EntryId> GetWritesSince(EntryId write) => SeenWrites.Skip(Array.FindIndex(SeenWrites, seenWrite => seenWrite.Term == write.Term));
 
     /// <summary>
     /// Whether an announced version supersedes this version: it contains a write that is new to this log, and its sender has seen and
     /// overwritten the current value.
     /// </summary>
-    public bool IsOlderThan(EntryId[] writes) => !writes.All(write => write.IsIn(SeenWrites)) && writes[^1] != Origin
-        && (new EntryId(Origin.Term, Origin.Index + 1).IsIn(writes) || SeenSince(Origin).All(write => write.IsIn(writes)));
+    public bool IsOlderThan(EntryId[] writes) => !writes.All(write => write.IsCoveredBy(SeenWrites)) && writes[^1] != Origin
+        && (new EntryId(Origin.Term, Origin.Index + 1).IsCoveredBy(writes) || GetWritesSince(Origin).All(write => write.IsCoveredBy(writes)));
 
     public void AddSeenWrites(EntryId[] writes)
     {
-        foreach (var write in writes.Where(write => !write.IsIn(SeenWrites)))
-            SeenWrites = EndingWith(write);
+        foreach (var write in writes.Where(write => !write.IsCoveredBy(SeenWrites)))
+            SeenWrites = GetWritesEndingWith(write);
     }
 
     public void ClearSeenWrites() => SeenWrites = [];
 
-    public void SetOrigin(EntryId origin) => (Origin, SeenWrites) = (origin, EndingWith(origin));
+    public void SetOrigin(EntryId origin) => (Origin, SeenWrites) = (origin, GetWritesEndingWith(origin));
 
     /// <summary>
     /// Returns <see cref="SeenWrites"/> with <paramref name="write"/> added and its term moved to the end. In a marker, the last position
     /// identifies the write that produced the value.
     /// </summary>
-    public EntryId[] EndingWith(EntryId write) => write == default ? SeenWrites
+    public EntryId[] GetWritesEndingWith(EntryId write) => write == default ? SeenWrites
         : SeenWrites is [] ? [write]
-        : [.. SeenWrites.Where(seen => seen.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), write.IsIn(SeenWrites) ? SeenSince(write).First() : write];
+        : [.. SeenWrites.Where(seenWrite => seenWrite.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), write.IsCoveredBy(SeenWrites) ? GetWritesSince(write).First() : write];
 }

@@ -14,52 +14,52 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// the preview, so their writes never disappear during a merge. A key is passed as any item that has that key. Iterators of <c>int</c>
 /// yield the cost of each step, so that the work can run in slices.
 /// </remarks>
-internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope scope, Replay replay) : Merge(core, self, scope, replay)
+internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
 {
-    private readonly Queue<StoredItem> _pending = new();
-    private readonly List<StoredItem> _inFlight = [];
+    private readonly Queue<StoredItem> _pendingKeys = new();
+    private readonly List<StoredItem> _inFlightKeys = [];
 
     // Keys whose pending changes were proposed early, because an application command depends on them.
-    private readonly HashSet<ulong> _sentAhead = [];
+    private readonly HashSet<ulong> _prerequisiteKeys = [];
 
     // Keys whose pending changes may not be committed before an application command that depends on them. Such a command may see a
     // different value than its caller saw in the preview.
-    private readonly HashSet<ulong> _unguarded = [];
+    private readonly HashSet<ulong> _unorderedKeys = [];
 
     // Values that the application has overwritten during the merge.
-    private readonly HashSet<UInt128> _overwritten = [];
+    private readonly HashSet<UInt128> _overwrittenValues = [];
 
     // The marker that starts the most recent batch, while that batch is waiting to be submitted.
     private byte[]? _queuedMarker;
 
-    public override bool HasWork => _pending.Count + _inFlight.Count > 0;
+    public override bool HasPendingChanges => _pendingKeys.Count + _inFlightKeys.Count > 0;
 
     /// <summary>
     /// Hashes of the values that the local log wrote and later overwrote. A member that diverged from the local log earlier may still try
     /// to merge these outdated values.
     /// </summary>
-    public HashSet<UInt128> Superseded { get; } = [];
+    public HashSet<UInt128> SupersededValues { get; } = [];
 
-    public CollectionState Preview(ulong revision) => Core.Freeze(revision);
+    public CollectionState GetPreview(ulong revision) => Core.Freeze(revision);
 
     /// <summary>
     /// Returns the merge commands that must be committed before an application command, so that the command has the same effect on the
     /// committed state as on the preview.
     /// </summary>
-    public List<byte[]> Prerequisites(byte[] command, CollectionState state)
+    public List<byte[]> BuildPrerequisites(byte[] command, CollectionState state)
     {
-        if (MergeMarker.IsTagged(Core, command))
+        if (MergeMarker.HasMergeTag(Core, command))
             return [];
 
         // Simulate the command on both states, because it may change only one of them. Removing a key whose insertion is pending changes
         // only the preview. Writing to a Once whose value is pending changes only the committed state.
         var batch = new Batch();
-        foreach (var key in Simulate(command, Preview(0)).Concat(Simulate(command, state)).Select(static change => change.Either))
+        foreach (var key in Simulate(command, GetPreview(0)).Concat(Simulate(command, state)).Select(static change => change.LatestItem))
         {
             if (batch.IsFull)
-                _unguarded.Add(IdOf(key));
-            else if (!_sentAhead.Contains(IdOf(key)) && Add(batch, key))
-                _sentAhead.Add(IdOf(key));
+                _unorderedKeys.Add(HashKey(key));
+            else if (!_prerequisiteKeys.Contains(HashKey(key)) && TryAddToBatch(batch, key))
+                _prerequisiteKeys.Add(HashKey(key));
         }
 
         return batch.IsEmpty ? [] : [EncodeVersionsMarker(batch.Versions), .. batch.Commands];
@@ -69,81 +69,81 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
     /// Whether <paramref name="command"/> starts a merge batch that has become outdated while it was queued, because the application has
     /// since written one of the batch's keys. The batch would undo that write, so it must be rebuilt.
     /// </summary>
-    public bool IsOvertaken(ReadOnlySpan<byte> command)
+    public bool IsOutdatedBatch(ReadOnlySpan<byte> command)
     {
         if (_queuedMarker is null || !command.SequenceEqual(_queuedMarker))
             return false;
         _queuedMarker = null;
-        return _inFlight.Exists(key => _sentAhead.Contains(IdOf(key)));
+        return _inFlightKeys.Exists(key => _prerequisiteKeys.Contains(HashKey(key)));
     }
 
     /// <summary>Allows the prerequisites to be sent again, because commands sent to the previous leader may have been lost.</summary>
-    public void OnLeaderLost() => _sentAhead.Clear();
+    public void OnLeaderLost() => _prerequisiteKeys.Clear();
 
-    public override void OnProposalEnded(bool isCommitted)
+    public override void OnProposalCompleted(bool isCommitted)
     {
-        base.OnProposalEnded(isCommitted);
-        foreach (var key in isCommitted ? [] : _inFlight)
-            _pending.Enqueue(key);
-        _inFlight.Clear();
+        base.OnProposalCompleted(isCommitted);
+        foreach (var key in isCommitted ? [] : _inFlightKeys)
+            _pendingKeys.Enqueue(key);
+        _inFlightKeys.Clear();
     }
 
-    protected ulong IdOf(StoredItem key) => Core.IsKeyed ? XxHash3.HashToUInt64(key.KeyBytes) : 0;
+    protected ulong HashKey(StoredItem key) => Core.IsKeyed ? XxHash3.HashToUInt64(key.KeyBytes) : 0;
 
     /// <summary>Hashes a key together with its value. A null item means that the key is absent.</summary>
-    protected UInt128 HashOf(StoredItem key, StoredItem? item) =>
+    protected UInt128 HashKeyAndValue(StoredItem key, StoredItem? item) =>
         item is null ? XxHash128.HashToUInt128(Core.IsKeyed ? key.KeyBytes : default, seed: 1) : XxHash128.HashToUInt128(item.Bytes);
 
-    protected bool IsPending(StoredItem key) => !StoredItem.AreSame(Core.Find(key), Core.Find(Committed, key));
+    protected bool IsPending(StoredItem key) => !StoredItem.AreEqual(Core.Find(key), Core.Find(CommittedItems, key));
 
     /// <summary>
-    /// Replays the local log to fill <see cref="Superseded"/>. <paramref name="onEntry"/> receives each entry after the point where the
+    /// Replays the local log to fill <see cref="SupersededValues"/>. <paramref name="onEntry"/> receives each entry after the point where the
     /// logs diverged.
     /// </summary>
-    protected IEnumerable<int> ReplayLocal(Merge? unfinished, Func<AppliedEntry, IEnumerable<int>> onEntry)
+    protected IEnumerable<int> ReplayLocal(Merge? unfinishedMerge, Func<AppliedEntry, IEnumerable<int>> onEntry)
     {
-        foreach (var value in (unfinished as KeyedMerge)?.Superseded ?? [])
+        foreach (var value in (unfinishedMerge as KeyedMerge)?.SupersededValues ?? [])
         {
-            Superseded.Add(value);
+            SupersededValues.Add(value);
             yield return 1;
         }
 
-        foreach (var entry in Replay.Local())
+        foreach (var entry in Replay.ReplayLocalLog())
         {
-            foreach (var change in entry.Id.Index > Scope.BaseIndex ? Core.Changes(entry.Before, entry.After) : [])
+            foreach (var change in entry.Id.Index > Scope.BaseIndex ? Core.GetChanges(entry.Before, entry.After) : [])
             {
-                if (!StoredItem.AreSame(change.Before, Core.Find(Replay.Base, change.Either)))
-                    Superseded.Add(HashOf(change.Either, change.Before));
+                if (!StoredItem.AreEqual(change.Before, Core.Find(Replay.BaseItems, change.LatestItem)))
+                    SupersededValues.Add(HashKeyAndValue(change.LatestItem, change.Before));
                 yield return 1;
             }
 
             foreach (var steps in entry.Id.Index > Scope.ForkIndex ? onEntry(entry) : [])
                 yield return steps;
-            yield return entry.Steps;
+            yield return entry.ReplayCost;
         }
     }
 
-    /// <summary>Builds the preview by resolving every key that has changed locally, and every key in <paramref name="furtherKeys"/>.</summary>
-    protected IEnumerable<int> ResolveAll(CollectionState state, Merge? unfinished, IEnumerable<StoredItem> furtherKeys)
+    /// <summary>Builds the preview by resolving every key that has changed locally, and every key in <paramref name="additionalKeys"/>.</summary>
+    protected IEnumerable<int> ResolveAll(CollectionState state, Merge? unfinishedMerge, IEnumerable<StoredItem> additionalKeys)
     {
-        var local = ((unfinished as KeyedMerge)?.Preview(0) ?? state).Items;
-        var keys = Core.Changes(Replay.Base, local).Concat(Core.Changes(Replay.AtFork, Replay.Base)).Select(static change => change.Either);
-        var resolved = new HashSet<UInt128>();
+        var local = ((unfinishedMerge as KeyedMerge)?.GetPreview(0) ?? state).Items;
+        var keys = Core.GetChanges(Replay.BaseItems, local).Concat(Core.GetChanges(Replay.ForkItems, Replay.BaseItems)).Select(static change => change.LatestItem);
+        var resolvedKeys = new HashSet<UInt128>();
         var writes = new List<TreeChange<StoredItem>>();
-        foreach (var key in keys.Concat(furtherKeys))
+        foreach (var key in keys.Concat(additionalKeys))
         {
-            var remote = Core.Find(Committed, key);
-            if (resolved.Add(HashOf(key, null)) && Resolve(key, Core.Find(local, key), remote) is var result && !StoredItem.AreSame(result, remote))
+            var remote = Core.Find(CommittedItems, key);
+            if (resolvedKeys.Add(HashKeyAndValue(key, null)) && Resolve(key, Core.Find(local, key), remote) is var result && !StoredItem.AreEqual(result, remote))
                 writes.Add(new TreeChange<StoredItem>(remote, result));
             yield return 1;
         }
 
         // Removals come first, because they free capacity in a bounded queue.
-        Core.Load(Committed);
+        Core.Load(CommittedItems);
         foreach (var write in writes.Where(static w => w.After is null).Concat(writes.Where(static w => w.After is not null)))
         {
-            Core.Put(write.Either, write.After);
-            _pending.Enqueue(write.Either);
+            Core.Put(write.LatestItem, write.After);
+            _pendingKeys.Enqueue(write.LatestItem);
             yield return 1;
         }
     }
@@ -155,23 +155,23 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
     /// Whether the local value wins over a concurrent remote value. A local change wins if the remote side left the key unchanged, removed
     /// the key, or holds a value that the local log has overwritten.
     /// </summary>
-    protected bool WinsThreeWay(StoredItem key, StoredItem? local, StoredItem? remote) =>
-        Core.Find(Replay.Base, key) is var old && !StoredItem.AreSame(local, old)
-        && (StoredItem.AreSame(remote, old) || remote is null || Superseded.Contains(HashOf(key, remote)));
+    protected bool ShouldLocalValueWin(StoredItem key, StoredItem? local, StoredItem? remote) =>
+        Core.Find(Replay.BaseItems, key) is var baseValue && !StoredItem.AreEqual(local, baseValue)
+        && (StoredItem.AreEqual(remote, baseValue) || remote is null || SupersededValues.Contains(HashKeyAndValue(key, remote)));
 
     /// <summary>Adds a local change to the report, either as merged or as discarded in a conflict. Returns true for a conflict.</summary>
     protected bool ReportOutcome(StoredItem key, StoredItem? local, StoredItem? result, bool wasMerged)
     {
-        if (StoredItem.AreSame(local, Core.Find(Replay.Base, key)) && StoredItem.AreSame(local, Core.Find(Replay.AtFork, key)))
+        if (StoredItem.AreEqual(local, Core.Find(Replay.BaseItems, key)) && StoredItem.AreEqual(local, Core.Find(Replay.ForkItems, key)))
             return false;
-        if (wasMerged || StoredItem.AreSame(local, result))
+        if (wasMerged || StoredItem.AreEqual(local, result))
         {
-            Report.Merged++;
+            Report.MergedCount++;
             return false;
         }
 
         // Another member with an earlier merge base may still propose the local value. Do not treat that proposal as stale.
-        Superseded.Remove(HashOf(key, local));
+        SupersededValues.Remove(HashKeyAndValue(key, local));
         Report.Conflicts.Add(new TreeChange<StoredItem>(local, result));
         return true;
     }
@@ -180,18 +180,18 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
     {
         // An application command may write the value that the committed state already has. It then causes no committed change, but must
         // still override the pending change in the preview.
-        foreach (var change in !entry.IsTagged && _unguarded.Count > 0 ? Simulate(entry.Command, Preview(0)) : [])
+        foreach (var change in !entry.IsMergeCommand && _unorderedKeys.Count > 0 ? Simulate(entry.Command, GetPreview(0)) : [])
         {
-            if (StoredItem.AreSame(change.After, Core.Find(Committed, change.Either)) && _unguarded.Contains(IdOf(change.Either)))
-                Accept(entry, change.Either, change.After);
+            if (StoredItem.AreEqual(change.After, Core.Find(CommittedItems, change.LatestItem)) && _unorderedKeys.Contains(HashKey(change.LatestItem)))
+                ApplyToPreview(entry, change.LatestItem, change.After);
         }
 
-        foreach (var change in Core.Changes(entry.Before, entry.After))
+        foreach (var change in Core.GetChanges(entry.Before, entry.After))
         {
-            var key = change.Either;
-            var wanted = Core.Find(key);
-            _sentAhead.Remove(IdOf(key));
-            if (StoredItem.AreSame(change.After, wanted))
+            var key = change.LatestItem;
+            var previewValue = Core.Find(key);
+            _prerequisiteKeys.Remove(HashKey(key));
+            if (StoredItem.AreEqual(change.After, previewValue))
             {
                 PostponeTakeover();
             }
@@ -199,76 +199,76 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
             {
                 // Commands cannot check versions, so a delayed merge command has overwritten a newer write. Propose the newer write again.
                 PostponeTakeover();
-                _pending.Enqueue(key);
-                _unguarded.Add(IdOf(key));
+                _pendingKeys.Enqueue(key);
+                _unorderedKeys.Add(HashKey(key));
                 continue;
             }
-            else if (!StoredItem.AreSame(change.Before, wanted))
+            else if (!StoredItem.AreEqual(change.Before, previewValue))
             {
-                Report.OnLost(wanted, change.After);
+                Report.OnPendingChangeReplaced(previewValue, change.After);
             }
 
-            Accept(entry, key, change.After);
+            ApplyToPreview(entry, key, change.After);
         }
     }
 
     /// <summary>Whether a merge command has written a value that is older than the value in the preview.</summary>
     protected virtual bool IsStale(AppliedEntry entry, StoredItem key, StoredItem? value) =>
-        (entry.IsTagged && _overwritten.Contains(HashOf(key, value))) || (MayOverlapOtherProposer && Superseded.Contains(HashOf(key, value)));
+        (entry.IsMergeCommand && _overwrittenValues.Contains(HashKeyAndValue(key, value))) || (MayOverlapOtherProposer && SupersededValues.Contains(HashKeyAndValue(key, value)));
 
     /// <summary>Copies a committed write into the preview, where it replaces any pending change.</summary>
-    protected virtual void Accept(AppliedEntry entry, StoredItem key, StoredItem? value)
+    protected virtual void ApplyToPreview(AppliedEntry entry, StoredItem key, StoredItem? value)
     {
-        if (!entry.IsTagged && !StoredItem.AreSame(Core.Find(key), value))
-            _overwritten.Add(HashOf(key, Core.Find(key)));
-        _unguarded.Remove(IdOf(key));
+        if (!entry.IsMergeCommand && !StoredItem.AreEqual(Core.Find(key), value))
+            _overwrittenValues.Add(HashKeyAndValue(key, Core.Find(key)));
+        _unorderedKeys.Remove(HashKey(key));
         Core.Put(key, value);
     }
 
-    protected override bool DropMerged(VersionVector merged)
+    protected override bool DropMergedChanges(VersionVector mergedEntries)
     {
-        for (var left = _pending.Count; left > 0; left--)
+        for (var remainingCount = _pendingKeys.Count; remainingCount > 0; remainingCount--)
         {
-            var key = _pending.Dequeue();
-            if (IsPending(key) && IsCovered(key, merged) && !_unguarded.Contains(IdOf(key)))
+            var key = _pendingKeys.Dequeue();
+            if (IsPending(key) && IsResolvedByOtherMerge(key, mergedEntries) && !_unorderedKeys.Contains(HashKey(key)))
             {
-                Report.OnLost(Core.Find(key), Core.Find(Committed, key));
-                Core.Put(key, Core.Find(Committed, key));
+                Report.OnPendingChangeReplaced(Core.Find(key), Core.Find(CommittedItems, key));
+                Core.Put(key, Core.Find(CommittedItems, key));
             }
 
             if (IsPending(key))
-                _pending.Enqueue(key);
+                _pendingKeys.Enqueue(key);
         }
 
-        return !HasWork;
+        return !HasPendingChanges;
     }
 
     /// <summary>Whether another member's completed merge has already resolved a key, so that the local pending change must be dropped.</summary>
-    protected virtual bool IsCovered(StoredItem key, VersionVector merged) => false;
+    protected virtual bool IsResolvedByOtherMerge(StoredItem key, VersionVector mergedEntries) => false;
 
-    protected override List<byte[]> NextBatch()
+    protected override List<byte[]> BuildNextBatch()
     {
         var batch = new Batch();
-        for (var left = _pending.Count; left > 0 && !batch.IsFull; left--)
+        for (var remainingCount = _pendingKeys.Count; remainingCount > 0 && !batch.IsFull; remainingCount--)
         {
             // Do not resend a change that was sent as a prerequisite, because it could undo the application write that followed it. Check
             // the key again in the next batch, when both commands have been applied.
-            var key = _pending.Dequeue();
-            if (_sentAhead.Remove(IdOf(key)))
-                _pending.Enqueue(key);
-            else if (IsPending(key) && Add(batch, key))
-                _inFlight.Add(key);
+            var key = _pendingKeys.Dequeue();
+            if (_prerequisiteKeys.Remove(HashKey(key)))
+                _pendingKeys.Enqueue(key);
+            else if (IsPending(key) && TryAddToBatch(batch, key))
+                _inFlightKeys.Add(key);
         }
 
-        return HasWork ? [_queuedMarker = EncodeVersionsMarker(batch.Versions), .. batch.Commands] : [];
+        return HasPendingChanges ? [_queuedMarker = EncodeVersionsMarker(batch.Versions), .. batch.Commands] : [];
     }
 
     /// <summary>Adds the pending change of a key to a batch. Returns false if there is none.</summary>
-    protected virtual bool Add(Batch batch, StoredItem key)
+    protected virtual bool TryAddToBatch(Batch batch, StoredItem key)
     {
         if (!IsPending(key))
             return false;
-        batch.Commands.Add(MergeMarker.Tag(Core.Exchange(Core.Find(Committed, key), Core.Find(key))));
+        batch.Commands.Add(MergeMarker.AppendMergeTag(Core.EncodeReplacement(Core.Find(CommittedItems, key), Core.Find(key))));
         batch.Bytes += batch.Commands[^1].Length;
         return true;
     }
@@ -276,12 +276,12 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
     /// <summary>Returns the changes that a command would make to a state.</summary>
     private IEnumerable<TreeChange<StoredItem>> Simulate(byte[] command, CollectionState state)
     {
-        var preview = Preview(0);
+        var preview = GetPreview(0);
         Core.Restore(state);
         Core.Apply(command);
         var after = Core.FreezeItems();
         Core.Restore(preview);
-        return Core.Changes(state.Items, after);
+        return Core.GetChanges(state.Items, after);
     }
 
     /// <summary>

@@ -10,21 +10,21 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// them because the snapshot alone does not show which changes were reverted or already merged. The receiver also retains the entries, in
 /// case further sides of the partition reconnect later.
 /// </summary>
-internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
+internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entries)
 {
-    /// <summary>The largest suffix that is sent, as measured by <see cref="SizeOf"/>.</summary>
+    /// <summary>The largest suffix that is sent, as measured by <see cref="GetSize"/>.</summary>
     public const int MaxBytes = 4 * 1024 * 1024;
 
-    private const int Overhead = 16;
-    private const int MaxCount = MaxBytes / Overhead;
+    private const int EntryOverheadBytes = 16;
+    private const int MaxCount = MaxBytes / EntryOverheadBytes;
 
     /// <summary>
-    /// The commands that roll the snapshot back to the state at <see cref="Fork"/>. They are sent only to a joining member, which keeps
+    /// The commands that roll the snapshot back to the state at <see cref="ForkIndex"/>. They are sent only to a joining member, which keeps
     /// that state as a checkpoint for future merges.
     /// </summary>
-    public byte[][]? Undo { get; init; }
+    public byte[][]? UndoCommands { get; init; }
 
-    public static int SizeOf(LogEntry entry) => entry.Bytes.Length + Overhead;
+    public static int GetSize(LogEntry entry) => entry.Bytes.Length + EntryOverheadBytes;
 
     /// <summary>
     /// Decodes the output of <see cref="Encode"/>. Returns null if the input is malformed, or does not end at the snapshot's last included
@@ -35,38 +35,38 @@ internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
         var reader = new PostcardReader(bytes);
         var maxCount = (int)Math.Min(MaxCount, lastIncluded.Index.Value);
         var entries = reader.ReadList(maxCount, static (ref r) => new LogEntry(new Term(r.ReadUInt64()), r.ReadBytes(MaxBytes).ToArray()), minItemBytes: 2);
-        var undo = reader.IsAtEnd ? null : reader.ReadList(MaxCount, static (ref r) => r.ReadBytes(MaxBytes).ToArray());
+        var undoCommands = reader.IsAtEnd ? null : reader.ReadList(MaxCount, static (ref r) => r.ReadBytes(MaxBytes).ToArray());
         var isValid = reader.IsValid() && entries is [.., var last] && last.Term == lastIncluded.Term;
-        return isValid ? new LogSuffix(lastIncluded.Index.Value - (ulong)entries.Length, entries) { Undo = undo } : null;
+        return isValid ? new LogSuffix(lastIncluded.Index.Value - (ulong)entries.Length, entries) { UndoCommands = undoCommands } : null;
     }
 
-    public bool IsWellFormed(CollectionCore core) => Entries.All(e => core.IsWellFormed(e.Bytes.Span)) && (Undo ?? []).All(c => core.IsWellFormed(c));
+    public bool IsWellFormed(CollectionCore core) => Entries.All(e => core.IsWellFormed(e.Bytes.Span)) && (UndoCommands ?? []).All(c => core.IsWellFormed(c));
 
     /// <summary>Returns the entries after an index, or null if the suffix does not reach back to that index.</summary>
-    public LogSuffix? After(ulong index) => index < Fork ? null : new(index, [.. Entries.Where((_, i) => Fork + (ulong)i >= index)]);
+    public LogSuffix? SliceAfter(ulong index) => index < ForkIndex ? null : new(index, [.. Entries.Where((_, i) => ForkIndex + (ulong)i >= index)]);
 
     /// <summary>
-    /// Returns a copy that includes the <see cref="Undo"/> commands. The state at index 0 is empty and needs no commands. Returns null if
+    /// Returns a copy that includes the <see cref="UndoCommands"/> commands. The state at index 0 is empty and needs no commands. Returns null if
     /// the commands are too large, or would have to roll back a <c>Once</c>, which cannot be cleared.
     /// </summary>
-    public LogSuffix? WithUndo(CollectionCore core, Tree<StoredItem> snapshot, Tree<StoredItem> atFork)
+    public LogSuffix? WithUndo(CollectionCore core, Tree<StoredItem> snapshot, Tree<StoredItem> itemsAtFork)
     {
-        long remainingBytes = MaxBytes - Entries.Sum(SizeOf);
-        byte[][] undo = Fork == 0 ? [] : [.. core.Transform(snapshot, atFork, MaxCount).TakeWhile(c => (remainingBytes -= c.Length + Overhead) >= 0)];
-        return remainingBytes < 0 || (Fork > 0 && core is OnceCore) ? null : this with { Undo = undo };
+        long remainingBytes = MaxBytes - Entries.Sum(GetSize);
+        byte[][] undoCommands = ForkIndex == 0 ? [] : [.. core.EncodeDifference(snapshot, itemsAtFork, MaxCount).TakeWhile(c => (remainingBytes -= c.Length + EntryOverheadBytes) >= 0)];
+        return remainingBytes < 0 || (ForkIndex > 0 && core is OnceCore) ? null : this with { UndoCommands = undoCommands };
     }
 
-    public CollectionState StateAtFork(CollectionCore core, Tree<StoredItem> snapshot)
+    public CollectionState RebuildStateAtFork(CollectionCore core, Tree<StoredItem> snapshot)
     {
-        core.Load(Fork == 0 ? default : snapshot);
-        foreach (var command in Undo ?? [])
+        core.Load(ForkIndex == 0 ? default : snapshot);
+        foreach (var command in UndoCommands ?? [])
             core.Apply(command);
-        return core.Freeze(Fork);
+        return core.Freeze(ForkIndex);
     }
 
     public ReadOnlyMemory<byte> Encode()
     {
-        var bytes = new byte[Overhead + Entries.Sum(SizeOf) + (Undo ?? []).Sum(static c => c.Length + Overhead)];
+        var bytes = new byte[EntryOverheadBytes + Entries.Sum(GetSize) + (UndoCommands ?? []).Sum(static c => c.Length + EntryOverheadBytes)];
         var writer = new PostcardWriter(bytes);
         writer.WriteCount(Entries.Count);
         foreach (var entry in Entries)
@@ -75,9 +75,9 @@ internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
             writer.WriteBytes(entry.Bytes.Span);
         }
 
-        if (Undo is not null)
-            writer.WriteCount(Undo.Length);
-        foreach (var command in Undo ?? [])
+        if (UndoCommands is not null)
+            writer.WriteCount(UndoCommands.Length);
+        foreach (var command in UndoCommands ?? [])
             writer.WriteBytes(command);
         return bytes.AsMemory(0, writer.Position);
     }

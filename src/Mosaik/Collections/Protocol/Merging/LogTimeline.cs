@@ -9,7 +9,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// </summary>
 internal sealed class LogTimeline
 {
-    private const int MaxCount = 256;
+    private const int MaxSamples = 256;
 
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(100);
 
@@ -27,7 +27,7 @@ internal sealed class LogTimeline
             return;
         if (_samples is [.., var newest] && newest.At.Ticks / SampleInterval.Ticks == now.Ticks / SampleInterval.Ticks && newest.Leader == leader)
             _samples.RemoveAt(_samples.Count - 1);
-        else if (_samples.Count == MaxCount)
+        else if (_samples.Count == MaxSamples)
             _samples.RemoveAt(0);
         _samples.Add((now, end, leader));
     }
@@ -35,10 +35,10 @@ internal sealed class LogTimeline
     /// <summary>
     /// Estimates the last entry that a member had when its last message arrived. Returns null if that time precedes all samples.
     /// </summary>
-    public LogCursor? LastReplicatedTo(PeerId member, TimeSpan lastReceivedAt)
+    public LogCursor? EstimateLastReplicatedEntry(PeerId member, TimeSpan lastReceivedAt)
     {
-        var at = _samples.FindLastIndex(e => e.At <= lastReceivedAt - RoundTripTime || e.Leader == member);
-        return at >= 0 ? _samples[at].End : _samples.Count == MaxCount ? _samples[0].End : null;
+        var sampleIndex = _samples.FindLastIndex(e => e.At <= lastReceivedAt - RoundTripTime || e.Leader == member);
+        return sampleIndex >= 0 ? _samples[sampleIndex].End : _samples.Count == MaxSamples ? _samples[0].End : null;
     }
 
     public void Clear() => _samples.Clear();

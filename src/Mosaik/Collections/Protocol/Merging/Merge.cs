@@ -14,7 +14,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <see cref="MergeMarker"/> entries: the first claim marker in the log wins. The other members drop their changes as they see them
 /// committed, and take over if the proposer stalls. The proposer finishes with a done marker.
 /// </remarks>
-internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope, Replay replay)
+internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
 {
     /// <summary>
     /// The maximum number of commands or elements in one proposal. The limit lets application writes interleave with a large merge.
@@ -32,7 +32,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     private bool _isClaimed = scope.IsClaimed;
     private PeerId? _proposer;
     private TimeSpan? _takeoverAt;
-    private bool _isInDoubt;
+    private bool _isLastProposalInDoubt;
     private bool _hasProposedDone;
 
     public MergeScope Scope => scope;
@@ -41,44 +41,44 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
 
     public bool IsFinished { get; private set; }
 
-    public Replay Replay => replay;
+    public MergeReplay Replay => replay;
 
-    public abstract bool HasWork { get; }
+    public abstract bool HasPendingChanges { get; }
 
     protected CollectionCore Core => core;
 
-    protected PeerId Self => self;
+    protected PeerId LocalPeer => localPeer;
 
     /// <summary>The current state of the winning log.</summary>
-    protected Tree<StoredItem> Committed { get; private set; }
+    protected Tree<StoredItem> CommittedItems { get; private set; }
 
     /// <summary>Whether another member may be proposing the same changes as this member, or earlier changes from the same log.</summary>
-    protected bool MayOverlapOtherProposer { get; private set; } = scope.MayOverlap;
+    protected bool MayOverlapOtherProposer { get; private set; } = scope.MayOverlapOtherMerge;
 
-    protected bool IsProposer => _proposer == self;
+    protected bool IsProposer => _proposer == localPeer;
 
     /// <summary>
     /// Creates a merge with the algorithm that suits the collection and the logs. The merge takes ownership of <paramref name="core"/>.
     /// </summary>
-    public static Merge Create(CollectionCore core, PeerId self, MergeScope scope, Replay replay) =>
-        core is VecCore ? new SequenceMerge(core, self, scope, replay)
-        : scope.HasEntryIds ? new VersionedMerge(core, self, scope, replay)
-        : new ValueMerge(core, self, scope, replay);
+    public static Merge Create(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) =>
+        core is VecCore ? new SequenceMerge(core, localPeer, scope, replay)
+        : scope.HasEntryIds ? new VersionedMerge(core, localPeer, scope, replay)
+        : new ValueMerge(core, localPeer, scope, replay);
 
     /// <summary>
     /// Determines the changes to propose, including any that an earlier, unfinished merge has left pending. Yields the cost of each step,
     /// so that the caller can run the work in slices.
     /// </summary>
-    public IEnumerable<int> Compare(CollectionState local, Tree<StoredItem> remote, Merge? unfinished)
+    public IEnumerable<int> ComputeChanges(CollectionState local, Tree<StoredItem> remote, Merge? unfinishedMerge)
     {
-        Committed = remote;
-        foreach (var steps in FindChanges(local, unfinished))
+        CommittedItems = remote;
+        foreach (var steps in FindChanges(local, unfinishedMerge))
             yield return steps;
         Report.HasAllChanges &= replay.IsBaseExact;
 
         // Even entries that cancel each other out need a done marker. Otherwise, a member that has only the earlier entries would merge
         // them.
-        IsFinished = !HasWork && scope.Missing.IsEmpty;
+        IsFinished = !HasPendingChanges && scope.MissingEntries.IsEmpty;
     }
 
     /// <summary>
@@ -87,29 +87,29 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     /// </summary>
     public void OnCommand(byte[] command, LogCursor cursor, Tree<StoredItem> items, bool isLedByRust)
     {
-        var id = EntryId.Of(cursor.Term, cursor.Index.Value, scope.RemoteLineage);
-        var entry = new AppliedEntry(id, command, Committed, items, MergeMarker.IsTagged(core, command), null);
-        Committed = items;
-        OnCommitted(entry, mayBeFromMerge: entry.IsTagged || isLedByRust);
+        var id = EntryId.Create(cursor.Term, cursor.Index.Value, scope.RemoteLineage);
+        var entry = new AppliedEntry(id, command, CommittedItems, items, MergeMarker.HasMergeTag(core, command), null);
+        CommittedItems = items;
+        OnCommitted(entry, mayBeFromMerge: entry.IsMergeCommand || isLedByRust);
     }
 
-    /// <summary>Handles a committed marker. <paramref name="merged"/> lists all entries that the winning log has merged so far.</summary>
-    public virtual void OnMarker(MergeMarker marker, VersionVector merged)
+    /// <summary>Handles a committed marker. <paramref name="mergedEntries"/> lists all entries that the winning log has merged so far.</summary>
+    public virtual void OnMarker(MergeMarker marker, VersionVector mergedEntries)
     {
         switch (marker.Kind)
         {
-            case MergeMarkerKind.Versions when marker.Member == _proposer:
+            case MergeMarkerKind.Versions when marker.Sender == _proposer:
                 PostponeTakeover();
                 break;
             case MergeMarkerKind.Done:
-                IsFinished |= DropMerged(merged) && (merged.Covers(scope.Missing) || (marker.Member == self && _hasProposedDone));
-                if (_proposer is null || _proposer == marker.Member)
+                IsFinished |= DropMergedChanges(mergedEntries) && (mergedEntries.Covers(scope.MissingEntries) || (marker.Sender == localPeer && _hasProposedDone));
+                if (_proposer is null || _proposer == marker.Sender)
                     (_isClaimed, _proposer, MayOverlapOtherProposer) = (false, null, false);
                 break;
             case MergeMarkerKind.Claim when !_isClaimed:
             case MergeMarkerKind.Takeover:
-                (_isClaimed, _proposer) = (true, marker.Member);
-                MayOverlapOtherProposer = !IsProposer && (scope.Missing.IsEmpty || marker.Entries.IsEmpty || marker.Entries.Overlaps(scope.Claim));
+                (_isClaimed, _proposer) = (true, marker.Sender);
+                MayOverlapOtherProposer = !IsProposer && (scope.MissingEntries.IsEmpty || marker.Entries.IsEmpty || marker.Entries.SharesTermWith(scope.EntriesToClaim));
                 PostponeTakeover();
                 break;
         }
@@ -119,33 +119,33 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     /// Returns the commands to propose next, or an empty list while another member is the proposer. <paramref name="rank"/> is this
     /// member's position in peer id order, which staggers the members' takeover timeouts.
     /// </summary>
-    public List<byte[]> NextCommands(TimeSpan now, int rank)
+    public List<byte[]> GetNextCommands(TimeSpan now, int rank)
     {
         if (!_isClaimed)
-            return EncodeMarker(MergeMarkerKind.Claim, scope.Claim);
+            return EncodeMarker(MergeMarkerKind.Claim, scope.EntriesToClaim);
         if (!IsProposer)
         {
             _takeoverAt ??= now + TakeoverTimeout + TimeSpan.FromSeconds(rank);
-            return now < _takeoverAt ? [] : EncodeMarker(MergeMarkerKind.Takeover, scope.Claim);
+            return now < _takeoverAt ? [] : EncodeMarker(MergeMarkerKind.Takeover, scope.EntriesToClaim);
         }
 
         // The last proposal failed, but may still commit. Use a marker as a barrier: once the marker is applied, every part of that
         // proposal that reached the log has been applied too.
-        if (_isInDoubt)
-            return EncodeMarker(MergeMarkerKind.Takeover, scope.Claim);
-        if (NextBatch() is { Count: > 0 } batch)
+        if (_isLastProposalInDoubt)
+            return EncodeMarker(MergeMarkerKind.Takeover, scope.EntriesToClaim);
+        if (BuildNextBatch() is { Count: > 0 } batch)
             return batch;
-        Invariant.Always(!HasWork, "a merge is done only when no change is pending");
+        Invariant.Always(!HasPendingChanges, "a merge is done only when no change is pending");
         _hasProposedDone = true;
 
         // If this member may have missed changes, it lists no entries as done, so that other members still merge them.
-        return EncodeMarker(MergeMarkerKind.Done, Report.HasAllChanges ? scope.Missing : new());
+        return EncodeMarker(MergeMarkerKind.Done, Report.HasAllChanges ? scope.MissingEntries : new());
     }
 
     /// <summary>Handles the outcome of the last proposal. A failed proposal may still be committed.</summary>
-    public virtual void OnProposalEnded(bool isCommitted)
+    public virtual void OnProposalCompleted(bool isCommitted)
     {
-        _isInDoubt = !isCommitted;
+        _isLastProposalInDoubt = !isCommitted;
         PostponeTakeover();
     }
 
@@ -167,17 +167,17 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
         (Report, IsFinished) = (new(), true);
     }
 
-    protected abstract IEnumerable<int> FindChanges(CollectionState local, Merge? unfinished);
+    protected abstract IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge);
 
     protected abstract void OnCommitted(AppliedEntry entry, bool mayBeFromMerge);
 
     /// <summary>Returns the commands for the next pending changes, or an empty list if all changes are committed.</summary>
-    protected abstract List<byte[]> NextBatch();
+    protected abstract List<byte[]> BuildNextBatch();
 
     /// <summary>Drops the changes that a done marker covers. Returns false if the merge must continue regardless of that marker.</summary>
-    protected virtual bool DropMerged(VersionVector merged) => true;
+    protected virtual bool DropMergedChanges(VersionVector mergedEntries) => true;
 
-    protected byte[] EncodeVersionsMarker(IReadOnlyList<KeyVersion> versions) => new MergeMarker(MergeMarkerKind.Versions, self, new()) { Versions = versions }.Encode(core);
+    protected byte[] EncodeVersionsMarker(IReadOnlyList<KeyVersion> versions) => new MergeMarker(MergeMarkerKind.Versions, localPeer, new()) { Versions = versions }.Encode(core);
 
-    private List<byte[]> EncodeMarker(MergeMarkerKind kind, VersionVector entries) => [new MergeMarker(kind, self, entries).Encode(core)];
+    private List<byte[]> EncodeMarker(MergeMarkerKind kind, VersionVector entries) => [new MergeMarker(kind, localPeer, entries).Encode(core)];
 }

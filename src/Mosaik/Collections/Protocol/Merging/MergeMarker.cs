@@ -9,54 +9,54 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// versions (docs/protocol/collections.md#markers). A marker is encoded as an expired snapshot request, because that is the only no-op
 /// command that all collections have. Members that do not support merging therefore ignore it.
 /// </summary>
-internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionVector Entries)
+internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionVector Entries)
 {
-    private const ulong EntriesType = 0x17;
+    private const ulong EntriesPayloadType = 0x17;
     private const byte TagByte = 0x18;
-    private const ulong VersionsType = 0x19;
+    private const ulong VersionsPayloadType = 0x19;
 
     public IReadOnlyList<KeyVersion> Versions { get; init; } = [];
 
     /// <summary>Decodes a snapshot request command as a marker. Returns null if the command is a real snapshot request.</summary>
-    public static MergeMarker? Of(SnapshotRequest request, ReadOnlySpan<byte> command)
+    public static MergeMarker? FromSnapshotRequest(SnapshotRequest request, ReadOnlySpan<byte> command)
     {
         var seconds = request.RequestedAt.ToUnixTimeSeconds();
         if (seconds is < 0 or > (long)MergeMarkerKind.Versions)
             return null;
         var fields = new CommandReader(command, validateOnly: true);
-        _ = fields.Number();
-        _ = fields.Request();
+        _ = fields.ReadVarint();
+        _ = fields.ReadSnapshotRequest();
 
         // Treat a missing or malformed payload as empty. The payload is stored in the command's trailing bytes, which are not validated,
         // and which a Rust leader strips.
         var reader = new PostcardReader(command[fields.Position..]);
         var type = reader.ReadUInt64();
-        var entries = type == EntriesType ? VersionVector.Read(ref reader) : null;
+        var entries = type == EntriesPayloadType ? VersionVector.Read(ref reader) : null;
         return new MergeMarker((MergeMarkerKind)seconds, request.Requester, entries ?? new VersionVector())
         {
-            Versions = type == VersionsType ? reader.ReadList(Merge.MaxBatchCount, ReadVersion, sizeof(ulong)) : [],
+            Versions = type == VersionsPayloadType ? reader.ReadList(Merge.MaxBatchCount, ReadVersion, sizeof(ulong)) : [],
         };
     }
 
     /// <summary>Appends the tag byte that distinguishes merge commands from application commands.</summary>
-    public static byte[] Tag(byte[] command) => [.. command, TagByte];
+    public static byte[] AppendMergeTag(byte[] command) => [.. command, TagByte];
 
-    public static bool IsTagged(CollectionCore core, ReadOnlySpan<byte> command) =>
+    public static bool HasMergeTag(CollectionCore core, ReadOnlySpan<byte> command) =>
         command is [.. var untagged, TagByte] && core.IsWellFormed(untagged);
 
     public byte[] Encode(CollectionCore core)
     {
-        var request = core.Encode(new SnapshotRequest(Member, DateTimeOffset.FromUnixTimeSeconds((long)Kind)));
+        var request = core.Encode(new SnapshotRequest(Sender, DateTimeOffset.FromUnixTimeSeconds((long)Kind)));
         var writer = new PostcardWriter(new byte[VersionVector.MaxLength + (EntryId.MaxLength * (1 + Versions.Sum(static v => 1 + v.Writes.Length)))]);
         if (!Entries.IsEmpty)
         {
-            writer.WriteUInt64(EntriesType);
+            writer.WriteUInt64(EntriesPayloadType);
             Entries.Write(ref writer);
         }
         else if (Versions.Count > 0)
         {
             Span<byte> bytes = stackalloc byte[sizeof(ulong)];
-            writer.WriteUInt64(VersionsType);
+            writer.WriteUInt64(VersionsPayloadType);
             writer.WriteCount(Versions.Count);
             foreach (var (key, writes) in Versions)
             {
@@ -79,7 +79,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
 }
 
 /// <summary>The hash of a key, and the writes to it that the sender has seen. The last write produced the sender's value.</summary>
-internal sealed record KeyVersion(ulong Key, EntryId[] Writes);
+internal sealed record KeyVersion(ulong KeyHash, EntryId[] Writes);
 
 /// <summary>The meaning of a marker. The numeric values are part of the wire format.</summary>
 internal enum MergeMarkerKind

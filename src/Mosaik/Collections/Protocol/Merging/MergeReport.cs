@@ -9,7 +9,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 internal sealed class MergeReport
 {
     /// <summary>The number of local changes that the winning log contains.</summary>
-    public int Merged { get; set; }
+    public int MergedCount { get; set; }
 
     /// <summary>
     /// The conflicts that the local side lost. In each, <c>Before</c> is the discarded local value and <c>After</c> is the value that was
@@ -18,34 +18,34 @@ internal sealed class MergeReport
     public List<TreeChange<StoredItem>> Conflicts { get; } = [];
 
     /// <summary>The local state of a <c>Vec</c> if it had changes other than appends, which cannot be merged; otherwise, null.</summary>
-    public CollectionState? Rearranged { get; set; }
+    public CollectionState? UnmergeableVecState { get; set; }
 
     /// <summary>False if the member could not determine or propose all local changes.</summary>
     public bool HasAllChanges { get; set; } = true;
 
     /// <summary>False if the member lacked the log entries needed to determine which of a key's values is newer.</summary>
-    public bool IsOrdered { get; set; } = true;
+    public bool IsWriteOrderKnown { get; set; } = true;
 
-    public bool IsComplete => HasAllChanges && IsOrdered;
+    public bool IsComplete => HasAllChanges && IsWriteOrderKnown;
 
-    public int ConflictCount => Conflicts.Count + (Rearranged is null ? 0 : 1);
+    public int ConflictCount => Conflicts.Count + (UnmergeableVecState is null ? 0 : 1);
 
-    public bool IsEmpty => Merged == 0 && ConflictCount == 0 && IsComplete;
+    public bool IsEmpty => MergedCount == 0 && ConflictCount == 0 && IsComplete;
 
     /// <summary>Records that another write has replaced a pending change.</summary>
-    public void OnLost(StoredItem? pending, StoredItem? kept)
+    public void OnPendingChangeReplaced(StoredItem? pendingValue, StoredItem? winningValue)
     {
-        Merged = Math.Max(0, Merged - 1);
-        Conflicts.Add(new TreeChange<StoredItem>(pending, kept));
+        MergedCount = Math.Max(0, MergedCount - 1);
+        Conflicts.Add(new TreeChange<StoredItem>(pendingValue, winningValue));
     }
 
     /// <summary>Adds the results of an earlier, unfinished merge that this merge has taken over.</summary>
-    public void Include(MergeReport earlier)
+    public void Include(MergeReport earlierReport)
     {
-        Merged = Math.Max(Merged, earlier.Merged);
-        Conflicts.InsertRange(0, earlier.Conflicts);
-        Rearranged ??= earlier.Rearranged;
-        HasAllChanges &= earlier.HasAllChanges;
-        IsOrdered &= earlier.IsOrdered;
+        MergedCount = Math.Max(MergedCount, earlierReport.MergedCount);
+        Conflicts.InsertRange(0, earlierReport.Conflicts);
+        UnmergeableVecState ??= earlierReport.UnmergeableVecState;
+        HasAllChanges &= earlierReport.HasAllChanges;
+        IsWriteOrderKnown &= earlierReport.IsWriteOrderKnown;
     }
 }

@@ -14,30 +14,30 @@ internal sealed class MergeScope
     /// Compares the two histories. <paramref name="remote"/> is null if Rust members make it impossible to identify entries by term and
     /// index.
     /// </summary>
-    public MergeScope(CausalHistory local, UniqueId? localLineage, CausalHistory? remote, UniqueId? remoteLineage, LogIndex fork, MergeScope? unfinished)
+    public MergeScope(CausalHistory local, UniqueId? localLineage, CausalHistory? remote, UniqueId? remoteLineage, LogIndex fork, MergeScope? unfinishedScope)
     {
         (LocalLineage, RemoteLineage) = (localLineage, remoteLineage);
         ForkIndex = fork.Value;
-        BaseIndex = Math.Max(ForkIndex, remote is null ? 0 : local.LastIn(remote.Merged, localLineage));
+        BaseIndex = Math.Max(ForkIndex, remote is null ? 0 : local.FindLastSharedIndex(remote.MergedEntries, localLineage));
         LastIndex = local.Terms.Last.Index.Value;
         Invariant.Always(BaseIndex <= LastIndex, "the merge base is in the local log");
         if (remote is null)
             return;
 
         HasEntryIds = true;
-        var inherited = unfinished?.Missing ?? new();
-        RemoteSeen = VersionVector.Union(remote.Merged, remote.After(default, remoteLineage));
-        LocalSeen = VersionVector.Union(local.Merged, local.After(default, localLineage), inherited);
-        Missing = VersionVector.Union(local.Merged, inherited, local.After(fork, localLineage)).Beyond(RemoteSeen);
-        var open = local.Claimed.Beyond(local.Merged);
-        Claim = VersionVector.Union(open.Beyond(RemoteSeen), Missing);
-        IsClaimed = remote.Claimed.Beyond(remote.Merged).Overlaps(Missing);
+        var inheritedEntries = unfinishedScope?.MissingEntries ?? new();
+        RemoteEntries = VersionVector.Union(remote.MergedEntries, remote.GetEntriesAfter(default, remoteLineage));
+        LocalEntries = VersionVector.Union(local.MergedEntries, local.GetEntriesAfter(default, localLineage), inheritedEntries);
+        MissingEntries = VersionVector.Union(local.MergedEntries, inheritedEntries, local.GetEntriesAfter(fork, localLineage)).Except(RemoteEntries);
+        var openClaims = local.ClaimedEntries.Except(local.MergedEntries);
+        EntriesToClaim = VersionVector.Union(openClaims.Except(RemoteEntries), MissingEntries);
+        IsClaimed = remote.ClaimedEntries.Except(remote.MergedEntries).SharesTermWith(MissingEntries);
 
         // A merge that was in progress when the logs diverged continues in both logs, even if no later marker shows it.
-        var claimed = local.LastMarker > fork.Value ? local.Claimed : open;
-        var imported = VersionVector.Union(claimed, inherited);
-        Overlaps = IsClaimed || imported.Overlaps(RemoteSeen) || imported.Overlaps(remote.Claimed);
-        NeedsVersions = unfinished is not null || (!Missing.IsEmpty && (Overlaps || Math.Max(local.LastMarker, remote.LastMarker) > ForkIndex));
+        var claimedEntries = local.LastMarkerIndex > fork.Value ? local.ClaimedEntries : openClaims;
+        var importedEntries = VersionVector.Union(claimedEntries, inheritedEntries);
+        OverlapsOtherMerge = IsClaimed || importedEntries.SharesTermWith(RemoteEntries) || importedEntries.SharesTermWith(remote.ClaimedEntries);
+        NeedsVersions = unfinishedScope is not null || (!MissingEntries.IsEmpty && (OverlapsOtherMerge || Math.Max(local.LastMarkerIndex, remote.LastMarkerIndex) > ForkIndex));
     }
 
     public UniqueId? LocalLineage { get; }
@@ -59,28 +59,28 @@ internal sealed class MergeScope
     public bool HasEntryIds { get; }
 
     /// <summary>The entries whose changes the local state includes.</summary>
-    public VersionVector LocalSeen { get; } = new();
+    public VersionVector LocalEntries { get; } = new();
 
     /// <summary>The entries whose changes the remote snapshot includes.</summary>
-    public VersionVector RemoteSeen { get; } = new();
+    public VersionVector RemoteEntries { get; } = new();
 
     /// <summary>The local entries that the remote history lacks, and that this merge adds.</summary>
-    public VersionVector Missing { get; } = new();
+    public VersionVector MissingEntries { get; } = new();
 
     /// <summary>
-    /// The entries that this merge lists in its claim marker: <see cref="Missing"/>, plus entries from other logs that were only partly
+    /// The entries that this merge lists in its claim marker: <see cref="MissingEntries"/>, plus entries from other logs that were only partly
     /// merged into the local log.
     /// </summary>
-    public VersionVector Claim { get; } = new();
+    public VersionVector EntriesToClaim { get; } = new();
 
     /// <summary>Whether another member is already merging some of the missing entries.</summary>
     public bool IsClaimed { get; }
 
     /// <summary>Whether the histories show another merge that may already have copied some of the local changes to the remote log.</summary>
-    public bool Overlaps { get; }
+    public bool OverlapsOtherMerge { get; }
 
-    /// <summary>Whether <see cref="Overlaps"/> is true, or the histories are insufficient to rule out an overlap.</summary>
-    public bool MayOverlap => Overlaps || HasRustMembers || Missing.IsEmpty;
+    /// <summary>Whether <see cref="OverlapsOtherMerge"/> is true, or the histories are insufficient to rule out an overlap.</summary>
+    public bool MayOverlapOtherMerge => OverlapsOtherMerge || HasRustMembers || MissingEntries.IsEmpty;
 
     /// <summary>
     /// Whether per-key versions are needed, because another merge has changed either log since the fork point. If false, all local and

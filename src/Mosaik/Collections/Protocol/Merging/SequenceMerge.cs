@@ -9,68 +9,68 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// Merges a <c>Vec</c> after a network partition, by appending the elements from the rolled-back local log to the winning log. Appends are
 /// not idempotent, so only one member at a time may act as the proposer, which submits the appends.
 /// </summary>
-internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope scope, Replay replay) : Merge(core, self, scope, replay)
+internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
 {
     private readonly Queue<StoredItem> _elements = new();
 
     // Element counts by content hash. Among equal elements, the earliest are treated as committed.
-    private readonly Dictionary<UInt128, int> _pending = [];
-    private readonly Dictionary<UInt128, int> _committed = [];
+    private readonly Dictionary<UInt128, int> _pendingCounts = [];
+    private readonly Dictionary<UInt128, int> _committedCounts = [];
     private bool _needsBarrier;
 
     // Whether a member that was proposing these elements has been replaced. Its last batch may still be committed later, even while a
     // member from another side of the partition is the proposer.
-    private bool _mayArriveLate;
+    private bool _mayReceiveLateBatch;
 
-    public override bool HasWork => _pending.Count > 0;
+    public override bool HasPendingChanges => _pendingCounts.Count > 0;
 
-    public override void OnMarker(MergeMarker marker, VersionVector merged)
+    public override void OnMarker(MergeMarker marker, VersionVector mergedEntries)
     {
         _needsBarrier |= marker.Kind == MergeMarkerKind.Takeover;
-        _mayArriveLate |= marker.Kind == MergeMarkerKind.Takeover && (MayOverlapOtherProposer || IsProposer);
-        base.OnMarker(marker, merged);
+        _mayReceiveLateBatch |= marker.Kind == MergeMarkerKind.Takeover && (MayOverlapOtherProposer || IsProposer);
+        base.OnMarker(marker, mergedEntries);
     }
 
-    protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinished)
+    protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge)
     {
-        foreach (var steps in Replay.Local().TakeWhile(entry => entry.Id.Index <= Scope.BaseIndex).Select(static entry => entry.Steps).Concat(FindProposer()))
+        foreach (var steps in Replay.ReplayLocalLog().TakeWhile(entry => entry.Id.Index <= Scope.BaseIndex).Select(static entry => entry.ReplayCost).Concat(DetectActiveProposer()))
             yield return steps;
-        var old = Replay.Base;
-        var appended = FirstDifference(old, local.Items);
-        if (appended < old.Count || FirstDifference(Replay.AtFork, old) < Replay.AtFork.Count)
-            Report.Rearranged = local;
-        foreach (var (position, isNew) in Tail(old, local.Items))
+        var baseItems = Replay.BaseItems;
+        var firstAppendedIndex = FindFirstDifference(baseItems, local.Items);
+        if (firstAppendedIndex < baseItems.Count || FindFirstDifference(Replay.ForkItems, baseItems) < Replay.ForkItems.Count)
+            Report.UnmergeableVecState = local;
+        foreach (var (position, isNew) in EnumerateTail(baseItems, local.Items))
         {
-            appended = isNew ? appended : position + 1;
+            firstAppendedIndex = isNew ? firstAppendedIndex : position + 1;
             yield return 1;
         }
 
-        var inherited = unfinished is SequenceMerge earlier && !Scope.RemoteSeen.Covers(earlier.Scope.Missing) ? earlier.Remaining() : [];
-        foreach (var element in inherited.Concat(Enumerable.Range(appended, local.Items.Count - appended).Select(i => local.Items[i])))
+        var inheritedElements = unfinishedMerge is SequenceMerge earlierMerge && !Scope.RemoteEntries.Covers(earlierMerge.Scope.MissingEntries) ? earlierMerge.GetUncommittedElements() : [];
+        foreach (var element in inheritedElements.Concat(Enumerable.Range(firstAppendedIndex, local.Items.Count - firstAppendedIndex).Select(i => local.Items[i])))
         {
             _elements.Enqueue(element);
-            Add(_pending, element);
+            Add(_pendingCounts, element);
             yield return 1;
         }
 
-        Report.Merged = _elements.Count + Math.Max(0, old.Count - Replay.AtFork.Count);
-        foreach (var (position, isNew) in Scope.MayOverlap && HasWork ? Tail(old, Committed) : [])
+        Report.MergedCount = _elements.Count + Math.Max(0, baseItems.Count - Replay.ForkItems.Count);
+        foreach (var (position, isNew) in Scope.MayOverlapOtherMerge && HasPendingChanges ? EnumerateTail(baseItems, CommittedItems) : [])
         {
             if (isNew)
-                OnAppended(Committed[position]);
+                OnAppended(CommittedItems[position]);
             yield return 1;
         }
     }
 
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
-        if (!mayBeFromMerge || !(MayOverlapOtherProposer || IsProposer || _mayArriveLate) || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
+        if (!mayBeFromMerge || !(MayOverlapOtherProposer || IsProposer || _mayReceiveLateBatch) || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
             return;
-        foreach (var element in entry.After.Range(entry.Before.Count, entry.After.Count - entry.Before.Count))
+        foreach (var element in entry.After.GetRange(entry.Before.Count, entry.After.Count - entry.Before.Count))
             OnAppended(element);
     }
 
-    protected override List<byte[]> NextBatch()
+    protected override List<byte[]> BuildNextBatch()
     {
         // After a takeover, first commit an empty marker as a barrier. Once it is applied, this member has seen the previous proposer's
         // last batch and any competing takeover.
@@ -80,47 +80,47 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
             return [EncodeVersionsMarker([])];
         }
 
-        while (_elements.TryPeek(out var first) && TryRemove(_committed, first))
+        while (_elements.TryPeek(out var first) && TryRemove(_committedCounts, first))
             _elements.Dequeue();
 
         // A batch stops at an element that was committed out of order. The next batch skips it.
         var batch = new List<StoredItem>();
         var bytes = 0L;
-        foreach (var element in _elements.Take(MaxBatchCount).TakeWhile(element => bytes < MaxBatchBytes && !_committed.ContainsKey(HashOf(element))))
+        foreach (var element in _elements.Take(MaxBatchCount).TakeWhile(element => bytes < MaxBatchBytes && !_committedCounts.ContainsKey(HashElement(element))))
         {
             batch.Add(element);
             bytes += element.Bytes.Length;
         }
 
-        var command = CommandWriter.EncodeMany((uint)VecCore.Command.PushBackMany, batch, static (ref w, element) => w.Part(element, 0));
-        return batch.Count > 0 ? [MergeMarker.Tag(command)] : [];
+        var command = CommandWriter.EncodeMany((uint)VecCore.Command.PushBackMany, batch, static (ref w, element) => w.WritePart(element, 0));
+        return batch.Count > 0 ? [MergeMarker.AppendMergeTag(command)] : [];
     }
 
-    private static int FirstDifference(Tree<StoredItem> old, Tree<StoredItem> current) =>
-        TreeDifference.FirstBetween(old, current, StoredItem.AreSame) ?? current.Count;
+    private static int FindFirstDifference(Tree<StoredItem> baseItems, Tree<StoredItem> currentItems) =>
+        TreeDifference.FindFirstDifference(baseItems, currentItems, StoredItem.AreEqual) ?? currentItems.Count;
 
     /// <summary>
-    /// Enumerates the positions in <paramref name="current"/> from its first difference on, and whether the element at each position is
-    /// absent from <paramref name="old"/>.
+    /// Enumerates the positions in <paramref name="currentItems"/> from its first difference on, and whether the element at each position is
+    /// absent from <paramref name="baseItems"/>.
     /// </summary>
-    private static IEnumerable<(int Position, bool IsNew)> Tail(Tree<StoredItem> old, Tree<StoredItem> current)
+    private static IEnumerable<(int Position, bool IsNew)> EnumerateTail(Tree<StoredItem> baseItems, Tree<StoredItem> currentItems)
     {
-        var position = FirstDifference(old, current);
-        var known = new Dictionary<UInt128, int>();
-        foreach (var element in old.Range(position, old.Count - position))
-            Add(known, element);
-        foreach (var element in current.Range(position, current.Count - position))
-            yield return (position++, !TryRemove(known, element));
+        var position = FindFirstDifference(baseItems, currentItems);
+        var baseCounts = new Dictionary<UInt128, int>();
+        foreach (var element in baseItems.GetRange(position, baseItems.Count - position))
+            Add(baseCounts, element);
+        foreach (var element in currentItems.GetRange(position, currentItems.Count - position))
+            yield return (position++, !TryRemove(baseCounts, element));
     }
 
-    private static UInt128 HashOf(StoredItem element) => XxHash128.HashToUInt128(element.Bytes);
+    private static UInt128 HashElement(StoredItem element) => XxHash128.HashToUInt128(element.Bytes);
 
     private static void Add(Dictionary<UInt128, int> multiset, StoredItem element) =>
-        CollectionsMarshal.GetValueRefOrAddDefault(multiset, HashOf(element), out _)++;
+        CollectionsMarshal.GetValueRefOrAddDefault(multiset, HashElement(element), out _)++;
 
     private static bool TryRemove(Dictionary<UInt128, int> multiset, StoredItem element)
     {
-        var hash = HashOf(element);
+        var hash = HashElement(element);
         if (multiset.Remove(hash, out var count) && count > 1)
             multiset[hash] = count - 1;
         return count > 0;
@@ -130,36 +130,36 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
     /// Checks whether the remote log already has an active proposer. Without this check, this member would believe that its own claim had
     /// won, although the other members ignore that claim.
     /// </summary>
-    private IEnumerable<int> FindProposer()
+    private IEnumerable<int> DetectActiveProposer()
     {
         MergeMarker? claim = null;
-        foreach (var entry in Replay.Remote())
+        foreach (var entry in Replay.ReplayRemoteLog())
         {
             claim = entry.Marker?.Kind switch
             {
                 MergeMarkerKind.Claim => claim ?? entry.Marker,
                 MergeMarkerKind.Takeover => entry.Marker,
-                MergeMarkerKind.Done when entry.Marker.Member == claim?.Member => null,
+                MergeMarkerKind.Done when entry.Marker.Sender == claim?.Sender => null,
                 _ => claim,
             };
-            yield return entry.Steps;
+            yield return entry.ReplayCost;
         }
 
-        if (claim is not null && claim.Member != Self)
+        if (claim is not null && claim.Sender != LocalPeer)
             OnMarker(claim with { Kind = MergeMarkerKind.Claim }, new());
     }
 
     private void OnAppended(StoredItem element)
     {
-        if (!TryRemove(_pending, element))
+        if (!TryRemove(_pendingCounts, element))
             return;
-        Add(_committed, element);
+        Add(_committedCounts, element);
         PostponeTakeover();
     }
 
-    private IEnumerable<StoredItem> Remaining()
+    private IEnumerable<StoredItem> GetUncommittedElements()
     {
-        var committed = new Dictionary<UInt128, int>(_committed);
-        return _elements.Where(element => !TryRemove(committed, element));
+        var committedCounts = new Dictionary<UInt128, int>(_committedCounts);
+        return _elements.Where(element => !TryRemove(committedCounts, element));
     }
 }

@@ -15,43 +15,43 @@ internal sealed class VersionVector
 
     private const int MaxTerms = 256;
 
-    private readonly List<EntryId> _ends = [];
+    private readonly List<EntryId> _termEnds = [];
 
     public VersionVector(params IEnumerable<EntryId> entries)
     {
-        foreach (var entry in entries.Where(entry => !Has(entry)))
+        foreach (var entry in entries.Where(entry => !Contains(entry)))
         {
-            if (_ends.RemoveAll(end => end.Term == entry.Term) == 0 && _ends.Count == MaxTerms)
-                _ends.RemoveAt(0);
-            _ends.Add(entry);
+            if (_termEnds.RemoveAll(end => end.Term == entry.Term) == 0 && _termEnds.Count == MaxTerms)
+                _termEnds.RemoveAt(0);
+            _termEnds.Add(entry);
         }
     }
 
-    public bool IsEmpty => _ends.Count == 0;
+    public bool IsEmpty => _termEnds.Count == 0;
 
     /// <summary>The highest index that the vector contains for a term, or 0 if the term is absent.</summary>
-    public ulong this[ulong term] => _ends.Find(end => end.Term == term).Index;
+    public ulong this[ulong term] => _termEnds.Find(end => end.Term == term).Index;
 
     /// <summary>Decodes the output of <see cref="Write"/>. Returns null if the input is malformed.</summary>
     public static VersionVector? Read(scoped ref PostcardReader reader) =>
         EntryId.ReadList(ref reader, MaxTerms) is var ends && reader.IsValid() ? new(ends) : null;
 
-    public static VersionVector Union(params VersionVector[] vectors) => new(vectors.SelectMany(static vector => vector._ends));
+    public static VersionVector Union(params VersionVector[] vectors) => new(vectors.SelectMany(static vector => vector._termEnds));
 
-    public bool Has(EntryId entry) => entry.Index == 0 || entry.IsIn(CollectionsMarshal.AsSpan(_ends));
+    public bool Contains(EntryId entry) => entry.Index == 0 || entry.IsCoveredBy(CollectionsMarshal.AsSpan(_termEnds));
 
     /// <summary>Returns a vector with only the terms in which this vector is ahead of <paramref name="other"/>.</summary>
-    public VersionVector Beyond(VersionVector other) => new(_ends.Where(end => !other.Has(end)));
+    public VersionVector Except(VersionVector other) => new(_termEnds.Where(end => !other.Contains(end)));
 
     /// <summary>
     /// Whether this vector contains all entries of <paramref name="other"/>. Returns false if <paramref name="other"/> is empty, because an
     /// empty vector means that the entries are unknown.
     /// </summary>
-    public bool Covers(VersionVector other) => !other.IsEmpty && other._ends.TrueForAll(Has);
+    public bool Covers(VersionVector other) => !other.IsEmpty && other._termEnds.TrueForAll(Contains);
 
-    public bool Overlaps(VersionVector other) => _ends.Exists(end => other[end.Term] > 0);
+    public bool SharesTermWith(VersionVector other) => _termEnds.Exists(end => other[end.Term] > 0);
 
-    public void Write(ref PostcardWriter writer) => EntryId.WriteList(ref writer, _ends);
+    public void Write(ref PostcardWriter writer) => EntryId.WriteList(ref writer, _termEnds);
 }
 
 /// <summary>
@@ -67,7 +67,7 @@ internal readonly record struct EntryId(ulong Term, ulong Index)
     /// Creates an entry id. Term 1 is not unique, because every bootstrapped log starts with it. It is therefore replaced by a number
     /// derived from the log's lineage (the id of its bootstrap), or by 0 if the lineage is unknown.
     /// </summary>
-    public static EntryId Of(Term term, ulong index, UniqueId? lineage) =>
+    public static EntryId Create(Term term, ulong index, UniqueId? lineage) =>
         new(term.Value != 1 ? term.Value : lineage is { } id ? BinaryPrimitives.ReadUInt64LittleEndian(id.AsSpan()) | (1UL << 63) : 0, index);
 
     public static EntryId[] ReadList(scoped ref PostcardReader reader, int maxCount) =>
@@ -90,7 +90,7 @@ internal readonly record struct EntryId(ulong Term, ulong Index)
     public bool MayPrecede(EntryId other) => (long)Term <= (long)other.Term && Index < other.Index;
 
     /// <summary>Whether a list contains this entry or a later entry of the same term.</summary>
-    public bool IsIn(ReadOnlySpan<EntryId> entries)
+    public bool IsCoveredBy(ReadOnlySpan<EntryId> entries)
     {
         foreach (var entry in entries)
         {

@@ -5,23 +5,23 @@ namespace Mosaik.Collections.Protocol.Migrating;
 
 /// <summary>Describes how a migration encodes its writes for one kind of collection.</summary>
 /// <param name="ItemType">The type of the collection's items.</param>
-/// <param name="Encode">Turns a sequence of such items, each with its expiration time, into one command per item.</param>
-/// <param name="Clear">The command that removes all items; null if the kind has none.</param>
-internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byte[]>> Encode, Func<Groups.Unit, byte[]>? Clear)
+/// <param name="EncodeItems">Turns a sequence of such items, each with its expiration time, into one command per item.</param>
+/// <param name="EncodeClear">The command that removes all items; null if the kind has none.</param>
+internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byte[]>> EncodeItems, Func<Groups.Unit, byte[]>? EncodeClear)
 {
     /// <summary>Whether duplicate items can be dropped without losing data, as in a set.</summary>
     public bool IgnoresDuplicates { get; init; }
 
-    public static MigrationPlan Of<TItem>(Func<TItem, byte[]> add, Func<Groups.Unit, byte[]>? clear, Func<TItem, DateTimeOffset, byte[]>? addExpiring = null) => new(
+    public static MigrationPlan Create<TItem>(Func<TItem, byte[]> encodeAdd, Func<Groups.Unit, byte[]>? encodeClear, Func<TItem, DateTimeOffset, byte[]>? encodeAddWithExpiry = null) => new(
         typeof(TItem),
-        items => ((IEnumerable<(TItem Item, DateTimeOffset? ExpiresAt)>)items).Select(row => row.ExpiresAt is not { } at ? add(row.Item)
-            : addExpiring?.Invoke(row.Item, at) ?? throw new InvalidOperationException("A row has a time to live, which only a table can keep.")),
-        clear);
+        items => ((IEnumerable<(TItem Item, DateTimeOffset? ExpiresAt)>)items).Select(row => row.ExpiresAt is not { } expiresAt ? encodeAdd(row.Item)
+            : encodeAddWithExpiry?.Invoke(row.Item, expiresAt) ?? throw new InvalidOperationException("A row has a time to live, which only a table can keep.")),
+        encodeClear);
 
     /// <summary>
     /// Hashes a collection's items, to detect changes. The revision is unsuitable for that, because a leader election also changes it.
     /// </summary>
-    public static string DigestOf(CollectionState state)
+    public static string ComputeDigest(CollectionState state)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (var item in state.Items)
@@ -30,7 +30,7 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
     }
 
     /// <summary>A digest of the output of a conversion, including its order.</summary>
-    public static string DigestOf(List<byte[]> commands)
+    public static string ComputeDigest(List<byte[]> commands)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (var command in commands)
@@ -43,17 +43,17 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
     /// target's item count.
     /// </summary>
     /// <param name="items">The converted items.</param>
-    /// <param name="scratch">Applies a command to a scratch collection, which starts empty, and returns the resulting item count.</param>
+    /// <param name="applyToScratch">Applies a command to a scratch collection, which starts empty, and returns the resulting item count.</param>
     /// <param name="maxBytes">The maximum size of one command.</param>
     /// <exception cref="InvalidOperationException">An item is too large, has a duplicate key, or exceeds the target's capacity.</exception>
-    public List<byte[]> Prepare(object items, Func<byte[], int> scratch, int maxBytes)
+    public List<byte[]> BuildCommands(object items, Func<byte[], int> applyToScratch, int maxBytes)
     {
         List<byte[]> commands = [];
-        foreach (var command in Encode(items))
+        foreach (var command in EncodeItems(items))
         {
             if (command.Length > maxBytes)
                 throw new InvalidOperationException(FormattableString.Invariant($"Item {commands.Count + 1} has {command.Length} bytes, more than MaxCommandBytes."));
-            if (scratch(command) > commands.Count)
+            if (applyToScratch(command) > commands.Count)
             {
                 commands.Add(command);
             }

@@ -19,18 +19,18 @@ internal sealed record MigrationRecord(bool IsComplete, ulong Term, string Diges
     /// Whether the source must stay sealed (read-only). False if an earlier Mosaik release completed the migration without sealing, so that
     /// upgrading Mosaik does not seal the source.
     /// </summary>
-    public bool IsFenced { get; init; }
+    public bool KeepsSourceSealed { get; init; }
 
     /// <summary>Decodes a record. Later fields are ignored.</summary>
     /// <exception cref="InvalidDataException">The text is not a valid record.</exception>
     public static MigrationRecord Parse(string text) =>
-        text.Split(' ') is [("copying" or "complete") and var phase, var term, var digest, var source, var target, .. var rest]
+        text.Split(' ') is [("copying" or "complete") and var phase, var term, var digest, var source, var target, .. var extraFields]
         && ulong.TryParse(term, CultureInfo.InvariantCulture, out var termValue)
         && ulong.TryParse(source, CultureInfo.InvariantCulture, out var sourceRevision)
         && ulong.TryParse(target, CultureInfo.InvariantCulture, out var targetRevision)
-            ? new MigrationRecord(phase == "complete", termValue, digest, sourceRevision, targetRevision) { IsFenced = rest is ["sealed", ..] }
+            ? new MigrationRecord(phase == "complete", termValue, digest, sourceRevision, targetRevision) { KeepsSourceSealed = extraFields is ["sealed", ..] }
             : throw new InvalidDataException("The register with the progress of the migration was overwritten.");
 
     public string Encode() =>
-        FormattableString.Invariant($"{(IsComplete ? "complete" : "copying")} {Term} {Digest} {SourceRevision} {TargetRevision}{(IsFenced ? " sealed" : "")}");
+        FormattableString.Invariant($"{(IsComplete ? "complete" : "copying")} {Term} {Digest} {SourceRevision} {TargetRevision}{(KeepsSourceSealed ? " sealed" : "")}");
 }

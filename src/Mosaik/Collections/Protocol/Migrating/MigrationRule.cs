@@ -7,10 +7,10 @@ internal enum MigrationStep
     AwaitSource,
 
     /// <summary>The source's name may be misspelled and is still being checked, so a rolling update must not continue yet.</summary>
-    Verify,
+    VerifySourceName,
 
     /// <summary>The register that stores the progress record is not online.</summary>
-    AwaitRecord,
+    AwaitRegister,
 
     /// <summary>The target is not online, or its local replica has not yet received all copied items.</summary>
     AwaitTarget,
@@ -28,7 +28,7 @@ internal enum MigrationStep
     Copy,
 
     /// <summary>The source has changed since it was copied, so calls to the target are rejected.</summary>
-    Refuse,
+    RejectCalls,
 
     /// <summary>The application can use the target.</summary>
     Open,
@@ -40,7 +40,7 @@ internal sealed record MigrationRule
     /// <summary>The local copy of the progress record, or null if there is none.</summary>
     public MigrationRecord? Record { get; init; }
 
-    public bool IsRecordOnline { get; init; }
+    public bool IsRegisterOnline { get; init; }
 
     public bool IsSourceOnline { get; init; }
 
@@ -55,11 +55,11 @@ internal sealed record MigrationRule
     /// <summary>
     /// Whether the target was restored from a backup without its source, and this node is not allowed to bootstrap the missing source.
     /// </summary>
-    public bool IsRestoredAlone { get; init; }
+    public bool IsRestoredWithoutSource { get; init; }
 
     public bool IsTargetOnline { get; init; }
 
-    public bool LeadsTarget { get; init; }
+    public bool IsTargetLeader { get; init; }
 
     public ulong TargetRevision { get; init; }
 
@@ -71,57 +71,57 @@ internal sealed record MigrationRule
     public bool IsTargetEmpty { get; init; }
 
     /// <summary>Whether a replica that is not configured with the migration can write to the source.</summary>
-    public bool HasOldWriters { get; init; }
+    public bool HasUnawareSourceWriters { get; init; }
 
     /// <summary>Whether a replica that is not configured with the migration can write to the target.</summary>
-    public bool HasNewWriters { get; init; }
+    public bool HasUnawareTargetWriters { get; init; }
 
     /// <summary>
-    /// Whether all replicas counted by <see cref="HasNewWriters"/> appeared only moments ago. They may be false positives: while a replica
+    /// Whether all replicas counted by <see cref="HasUnawareTargetWriters"/> appeared only moments ago. They may be false positives: while a replica
     /// starts or stops, it can briefly have the target open without the progress register.
     /// </summary>
-    public bool AreNewWritersRecent { get; init; }
+    public bool AreTargetWritersRecent { get; init; }
 
-    private bool IsTargetInUse => HasNewWriters && !AreNewWritersRecent;
+    private bool IsTargetInUse => HasUnawareTargetWriters && !AreTargetWritersRecent;
 
     // Seal the source only if items will be copied. If the target already has items and no copy is in progress, the copy step either fails
     // or accepts the target unchanged.
     private MigrationStep CopyStep => NeedsSeal && (IsTargetEmpty || Record is { IsComplete: false }) ? MigrationStep.Seal : MigrationStep.Copy;
 
-    public MigrationStep Next()
+    public MigrationStep GetNextStep()
     {
         if (Record is { IsComplete: true })
-            return AfterCopy(Record);
+            return GetStepAfterCopy(Record);
 
         // The target is in use, but the progress register has no quorum. This happens when a later release, which no longer declares the
         // migration, is being rolled back to this release.
-        if (!IsRecordOnline && IsTargetInUse && IsTargetOnline && !IsTargetEmpty)
+        if (!IsRegisterOnline && IsTargetInUse && IsTargetOnline && !IsTargetEmpty)
             return MigrationStep.Open;
-        if (Record is null && IsRestoredAlone && !IsTargetEmpty)
+        if (Record is null && IsRestoredWithoutSource && !IsTargetEmpty)
             return MigrationStep.Open;
         return !IsSourceOnline ? MigrationStep.AwaitSource
-            : HasOldWriters || HasNewWriters ? MigrationStep.AwaitRollout
-            : !IsRecordOnline ? MigrationStep.AwaitRecord
+            : HasUnawareSourceWriters || HasUnawareTargetWriters ? MigrationStep.AwaitRollout
+            : !IsRegisterOnline ? MigrationStep.AwaitRegister
             : !IsTargetOnline ? MigrationStep.AwaitTarget
-            : LeadsTarget ? CopyStep
+            : IsTargetLeader ? CopyStep
             : MigrationStep.AwaitLeader;
     }
 
-    private MigrationStep AfterCopy(MigrationRecord record)
+    private MigrationStep GetStepAfterCopy(MigrationRecord record)
     {
         if (HasLateWrites is true)
-            return MigrationStep.Refuse;
+            return MigrationStep.RejectCalls;
 
         // The target lacks the copied items. If this node is nevertheless the leader, the target's data directories were deleted and its
         // group was recreated, so copy again.
         if (TargetRevision < record.TargetRevision || IsCopyDiscarded)
-            return LeadsTarget && IsTargetOnline && IsSourceOnline && !HasOldWriters ? CopyStep : MigrationStep.AwaitTarget;
+            return IsTargetLeader && IsTargetOnline && IsSourceOnline && !HasUnawareSourceWriters ? CopyStep : MigrationStep.AwaitTarget;
 
         // A rollback may have unsealed the source. Seal it again only when the target is online, so that the old release can write to the
         // source until the target is usable.
-        return IsTargetInUse || IsRestoredAlone ? MigrationStep.Open
+        return IsTargetInUse || IsRestoredWithoutSource ? MigrationStep.Open
             : HasLateWrites is null ? MigrationStep.AwaitSource
-            : !(record.IsFenced && NeedsSeal) ? MigrationStep.Open
+            : !(record.KeepsSourceSealed && NeedsSeal) ? MigrationStep.Open
             : IsTargetOnline ? MigrationStep.Seal
             : MigrationStep.AwaitTarget;
     }

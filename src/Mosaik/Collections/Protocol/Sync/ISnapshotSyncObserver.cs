@@ -3,14 +3,14 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>Observes snapshot transfers, for metrics and logging.</summary>
 internal interface ISnapshotSyncObserver
 {
-    void OnOffered();
+    void OnSnapshotOffered();
 
-    void OnStarted();
+    void OnCatchUpStarted();
 
-    void OnReceived(long bytes);
+    void OnChunkReceived(long bytes);
 
     /// <summary>Called when members have sent inconsistent chunks. The transfer then restarts from a single member.</summary>
-    void OnMismatch();
+    void OnChunkMismatch();
 
-    void OnInstalled(TimeSpan duration, int items);
+    void OnSnapshotInstalled(TimeSpan duration, int itemCount);
 }

@@ -11,7 +11,7 @@ namespace Mosaik.Collections.Protocol.Sync;
 internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> items)
 {
     private readonly ItemRange _chunk = new();
-    private StoredItem[]? _forRust;
+    private StoredItem[]? _itemsInRustOrder;
     private bool _hasTieAcrossBatches;
 
     /// <summary>The last log entry that the snapshot includes.</summary>
@@ -23,19 +23,19 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
     public TimeSpan ExpiresAt { get; set; }
 
     /// <summary>Whether the snapshot was offered to a Rust member, which never requests a second snapshot.</summary>
-    public bool IsForRust { get; set; }
+    public bool WasOfferedToRust { get; set; }
 
     /// <summary>
     /// Sorts the items in the key order of the Rust implementation. Returns whether a requester can safely mix this node's chunks with
     /// chunks from Rust members. Mixing is unsafe if keys with equal hashes straddle a batch boundary, because Rust may order such keys
     /// differently.
     /// </summary>
-    public bool OrderForRust(RustOrder order, int batch)
+    public bool TrySortForRust(RustKeyOrder order, int batchSize)
     {
-        if (_forRust is null)
+        if (_itemsInRustOrder is null)
         {
-            _forRust = order.Sort(items, out var positions);
-            for (var boundary = batch; boundary < positions.Length; boundary += batch)
+            _itemsInRustOrder = order.Sort(items, out var positions);
+            for (var boundary = batchSize; boundary < positions.Length; boundary += batchSize)
                 _hasTieAcrossBatches |= positions[boundary - 1] == positions[boundary];
         }
 
@@ -47,5 +47,5 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
     /// until the next call.
     /// </summary>
     public ItemRange GetChunk(int start, int count, long maxBytes, bool isForRust) =>
-        isForRust && _forRust is not null ? _chunk.Fill(_forRust.AsSpan(start, count), maxBytes) : _chunk.Fill(items, start, count, maxBytes);
+        isForRust && _itemsInRustOrder is not null ? _chunk.Fill(_itemsInRustOrder.AsSpan(start, count), maxBytes) : _chunk.Fill(items, start, count, maxBytes);
 }

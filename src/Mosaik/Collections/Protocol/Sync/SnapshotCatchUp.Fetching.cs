@@ -21,51 +21,51 @@ internal sealed partial class SnapshotCatchUp
 
     // A chunk that arrives out of order is buffered in a pooled array.
     private readonly RangeFetcher<ArraySegment<byte>> _ranges;
-    private FetchedItems _items;
+    private SnapshotTreeBuilder _treeBuilder;
 
     // The size of the largest response so far, which is used to estimate the bytes in flight. It is kept when the fetch restarts, so that
     // the restart does not request too much data again.
-    private long _largestResponse;
+    private long _largestResponseBytes;
 
-    private void BeginFetching()
+    private void RestartFetching()
     {
         SnapshotBytes = 0;
-        _ranges.Begin(0, (ulong)(_chosen?.Count ?? 0));
-        _items = _chosen is { IsFromRust: true } && _replica.Core.IsKeyed ? new RustItems(_replica.Core) : new OrderedItems(_replica.Core);
+        _ranges.Restart(0, (ulong)(_selectedOffer?.Count ?? 0));
+        _treeBuilder = _selectedOffer is { IsFromRust: true } && _replica.Core.IsKeyed ? new RustSnapshotBuilder(_replica.Core) : new OrderedSnapshotBuilder(_replica.Core);
     }
 
-    private void Fetch()
+    private void SendFetchRequests()
     {
-        while (!IsDone && _chosen is { } chosen && _ranges.Count < MaxRanges && _ranges.TryFindGap(out var start, out var end)
-            && NextSource(chosen) is { } peer)
+        while (!IsDone && _selectedOffer is { } offer && _ranges.Count < MaxRanges && _ranges.TryFindGap(out var start, out var end)
+            && ChooseSource(offer) is { } peer)
         {
-            end = start + Math.Min(end - start, (ulong)_ranges.SourceOf(peer).Batch);
+            end = start + Math.Min(end - start, (ulong)_ranges.GetOrAddSource(peer).BatchSize);
             _ranges.AddRequest(peer, start, end, Host.Now);
-            Host.Send(peer, SnapshotMessage.FetchFrame(chosen.LastIncluded, (int)start, (int)end)); // bounded by the item count
+            Host.Send(peer, SnapshotMessage.CreateFetchFrame(offer.LastIncluded, (int)start, (int)end)); // bounded by the item count
         }
     }
 
     /// <summary>Chooses the follower with the fewest requests in flight. The leader is chosen only if all followers are busy.</summary>
-    private PeerId? NextSource(SnapshotOffer chosen)
+    private PeerId? ChooseSource(SnapshotOffer offer)
     {
-        PeerId? best = null;
-        var fewest = int.MaxValue;
-        var isAtByteLimit = _ranges.InFlightCount * _largestResponse >= MaxBytesInFlight;
-        foreach (var peer in chosen.Sources)
+        PeerId? bestSource = null;
+        var minInFlightCount = int.MaxValue;
+        var isAtByteLimit = _ranges.InFlightCount * _largestResponseBytes >= MaxBytesInFlight;
+        foreach (var peer in offer.Sources)
         {
-            var source = _ranges.SourceOf(peer);
+            var source = _ranges.GetOrAddSource(peer);
             if (source.BackoffUntil > Host.Now)
                 continue;
-            var isThrottled = isAtByteLimit || (peer == Leader.Peer && chosen.Sources.Count > 1);
-            var outstanding = _ranges.InFlightTo(peer);
-            if (outstanding >= (isThrottled ? source.MinWindow : source.Window))
+            var isThrottled = isAtByteLimit || (peer == Leader.Peer && offer.Sources.Count > 1);
+            var inFlightCount = _ranges.CountInFlight(peer);
+            if (inFlightCount >= (isThrottled ? source.MinWindow : source.Window))
                 continue;
-            var isBetter = best is null || best == Leader.Peer || (peer != Leader.Peer && outstanding < fewest);
+            var isBetter = bestSource is null || bestSource == Leader.Peer || (peer != Leader.Peer && inFlightCount < minInFlightCount);
             if (isBetter)
-                (best, fewest) = (peer, outstanding);
+                (bestSource, minInFlightCount) = (peer, inFlightCount);
         }
 
-        return best;
+        return bestSource;
     }
 
     /// <summary>
@@ -74,68 +74,68 @@ internal sealed partial class SnapshotCatchUp
     /// </summary>
     private void ExpireFetches(TimeSpan now)
     {
-        var late = _ranges.TimedOutSources(now);
-        foreach (var peer in late)
-            _ranges.SourceOf(peer).Fail(now);
+        var timedOutSources = _ranges.GetTimedOutSources(now);
+        foreach (var peer in timedOutSources)
+            _ranges.GetOrAddSource(peer).OnTimeout(now);
 
         // A Rust member that has discarded its snapshot sends no error, so treat a timeout without any data as a discarded snapshot.
-        var hasReceivedNothing = _chosen is { IsFromRust: true } && _items.Count == 0 && _ranges.InFlightCount == _ranges.Count;
-        var hasResponsiveSource = late.Length > 0 && _chosen?.Sources.Any(s => _ranges.SourceOf(s).BackoffUntil <= now) == true;
-        foreach (var peer in late)
+        var hasReceivedNothing = _selectedOffer is { IsFromRust: true } && _treeBuilder.Count == 0 && _ranges.InFlightCount == _ranges.Count;
+        var hasResponsiveSource = timedOutSources.Length > 0 && _selectedOffer?.Sources.Any(s => _ranges.GetOrAddSource(s).BackoffUntil <= now) == true;
+        foreach (var peer in timedOutSources)
         {
-            if (_ranges.SourceOf(peer).IsUnresponsive || hasReceivedNothing)
+            if (_ranges.GetOrAddSource(peer).IsUnresponsive || hasReceivedNothing)
                 RemoveSource(peer);
             else if (hasResponsiveSource)
                 _ranges.DropInFlight(peer);
         }
     }
 
-    private bool OnChunk(BondView sender, SnapshotMessage.Chunk chunk)
+    private bool TryHandleChunk(BondView sender, SnapshotMessage.Chunk chunk)
     {
         var range = _ranges.FindInFlight(sender.Peer, p => p.Start == chunk.Offset);
-        if (_chosen?.LastIncluded != chunk.LastIncluded || range is null || chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
+        if (_selectedOffer?.LastIncluded != chunk.LastIncluded || range is null || chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
             return true; // late or unsolicited
-        var requested = (int)(range.End - range.Start);
-        range.Arrive(range.Start == _ranges.Next ? default : Copy(chunk.Items.Span), range.Start + (ulong)chunk.Count);
-        _ranges.SourceOf(sender.Peer).Succeed(requested, chunk.Count, chunk.Items.Length, Host.Now - range.RequestedAt, Host.Now);
-        _largestResponse = Math.Max(_largestResponse, chunk.Items.Length);
+        var requestedCount = (int)(range.End - range.Start);
+        range.Complete(range.Start == _ranges.NextPosition ? default : CopyToPooledArray(chunk.Items.Span), range.Start + (ulong)chunk.Count);
+        _ranges.GetOrAddSource(sender.Peer).OnResponse(requestedCount, chunk.Count, chunk.Items.Length, Host.Now - range.RequestedAt, Host.Now);
+        _largestResponseBytes = Math.Max(_largestResponseBytes, chunk.Items.Length);
         SnapshotBytes += (ulong)chunk.Items.Length;
-        _replica.Observer?.OnReceived(chunk.Items.Length);
-        while (_ranges.TryTake(out var next))
+        _replica.Observer?.OnChunkReceived(chunk.Items.Length);
+        while (_ranges.TryDequeue(out var nextRange))
         {
-            var reader = new CommandReader(next == range ? chunk.Items.Span : next.Content, validateOnly: false);
-            var isValid = TryRead(ref reader, (int)(next.End - next.Start));
-            if (next.Content.Array is { } rented)
-                ArrayPool<byte>.Shared.Return(rented);
+            var reader = new CommandReader(nextRange == range ? chunk.Items.Span : nextRange.Content, validateOnly: false);
+            var isValid = TryReadItems(ref reader, (int)(nextRange.End - nextRange.Start));
+            if (nextRange.Content.Array is { } rentedArray)
+                ArrayPool<byte>.Shared.Return(rentedArray);
             if (!reader.IsValid)
             {
-                BeginFetching(); // restart, because part of the malformed chunk is already in the tree
-                RemoveSource(next.Source);
-                return next.Source != sender.Peer;
+                RestartFetching(); // restart, because part of the malformed chunk is already in the tree
+                RemoveSource(nextRange.Source);
+                return nextRange.Source != sender.Peer;
             }
 
             if (!isValid)
             {
-                RestartWithSingleSource(next.Source);
+                RestartWithSingleSource(nextRange.Source);
                 return true;
             }
 
-            _ranges.Advance(next.End);
+            _ranges.Advance(nextRange.End);
         }
 
-        Host.MakeRoomFor(chunk.LastIncluded.Index, (long)SnapshotBytes.GetValueOrDefault() - _items.ReusedBytes);
-        return _items.Count < _chosen.Count || TryInstall();
+        Host.FreeMemoryForSnapshot(chunk.LastIncluded.Index, (long)SnapshotBytes.GetValueOrDefault() - _treeBuilder.ReusedBytes);
+        return _treeBuilder.Count < _selectedOffer.Count || TryStartInstall();
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private bool TryRead(ref CommandReader reader, int count)
+    private bool TryReadItems(ref CommandReader reader, int count)
     {
-        while (count > 0 && _items.TryRead(ref reader))
+        while (count > 0 && _treeBuilder.TryRead(ref reader))
             count--;
         return count == 0;
     }
 
-    private static ArraySegment<byte> Copy(ReadOnlySpan<byte> items)
+    private static ArraySegment<byte> CopyToPooledArray(ReadOnlySpan<byte> items)
     {
         var copy = new ArraySegment<byte>(ArrayPool<byte>.Shared.Rent(items.Length), 0, items.Length);
         items.CopyTo(copy);
@@ -148,20 +148,20 @@ internal sealed partial class SnapshotCatchUp
     /// </summary>
     private void RestartWithSingleSource(PeerId source)
     {
-        if (_chosen is not { } chosen)
+        if (_selectedOffer is not { } offer)
             return;
-        _replica.Observer?.OnMismatch();
-        if (chosen.Sources.Count == 1)
+        _replica.Observer?.OnChunkMismatch();
+        if (offer.Sources.Count == 1)
         {
-            chosen.Sources.Clear();
+            offer.Sources.Clear();
         }
         else
         {
-            var trusted = chosen.Sources.Contains(Leader.Peer) ? Leader.Peer : chosen.Sources.First(s => s != source);
-            chosen.Sources.IntersectWith([trusted]);
+            var remainingSource = offer.Sources.Contains(Leader.Peer) ? Leader.Peer : offer.Sources.First(s => s != source);
+            offer.Sources.IntersectWith([remainingSource]);
         }
 
-        BeginFetching();
-        ChooseAgainIfNoSource();
+        RestartFetching();
+        SelectNextOfferIfNoSource();
     }
 }

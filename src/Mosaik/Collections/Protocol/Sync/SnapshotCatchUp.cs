@@ -25,97 +25,97 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private readonly Replica _replica;
     private readonly SnapshotSyncOptions _options;
     private readonly List<SnapshotOffer> _offers = [];
-    private SnapshotOffer? _chosen;
+    private SnapshotOffer? _selectedOffer;
     private readonly TimeSpan _startedAt;
-    private readonly LogIndex _firstTarget;
+    private readonly LogIndex _initialTargetIndex;
 
     // An upper bound on the last entry that the local log shares with the leader's log, if the leader has reported that the logs diverge.
-    private LogCursor? _forkBound;
+    private LogCursor? _forkUpperBound;
     private TimeSpan _nextRequestAt;
     private TimeSpan _retryDelay = InitialRetryDelay;
 
     // Whether to wait for an offer that includes the log history needed to merge local changes. Other offers are not used until that offer
     // arrives or the first request times out.
-    private bool _awaitsBetterOffer;
+    private bool _isAwaitingOfferWithHistory;
 
     // The complete snapshot, while a merge compares it with the local items.
-    private Installation? _fetched;
+    private PendingSnapshotInstall? _pendingInstall;
 
-    public SnapshotCatchUp(ICatchUpHost host, Replica replica, SnapshotSyncOptions options, BondView leader, in AppendEntries first)
-        : base(host, leader, first, options.MaxBufferedBytes)
+    public SnapshotCatchUp(ICatchUpHost host, Replica replica, SnapshotSyncOptions options, BondView leader, in AppendEntries firstMessage)
+        : base(host, leader, firstMessage, options.MaxBufferedBytes)
     {
         (_replica, _options) = (replica, options);
         _ranges = new(new FetchLimits(options.FetchTimeout, MaxBackoff, options.OutstandingPerSource, options.FetchBatchSize));
-        _items = new OrderedItems(replica.Core);
+        _treeBuilder = new OrderedSnapshotBuilder(replica.Core);
         _nextRequestAt = _startedAt = host.Now;
-        replica.Observer?.OnStarted();
+        replica.Observer?.OnCatchUpStarted();
 
         // A Rust leader reports only the end of its log. Its later entries have its own term, so the local log cannot share them.
-        if (!leader.IsExtended)
-            _forkBound = first.Previous;
-        _awaitsBetterOffer = replica.History is not null && (leader.IsExtended || (!host.Committed.Index.IsZero && MayLearnForkPoint()));
+        if (!leader.SupportsExtensions)
+            _forkUpperBound = firstMessage.Previous;
+        _isAwaitingOfferWithHistory = replica.History is not null && (leader.SupportsExtensions || (!host.Committed.Index.IsZero && MayLearnForkPoint()));
         SnapshotBytes = 0;
-        _firstTarget = Buffered.Target.Index;
+        _initialTargetIndex = MessageBuffer.Target.Index;
     }
 
-    public override TimeSpan NextDeadline => _fetched is not null ? Host.Now : _chosen is null ? _nextRequestAt : _ranges.NextDeadline(Host.Now);
+    public override TimeSpan NextDeadline => _pendingInstall is not null ? Host.Now : _selectedOffer is null ? _nextRequestAt : _ranges.GetNextDeadline(Host.Now);
 
-    public override void Buffer(in AppendEntries message)
+    public override void BufferMessage(in AppendEntries message)
     {
-        base.Buffer(message);
-        if (_chosen is not null && !IsUsable(_chosen.LastIncluded))
-            ChooseAgain(); // the buffer overflowed and dropped entries that this snapshot does not include
+        base.BufferMessage(message);
+        if (_selectedOffer is not null && !IsSnapshotUsable(_selectedOffer.LastIncluded))
+            SelectNextOffer(); // the buffer overflowed and dropped entries that this snapshot does not include
     }
 
-    public override void BondDown(BondView bond)
+    public override void OnBondDown(BondView bond)
     {
         RemoveSource(bond.Peer);
-        Fetch();
+        SendFetchRequests();
     }
 
     public override void Advance(TimeSpan now)
     {
         if (IsDone)
             return;
-        if (_fetched is not null)
+        if (_pendingInstall is not null)
         {
             // The result can be ignored: installation fails only if a buffered entry conflicts with the voter configuration, and groups
             // that merge have no voter configuration.
-            _ = TryFinish();
+            _ = TryContinueInstall();
             return;
         }
 
         ExpireFetches(now);
-        if (_awaitsBetterOffer && now >= _startedAt + InitialRetryDelay)
+        if (_isAwaitingOfferWithHistory && now >= _startedAt + InitialRetryDelay)
         {
-            _awaitsBetterOffer = false;
+            _isAwaitingOfferWithHistory = false;
             if (_offers.Count > 0)
-                ChooseAgain();
+                SelectNextOffer();
         }
 
-        if (_chosen is null && now >= _nextRequestAt)
+        if (_selectedOffer is null && now >= _nextRequestAt)
         {
             // The request can be lost in a leader change, so retry it with backoff.
-            Host.Send(Leader.Peer, Request());
+            Host.Send(Leader.Peer, CreateRequestFrame());
             _nextRequestAt = now + _retryDelay;
             _retryDelay = _retryDelay * 2 < _options.SnapshotRequestTimeout ? _retryDelay * 2 : _options.SnapshotRequestTimeout;
         }
 
-        Fetch();
+        SendFetchRequests();
     }
 
     public override bool Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
-        var isValid = SnapshotMessage.Read(message, sender.IsExtended) switch
+        var isValid = SnapshotMessage.Read(message, sender.SupportsExtensions) switch
         {
-            _ when IsDone || _fetched is not null => true,
-            SnapshotMessage.Offer offer => OnOffer(sender, offer),
-            SnapshotMessage.Chunk chunk => OnChunk(sender, chunk),
-            SnapshotMessage.Unavailable unavailable => OnUnavailable(sender, unavailable),
+            _ when IsDone || _pendingInstall is not null => true,
+            SnapshotMessage.Offer offer => TryHandleOffer(sender, offer),
+            SnapshotMessage.Chunk chunk => TryHandleChunk(sender, chunk),
+            SnapshotMessage.Unavailable unavailable => TryHandleUnavailable(sender, unavailable),
             _ => false,
         };
         if (isValid)
-            Fetch();
+            SendFetchRequests();
         return isValid;
     }
 
@@ -123,15 +123,15 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// Builds the catch-up request. The first request includes the local commit index, so that the leader can send just the missing entries
     /// instead of a snapshot.
     /// </summary>
-    private SharedFrame Request()
+    private SharedFrame CreateRequestFrame()
     {
-        var canContinue = _retryDelay == InitialRetryDelay && Leader.IsExtended && !Host.Committed.Index.IsZero && !Host.IsUnloaded;
+        var canResumeFromLog = _retryDelay == InitialRetryDelay && Leader.SupportsExtensions && !Host.Committed.Index.IsZero && !Host.IsUnloaded;
 
         // A member that has unloaded its state to free memory needs a snapshot at or after its own commit index. If the leader's commit
         // index is lower, send the local commit index so that the leader can adopt it.
-        return canContinue || (Host.IsUnloaded && Buffered.LeaderCommit < Host.Committed.Index)
-            ? SnapshotMessage.RequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.CausalHistory)
-            : SnapshotMessage.RequestFrame();
+        return canResumeFromLog || (Host.IsUnloaded && MessageBuffer.LeaderCommit < Host.Committed.Index)
+            ? SnapshotMessage.CreateRequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.CausalHistory)
+            : SnapshotMessage.CreateRequestFrame();
     }
 
     /// <summary>
@@ -142,78 +142,78 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         foreach (var bond in Host.Bonds)
         {
-            if (bond.IsExtended)
-                return ForkEstimator.IsNew(Leader, Host.Now);
+            if (bond.SupportsExtensions)
+                return ForkEstimator.IsNewBond(Leader, Host.Now);
         }
 
         return false;
     }
 
-    private bool OnOffer(BondView sender, SnapshotMessage.Offer offer)
+    private bool TryHandleOffer(BondView sender, SnapshotMessage.Offer offer)
     {
         if (offer.Suffix?.IsWellFormed(_replica.Core) == false)
             return false;
         var isFromCurrentLog = offer.LastIncluded.Term == Host.Term || sender.Peer == Leader.Peer;
-        if (!isFromCurrentLog || !IsUsable(offer.LastIncluded) || (Host.IsUnloaded && offer.LastIncluded.Index < Host.Committed.Index)
-            || (Host.Settings.IsMajority && offer.VoterSet?.Decode(Host.Settings.Voters) is null))
+        if (!isFromCurrentLog || !IsSnapshotUsable(offer.LastIncluded) || (Host.IsUnloaded && offer.LastIncluded.Index < Host.Committed.Index)
+            || (Host.Settings.IsMajority && offer.VoterSet?.Decode(Host.Settings.InitialVoterCount) is null))
             return true;
-        var existing = _offers.Find(o => o.LastIncluded == offer.LastIncluded && (sender.IsExtended ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
-        if (existing is null)
-            _offers.Add(existing = new SnapshotOffer(offer.LastIncluded, offer.Count, offer.VoterSet, isFromRust: !sender.IsExtended));
-        else if (existing.Count != offer.Count || !SnapshotVoters.AreSame(existing.VoterSet, offer.VoterSet))
+        var trackedOffer = _offers.Find(o => o.LastIncluded == offer.LastIncluded && (sender.SupportsExtensions ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
+        if (trackedOffer is null)
+            _offers.Add(trackedOffer = new SnapshotOffer(offer.LastIncluded, offer.Count, offer.VoterSet, isFromRust: !sender.SupportsExtensions));
+        else if (trackedOffer.Count != offer.Count || !SnapshotVoters.AreEqual(trackedOffer.VoterSet, offer.VoterSet))
             return true; // it conflicts with an earlier offer for the same log entry, so ignore it
-        existing.Sources.Add(sender.Peer);
-        existing.CausalHistory ??= offer.CausalHistory;
-        existing.Suffix ??= offer.Suffix;
-        _awaitsBetterOffer &= Leader.IsExtended ? sender.Peer != Leader.Peer : !sender.IsExtended;
-        if (!_awaitsBetterOffer && (_chosen is null || (_chosen.IsFromRust && sender.IsExtended)))
-            Choose(existing); // prefer .NET members, whose snapshot can be verified and fetched in parallel
-        return _chosen != existing || existing.Count > 0 || TryInstall();
+        trackedOffer.Sources.Add(sender.Peer);
+        trackedOffer.CausalHistory ??= offer.CausalHistory;
+        trackedOffer.Suffix ??= offer.Suffix;
+        _isAwaitingOfferWithHistory &= Leader.SupportsExtensions ? sender.Peer != Leader.Peer : !sender.SupportsExtensions;
+        if (!_isAwaitingOfferWithHistory && (_selectedOffer is null || (_selectedOffer.IsFromRust && sender.SupportsExtensions)))
+            SelectOffer(trackedOffer); // prefer .NET members, whose snapshot can be verified and fetched in parallel
+        return _selectedOffer != trackedOffer || trackedOffer.Count > 0 || TryStartInstall();
     }
 
-    private bool OnUnavailable(BondView sender, SnapshotMessage.Unavailable unavailable)
+    private bool TryHandleUnavailable(BondView sender, SnapshotMessage.Unavailable unavailable)
     {
         var offers = _offers.FindAll(o => o.LastIncluded == unavailable.LastIncluded);
         foreach (var offer in offers)
             offer.Sources.Remove(sender.Peer);
         if (offers.Count == 0 && sender.Peer == Leader.Peer && unavailable.LastIncluded.Index <= Host.Committed.Index)
-            _forkBound = unavailable.LastIncluded;
-        if (_chosen?.LastIncluded == unavailable.LastIncluded)
+            _forkUpperBound = unavailable.LastIncluded;
+        if (_selectedOffer?.LastIncluded == unavailable.LastIncluded)
         {
             _ranges.DropInFlight(sender.Peer);
-            ChooseAgainIfNoSource();
+            SelectNextOfferIfNoSource();
         }
 
         return true;
     }
 
-    private bool IsBufferedAfter(LogCursor lastIncluded) => lastIncluded.Index >= Buffered.Target.Index;
+    private bool AreLaterEntriesBuffered(LogCursor lastIncluded) => lastIncluded.Index >= MessageBuffer.Target.Index;
 
     /// <summary>
     /// Whether the entries that follow a snapshot are buffered or can be requested again. A Rust leader never resends entries.
     /// </summary>
-    private bool IsUsable(LogCursor lastIncluded) => IsBufferedAfter(lastIncluded) || (Leader.IsExtended && lastIncluded.Index >= _firstTarget);
+    private bool IsSnapshotUsable(LogCursor lastIncluded) => AreLaterEntriesBuffered(lastIncluded) || (Leader.SupportsExtensions && lastIncluded.Index >= _initialTargetIndex);
 
-    private void Choose(SnapshotOffer? offer)
+    private void SelectOffer(SnapshotOffer? offer)
     {
-        (_chosen, _fetched) = (offer, null);
-        BeginFetching();
+        (_selectedOffer, _pendingInstall) = (offer, null);
+        RestartFetching();
     }
 
     /// <summary>Switches to the best remaining offer, or schedules a new request.</summary>
-    private void ChooseAgain()
+    private void SelectNextOffer()
     {
-        _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsUsable(o.LastIncluded)); // an empty offer is installed on arrival
-        var next = _offers.MaxBy(static o => (!o.IsFromRust, o.LastIncluded.Index));
-        if (next is null)
+        _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsSnapshotUsable(o.LastIncluded)); // an empty offer is installed on arrival
+        var bestOffer = _offers.MaxBy(static o => (!o.IsFromRust, o.LastIncluded.Index));
+        if (bestOffer is null)
             _nextRequestAt = Host.Now + (_retryDelay * (0.4 + (0.2 * Host.Random.NextDouble())));
-        Choose(next);
+        SelectOffer(bestOffer);
     }
 
-    private void ChooseAgainIfNoSource()
+    private void SelectNextOfferIfNoSource()
     {
-        if (_chosen is { Sources.Count: 0 } && _fetched is null)
-            ChooseAgain();
+        if (_selectedOffer is { Sources.Count: 0 } && _pendingInstall is null)
+            SelectNextOffer();
     }
 
     private void RemoveSource(PeerId peer)
@@ -221,37 +221,37 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         foreach (var offer in _offers)
             offer.Sources.Remove(peer);
         _ranges.RemoveSource(peer);
-        ChooseAgainIfNoSource();
+        SelectNextOfferIfNoSource();
     }
 
-    private bool TryInstall()
+    private bool TryStartInstall()
     {
-        if (_chosen is not { } chosen)
+        if (_selectedOffer is not { } offer)
             return true;
-        if (_items.Build() is not { } state)
+        if (_treeBuilder.Build() is not { } state)
         {
-            chosen.Sources.Clear();
-            _replica.Observer?.OnMismatch();
-            ChooseAgainIfNoSource();
+            offer.Sources.Clear();
+            _replica.Observer?.OnChunkMismatch();
+            SelectNextOfferIfNoSource();
             return true;
         }
 
         // The lineage identifies the bootstrap that started a log. A Rust leader does not send it, but in term 1 it can be derived from the
         // leader, because that leader bootstrapped the group.
-        var lineage = LeaderLineage ?? (!Leader.IsExtended && Host.Term == Term.One ? Lineage.Of(Leader.Member) : null);
-        _fetched = _replica.History?.Prepare(Host, state, chosen, lineage, _forkBound) ?? new Installation(state, []) { ForkUpperBound = _forkBound };
-        return TryFinish();
+        var lineage = LeaderLineage ?? (!Leader.SupportsExtensions && Host.Term == Term.One ? Lineage.Compute(Leader.Member) : null);
+        _pendingInstall = _replica.History?.PrepareInstallation(Host, state, offer, lineage, _forkUpperBound) ?? new PendingSnapshotInstall(state, []) { ForkUpperBound = _forkUpperBound };
+        return TryContinueInstall();
     }
 
-    private bool TryFinish()
+    private bool TryContinueInstall()
     {
-        if (_chosen is not { } chosen || _fetched is not { } fetched || !fetched.TryFinish())
+        if (_selectedOffer is not { } offer || _pendingInstall is not { } pendingInstall || !pendingInstall.TryFinish())
             return true;
-        _replica.History?.OnInstalling(Host, chosen.LastIncluded, fetched);
-        _replica.Install(fetched.Items, chosen.LastIncluded, fetched);
-        _replica.Observer?.OnInstalled(Host.Now - _startedAt, chosen.Count);
-        Host.Install(Leader, chosen.LastIncluded, LeaderLineage, chosen.VoterSet?.Decode(Host.Settings.Voters), fetched.ForkUpperBound);
-        var following = IsBufferedAfter(chosen.LastIncluded) ? Buffered.Messages.Where(m => m.EndIndex > chosen.LastIncluded.Index) : [];
-        return TryComplete(chosen.LastIncluded.Index, following);
+        _replica.History?.OnSnapshotInstalling(Host, offer.LastIncluded, pendingInstall);
+        _replica.Install(pendingInstall.Items, offer.LastIncluded, pendingInstall);
+        _replica.Observer?.OnSnapshotInstalled(Host.Now - _startedAt, offer.Count);
+        Host.InstallSnapshot(Leader, offer.LastIncluded, LeaderLineage, offer.VoterSet?.Decode(Host.Settings.InitialVoterCount), pendingInstall.ForkUpperBound);
+        var laterMessages = AreLaterEntriesBuffered(offer.LastIncluded) ? MessageBuffer.Messages.Where(m => m.EndIndex > offer.LastIncluded.Index) : [];
+        return TryComplete(offer.LastIncluded.Index, laterMessages);
     }
 }

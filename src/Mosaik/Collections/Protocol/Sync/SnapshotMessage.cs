@@ -15,9 +15,9 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// </summary>
 internal abstract record SnapshotMessage
 {
-    private const ulong VotersType = 0x13;
-    private const ulong CausalHistoryType = TermHistory.TlvType;
-    private const ulong SuffixType = 0x19;
+    private const ulong VotersTlvType = 0x13;
+    private const ulong CausalHistoryTlvType = TermHistory.TlvType;
+    private const ulong SuffixTlvType = 0x19;
     private const int MaxHeaderBytes = 96;
 
     private SnapshotMessage()
@@ -34,14 +34,14 @@ internal abstract record SnapshotMessage
     }
 
     /// <summary>Decodes a state sync message that has no leading frame tag. Returns null if the message is malformed.</summary>
-    public static SnapshotMessage? Read(ReadOnlyMemory<byte> message, bool isExtended)
+    public static SnapshotMessage? Read(ReadOnlyMemory<byte> message, bool supportsExtensions)
     {
         var reader = new PostcardReader(message.Span);
         if (!reader.TryReadByte(out _) || !reader.TryReadUInt32(out var kind))
             return null;
         SnapshotMessage? value = (Kind)kind switch
         {
-            Kind.Request => ReadRequest(ref reader, isExtended),
+            Kind.Request => ReadRequest(ref reader, supportsExtensions),
             Kind.Offer => new Offer(reader.ReadCursor(), (int)reader.ReadUInt64(int.MaxValue), null),
             Kind.Fetch => new Fetch(reader.ReadCursor(), reader.ReadUInt64(), reader.ReadUInt64()),
             Kind.Chunk => new Chunk(reader.ReadCursor(), reader.ReadUInt64(), reader.ReadCount(int.MaxValue), message[reader.Position..]),
@@ -50,73 +50,73 @@ internal abstract record SnapshotMessage
         };
         if (!reader.IsValid())
             return null;
-        return value is Offer offer && isExtended ? ReadTail(ref reader, offer) : value;
+        return value is Offer offer && supportsExtensions ? ReadOfferExtensions(ref reader, offer) : value;
     }
 
-    public static SharedFrame RequestFrame(LogCursor? last = null, UniqueId? lineage = null, CausalHistory? history = null)
+    public static SharedFrame CreateRequestFrame(LogCursor? lastCommitted = null, UniqueId? lineage = null, CausalHistory? history = null)
     {
-        var terms = history?.Encode() ?? default;
-        var frame = SharedFrame.Rent(MaxHeaderBytes + MessageTail.MaxLength + terms.Length);
-        var writer = Begin(frame, Kind.Request);
-        if (last is { } cursor)
+        var historyBytes = history?.Encode() ?? default;
+        var frame = SharedFrame.Rent(MaxHeaderBytes + MessageTail.MaxLength + historyBytes.Length);
+        var writer = BeginFrame(frame, Kind.Request);
+        if (lastCommitted is { } cursor)
         {
             cursor.Write(ref writer);
             new MessageTail(lineage, null).Write(ref writer);
-            WriteTlv(ref writer, CausalHistoryType, terms);
+            WriteTlv(ref writer, CausalHistoryTlvType, historyBytes);
         }
 
-        return RaftFrames.Seal(frame, ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame OfferFrame(LogCursor lastIncluded, int count, SnapshotVoters? voters, CausalHistory? history = null, LogSuffix? suffix = null)
+    public static SharedFrame CreateOfferFrame(LogCursor lastIncluded, int count, SnapshotVoters? voters, CausalHistory? history = null, LogSuffix? suffix = null)
     {
-        var entry = voters?.Encode() ?? default;
-        var terms = history?.Encode() ?? default;
-        var entries = suffix?.Encode() ?? default;
-        var frame = SharedFrame.Rent(MaxHeaderBytes + entry.Length + terms.Length + entries.Length);
-        var writer = Begin(frame, Kind.Offer);
+        var votersBytes = voters?.Encode() ?? default;
+        var historyBytes = history?.Encode() ?? default;
+        var suffixBytes = suffix?.Encode() ?? default;
+        var frame = SharedFrame.Rent(MaxHeaderBytes + votersBytes.Length + historyBytes.Length + suffixBytes.Length);
+        var writer = BeginFrame(frame, Kind.Offer);
         lastIncluded.Write(ref writer);
         writer.WriteCount(count);
-        WriteTlv(ref writer, VotersType, entry);
-        WriteTlv(ref writer, CausalHistoryType, terms);
-        WriteTlv(ref writer, SuffixType, entries);
-        return RaftFrames.Seal(frame, ref writer);
+        WriteTlv(ref writer, VotersTlvType, votersBytes);
+        WriteTlv(ref writer, CausalHistoryTlvType, historyBytes);
+        WriteTlv(ref writer, SuffixTlvType, suffixBytes);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame FetchFrame(LogCursor lastIncluded, int start, int end)
+    public static SharedFrame CreateFetchFrame(LogCursor lastIncluded, int start, int end)
     {
         var frame = SharedFrame.Rent(MaxHeaderBytes);
-        var writer = Begin(frame, Kind.Fetch);
+        var writer = BeginFrame(frame, Kind.Fetch);
         lastIncluded.Write(ref writer);
         writer.WriteCount(start);
         writer.WriteCount(end);
-        return RaftFrames.Seal(frame, ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a node sends many items before tiered compilation would optimize this
-    public static SharedFrame ChunkFrame(LogCursor lastIncluded, int offset, ItemRange items)
+    public static SharedFrame CreateChunkFrame(LogCursor lastIncluded, int offset, ItemRange items)
     {
         var frame = SharedFrame.Rent(checked((int)(MaxHeaderBytes + items.Bytes)));
-        var writer = Begin(frame, Kind.Chunk);
+        var writer = BeginFrame(frame, Kind.Chunk);
         lastIncluded.Write(ref writer);
         writer.WriteCount(offset);
         writer.WriteCount(items.Count);
-        foreach (var item in items.Parts)
+        foreach (var item in items.Segments)
             writer.WriteRaw(item.Bytes);
-        return RaftFrames.Seal(frame, ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame UnavailableFrame(LogCursor lastIncluded)
+    public static SharedFrame CreateUnavailableFrame(LogCursor lastIncluded)
     {
         var frame = SharedFrame.Rent(MaxHeaderBytes);
-        var writer = Begin(frame, Kind.Unavailable);
+        var writer = BeginFrame(frame, Kind.Unavailable);
         lastIncluded.Write(ref writer);
-        return RaftFrames.Seal(frame, ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    private static PostcardWriter Begin(SharedFrame frame, Kind kind)
+    private static PostcardWriter BeginFrame(SharedFrame frame, Kind kind)
     {
-        var writer = RaftFrames.Begin(frame, RaftMessageKind.StateSync);
+        var writer = RaftFrames.BeginMessage(frame, RaftMessageKind.StateSync);
         writer.WriteVariant((uint)kind);
         return writer;
     }
@@ -130,19 +130,19 @@ internal abstract record SnapshotMessage
     }
 
     /// <summary>Peers without the .NET protocol extensions, such as Rust nodes, send requests that have no fields.</summary>
-    private static Request? ReadRequest(scoped ref PostcardReader reader, bool isExtended)
+    private static Request? ReadRequest(scoped ref PostcardReader reader, bool supportsExtensions)
     {
-        if (!isExtended || reader.IsAtEnd)
+        if (!supportsExtensions || reader.IsAtEnd)
             return new Request(null, null);
-        var last = reader.ReadCursor();
-        var terms = TermHistory.FindIn(reader);
-        var history = terms.IsEmpty ? null : CausalHistory.Read(terms);
-        return MessageTail.TryRead(ref reader, isExtended, out var tail) && (terms.IsEmpty || history is not null)
-            ? new Request(last, tail.Lineage, history)
+        var lastCommitted = reader.ReadCursor();
+        var historyBytes = TermHistory.FindField(reader);
+        var history = historyBytes.IsEmpty ? null : CausalHistory.Read(historyBytes);
+        return MessageTail.TryRead(ref reader, supportsExtensions, out var tail) && (historyBytes.IsEmpty || history is not null)
+            ? new Request(lastCommitted, tail.Lineage, history)
             : null;
     }
 
-    private static Offer? ReadTail(scoped ref PostcardReader reader, Offer offer)
+    private static Offer? ReadOfferExtensions(scoped ref PostcardReader reader, Offer offer)
     {
         var (voters, history, suffix) = (default(SnapshotVoters), default(CausalHistory), default(LogSuffix));
         while (!reader.IsAtEnd)
@@ -151,9 +151,9 @@ internal abstract record SnapshotMessage
                 return null;
             var isValid = type switch
             {
-                VotersType => voters is null && SnapshotVoters.TryRead(value, out voters),
-                CausalHistoryType => history is null && (history = CausalHistory.Read(value))?.Terms.Last == offer.LastIncluded,
-                SuffixType => suffix is null && (suffix = LogSuffix.Read(value, offer.LastIncluded)) is not null,
+                VotersTlvType => voters is null && SnapshotVoters.TryRead(value, out voters),
+                CausalHistoryTlvType => history is null && (history = CausalHistory.Read(value))?.Terms.Last == offer.LastIncluded,
+                SuffixTlvType => suffix is null && (suffix = LogSuffix.Read(value, offer.LastIncluded)) is not null,
                 _ => true,
             };
             if (!isValid)
@@ -164,7 +164,7 @@ internal abstract record SnapshotMessage
     }
 
     /// <summary>Requests a snapshot, or only the log entries after the requester's last committed entry.</summary>
-    internal sealed record Request(LogCursor? Last, UniqueId? Lineage, CausalHistory? CausalHistory = null) : SnapshotMessage;
+    internal sealed record Request(LogCursor? LastCommitted, UniqueId? Lineage, CausalHistory? CausalHistory = null) : SnapshotMessage;
 
     /// <summary>Announces that the sender has a snapshot ready to be fetched.</summary>
     internal sealed record Offer(LogCursor LastIncluded, int Count, SnapshotVoters? VoterSet, CausalHistory? CausalHistory = null, LogSuffix? Suffix = null) : SnapshotMessage;

@@ -23,12 +23,12 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private static readonly TimeSpan MinRequestInterval = TimeSpan.FromSeconds(1);
 
-    private readonly List<RetainedSnapshot> _retained = [];
+    private readonly List<RetainedSnapshot> _retainedSnapshots = [];
     private readonly Dictionary<PeerId, TimeSpan> _requestedAt = [];
 
     // For each requester, the index of the last entry that its log shares with the local log.
-    private readonly Dictionary<PeerId, LogIndex> _forks = [];
-    private readonly ServingQueue<SnapshotMessage.Fetch> _fetches = new(host);
+    private readonly Dictionary<PeerId, LogIndex> _forkIndexByPeer = [];
+    private readonly ChunkRequestQueue<SnapshotMessage.Fetch> _fetches = new(host);
     private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
 
     public override RetainedTail? Tail => _tail;
@@ -40,35 +40,35 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         get
         {
             var next = _fetches.NextDeadline;
-            foreach (var snapshot in _retained)
+            foreach (var snapshot in _retainedSnapshots)
                 next = snapshot.ExpiresAt < next ? snapshot.ExpiresAt : next;
             return next;
         }
     }
 
-    public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
+    public override SyncMessageResult Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
-        switch (SnapshotMessage.Read(message, sender.IsExtended))
+        switch (SnapshotMessage.Read(message, sender.SupportsExtensions))
         {
             case null:
-                return SyncReception.Malformed;
+                return SyncMessageResult.Malformed;
             case SnapshotMessage.Request request:
                 if (host.IsLeader)
                     HandleRequest(sender, request);
-                return SyncReception.Handled;
+                return SyncMessageResult.Handled;
             case SnapshotMessage.Fetch fetch:
-                if (_fetches.TryBegin(sender, fetch))
-                    Serve(sender, fetch);
-                return SyncReception.Handled;
+                if (_fetches.AdmitOrEnqueue(sender, fetch))
+                    ServeFetch(sender, fetch);
+                return SyncMessageResult.Handled;
             default:
-                return SyncReception.ForCatchUp;
+                return SyncMessageResult.ForCatchUp;
         }
     }
 
-    public override void Committed(LogCursor committed)
+    public override void OnCommitted(LogCursor committed)
     {
-        base.Committed(committed);
-        replica.History?.OnCommitted(host, _tail.SafeToPrune);
+        base.OnCommitted(committed);
+        replica.History?.OnCommitted(host, _tail.MaxPrunableIndex);
         foreach (var (requester, lastIncluded, items, history) in replica.DrainSnapshots())
         {
             var voters = host.CommittedConfigEntry;
@@ -78,85 +78,85 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             _requestedAt.Remove(requester);
             if (host.Bonds.Find(requester) is not { } bond)
                 continue;
-            replica.History?.Estimator.OnServing(bond);
-            if (!bond.IsExtended && !CanServeRust(snapshot, bond))
+            replica.History?.Estimator.OnCatchUpServing(bond);
+            if (!bond.SupportsExtensions && !CanServeRust(snapshot, bond))
                 continue;
-            snapshot.IsForRust |= !bond.IsExtended;
-            var suffix = replica.History?.SuffixFor(host, requester, _forks.Remove(requester, out var fork) ? fork : null, lastIncluded.Index, items);
-            Offer(requester, snapshot, voters, bond.IsExtended ? history : null, suffix);
+            snapshot.WasOfferedToRust |= !bond.SupportsExtensions;
+            var suffix = replica.History?.GetSuffixToSend(host, requester, _forkIndexByPeer.Remove(requester, out var fork) ? fork : null, lastIncluded.Index, items);
+            SendOffer(requester, snapshot, voters, bond.SupportsExtensions ? history : null, suffix);
         }
     }
 
-    public override bool TryPrepare(ReadOnlyMemory<byte> command) => replica.History?.TryPrepare(host, command) ?? true;
+    public override bool TryPrepareCall(ReadOnlyMemory<byte> command) => replica.History?.TryPrepareCommand(host, command) ?? true;
 
-    public override void BondUp(BondView bond) => replica.History?.OnBondUp(host, bond);
+    public override void OnBondUp(BondView bond) => replica.History?.OnBondUp(host, bond);
 
-    public override void BondDown(BondView bond)
+    public override void OnBondDown(BondView bond)
     {
         _requestedAt.Remove(bond.Peer);
-        _forks.Remove(bond.Peer);
-        _fetches.Forget(bond);
+        _forkIndexByPeer.Remove(bond.Peer);
+        _fetches.RemoveRequests(bond);
         replica.History?.OnBondDown(host, bond);
     }
 
     public override void Advance(TimeSpan now)
     {
         replica.History?.OnAdvance(host);
-        if (_fetches.TryNext(out var requester, out var fetch))
-            Serve(requester, fetch);
-        _retained.RemoveAll(s => s.ExpiresAt <= now);
+        if (_fetches.TryDequeue(out var requester, out var fetch))
+            ServeFetch(requester, fetch);
+        _retainedSnapshots.RemoveAll(s => s.ExpiresAt <= now);
     }
 
     private void HandleRequest(BondView sender, SnapshotMessage.Request request)
     {
-        replica.History?.Estimator.OnServing(sender);
-        if (request.CausalHistory is not null && replica.History?.ForkWith(host, request.CausalHistory, request.Lineage) is { } fork)
-            _forks[sender.Peer] = fork.Index;
-        if (request.Last is { } last && last.Index >= host.Log.Available.Start)
+        replica.History?.Estimator.OnCatchUpServing(sender);
+        if (request.CausalHistory is not null && replica.History?.FindForkPoint(host, request.CausalHistory, request.Lineage) is { } fork)
+            _forkIndexByPeer[sender.Peer] = fork.Index;
+        if (request.LastCommitted is { } lastCommitted && lastCommitted.Index >= host.Log.Available.Start)
         {
-            if (host.IsSameEntry(last, sender, request.Lineage))
+            if (host.IsSameEntry(lastCommitted, sender, request.Lineage))
             {
-                host.AdoptCommit(last);
-                host.Resend(sender, last);
+                host.AdoptCommit(lastCommitted);
+                host.Resend(sender, lastCommitted);
                 return;
             }
 
             // The requester's log has diverged, so report the last entry that both logs may share. The snapshot alone would not show the
             // requester that its entries are rolled back, because the snapshot may have a higher index.
-            if (LogDivergence.FindDivergence(host, last) is { } shared)
-                host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(shared));
+            if (LogDivergence.FindDivergence(host, lastCommitted) is { } lastSharedEntry)
+                host.Send(sender.Peer, SnapshotMessage.CreateUnavailableFrame(lastSharedEntry));
         }
 
-        if (_requestedAt.TryGetValue(sender.Peer, out var at))
+        if (_requestedAt.TryGetValue(sender.Peer, out var requestedAt))
         {
-            if (host.Now < at + MinRequestInterval)
+            if (host.Now < requestedAt + MinRequestInterval)
                 return; // a request is already in flight
             if (host.Settings.IsMajority)
-                OfferCommitted(sender);
+                OfferCommittedState(sender);
         }
 
         _requestedAt[sender.Peer] = host.Now;
-        host.TryFeed(replica.EncodeSnapshotRequest(sender.Peer));
+        host.TryPropose(replica.EncodeSnapshotRequest(sender.Peer));
     }
 
     /// <summary>
     /// Offers a snapshot of the committed state without waiting for the request to be committed. This avoids a deadlock when the commit
     /// needs the lagging requester to reach a quorum.
     /// </summary>
-    private void OfferCommitted(BondView requester)
+    private void OfferCommittedState(BondView requester)
     {
         var lastIncluded = host.Committed;
         host.Resend(requester, lastIncluded);
         if (lastIncluded.Index.IsZero)
             return; // nothing is committed, so the log entries suffice
-        Offer(requester.Peer, Retain(lastIncluded, replica.Core.Freeze(lastIncluded.Index.Value).Items), host.CommittedConfigEntry);
+        SendOffer(requester.Peer, Retain(lastIncluded, replica.Core.Freeze(lastIncluded.Index.Value).Items), host.CommittedConfigEntry);
     }
 
-    private void Offer(
+    private void SendOffer(
         PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters, CausalHistory? history = null, LogSuffix? suffix = null)
     {
-        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.LastIncluded, snapshot.Count, SnapshotVoters.Of(voters), history, suffix));
-        replica.Observer?.OnOffered();
+        host.Send(requester, SnapshotMessage.CreateOfferFrame(snapshot.LastIncluded, snapshot.Count, SnapshotVoters.FromConfig(voters), history, suffix));
+        replica.Observer?.OnSnapshotOffered();
     }
 
     /// <summary>
@@ -165,18 +165,18 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     /// </summary>
     private bool CanServeRust(RetainedSnapshot snapshot, BondView requester)
     {
-        if (replica.Core.Keys is not { } keys)
+        if (replica.Core.KeyCodec is not { } keyCodec)
             return true;
-        if (keys.RustHashInput is not { } hashed)
+        if (keyCodec.RustHashInput is not { } writeHashInput)
             return false;
-        if (snapshot.OrderForRust(new RustOrder(hashed), options.FetchBatchSize))
+        if (snapshot.TrySortForRust(new RustKeyOrder(writeHashInput), options.FetchBatchSize))
             return true;
 
         // Keys with equal hashes make the order ambiguous. That is harmless if all other members run .NET, because they break ties the same
         // way.
         foreach (var bond in host.Bonds)
         {
-            if (!bond.IsExtended && bond != requester)
+            if (!bond.SupportsExtensions && bond != requester)
                 return false;
         }
 
@@ -185,34 +185,34 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private RetainedSnapshot Retain(LogCursor lastIncluded, Tree<StoredItem> items)
     {
-        var snapshot = _retained.Find(s => s.LastIncluded == lastIncluded);
+        var snapshot = _retainedSnapshots.Find(s => s.LastIncluded == lastIncluded);
         if (snapshot is null)
-            _retained.Add(snapshot = new RetainedSnapshot(lastIncluded, items));
-        Renew(snapshot);
-        if (_retained.Count > options.MaxRetainedSnapshots)
-            _retained.Remove(_retained.Where(s => s != snapshot).MinBy(static s => (s.IsForRust, s.ExpiresAt))!); // the list has other snapshots
+            _retainedSnapshots.Add(snapshot = new RetainedSnapshot(lastIncluded, items));
+        ExtendExpiry(snapshot);
+        if (_retainedSnapshots.Count > options.MaxRetainedSnapshots)
+            _retainedSnapshots.Remove(_retainedSnapshots.Where(s => s != snapshot).MinBy(static s => (s.WasOfferedToRust, s.ExpiresAt))!); // the list has other snapshots
         return snapshot;
     }
 
-    private void Renew(RetainedSnapshot snapshot) => snapshot.ExpiresAt = host.Now + options.SnapshotTtl;
+    private void ExtendExpiry(RetainedSnapshot snapshot) => snapshot.ExpiresAt = host.Now + options.SnapshotTtl;
 
-    private void Serve(BondView sender, SnapshotMessage.Fetch fetch)
+    private void ServeFetch(BondView sender, SnapshotMessage.Fetch fetch)
     {
-        var snapshot = _retained.Find(s => s.LastIncluded == fetch.LastIncluded);
+        var snapshot = _retainedSnapshots.Find(s => s.LastIncluded == fetch.LastIncluded);
         var count = Math.Min(fetch.End > fetch.Start ? fetch.End - fetch.Start : 0, (ulong)options.FetchBatchSize);
         if (snapshot is null || fetch.Start > (ulong)snapshot.Count || count > (ulong)snapshot.Count - fetch.Start)
         {
-            if (sender.IsExtended)
-                host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(fetch.LastIncluded));
+            if (sender.SupportsExtensions)
+                host.Send(sender.Peer, SnapshotMessage.CreateUnavailableFrame(fetch.LastIncluded));
             return;
         }
 
         if (count == 0)
             return;
-        Renew(snapshot);
+        ExtendExpiry(snapshot);
         var start = (int)fetch.Start; // checked against the item count above
         var items = snapshot.GetChunk(
-            start, (int)count, sender.IsExtended ? options.ChunkSoftLimitBytes : MaxRustResponseBytes, isForRust: !sender.IsExtended);
-        host.Send(sender.Peer, SnapshotMessage.ChunkFrame(fetch.LastIncluded, start, items));
+            start, (int)count, sender.SupportsExtensions ? options.ChunkSoftLimitBytes : MaxRustResponseBytes, isForRust: !sender.SupportsExtensions);
+        host.Send(sender.Peer, SnapshotMessage.CreateChunkFrame(fetch.LastIncluded, start, items));
     }
 }

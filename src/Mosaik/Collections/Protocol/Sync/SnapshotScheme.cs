@@ -8,10 +8,10 @@ namespace Mosaik.Collections.Protocol.Sync;
 internal sealed class SnapshotScheme(Replica replica, SnapshotSyncOptions options) : ISyncScheme
 {
     /// <inheritdoc/>
-    public ISnapshotStore State { get; } = new ItemSnapshotStore(replica);
+    public ISnapshotStore SnapshotStore { get; } = new ItemSnapshotStore(replica);
 
     /// <summary>Always false. Items are copied out of received messages, so that one item does not keep a whole message in memory.</summary>
-    public bool KeepsMessages => false;
+    public bool RetainsMessages => false;
 
     /// <inheritdoc/>
     public SyncProvider CreateProvider(ISyncHost host) => new SnapshotProvider(host, replica, options);

@@ -8,10 +8,10 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>The voter set in effect at a snapshot: the encoded configuration log entry, and that entry's index.</summary>
 internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
 {
-    private const int MaxVarint = 10;
+    private const int MaxVarintLength = 10;
 
-    public static SnapshotVoters? Of((LogIndex Index, ConfigEntry Entry)? config) =>
-        config is { } known ? new SnapshotVoters(known.Index, known.Entry.Encode()) : null;
+    public static SnapshotVoters? FromConfig((LogIndex Index, ConfigEntry Entry)? config) =>
+        config is { } value ? new SnapshotVoters(value.Index, value.Entry.Encode()) : null;
 
     public static bool TryRead(ReadOnlySpan<byte> bytes, out SnapshotVoters? config)
     {
@@ -25,7 +25,7 @@ internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
 
     public ReadOnlyMemory<byte> Encode()
     {
-        var bytes = new byte[MaxVarint + entry.Length];
+        var bytes = new byte[MaxVarintLength + entry.Length];
         var writer = new PostcardWriter(bytes);
         index.Write(ref writer);
         writer.WriteRaw(entry.Span);
@@ -33,9 +33,9 @@ internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
     }
 
     /// <summary>Decodes the entry. Returns null if it is invalid for a group with this number of voters.</summary>
-    public (LogIndex Index, ConfigEntry Entry)? Decode(int voters) =>
-        ConfigEntry.TryRead(entry.Span, voters, out var read) && read is not null ? (index, read) : null;
+    public (LogIndex Index, ConfigEntry Entry)? Decode(int voterCount) =>
+        ConfigEntry.TryRead(entry.Span, voterCount, out var configEntry) && configEntry is not null ? (index, configEntry) : null;
 
-    public static bool AreSame(SnapshotVoters? one, SnapshotVoters? other) =>
-        (one?.Encode() ?? default).Span.SequenceEqual((other?.Encode() ?? default).Span);
+    public static bool AreEqual(SnapshotVoters? left, SnapshotVoters? right) =>
+        (left?.Encode() ?? default).Span.SequenceEqual((right?.Encode() ?? default).Span);
 }

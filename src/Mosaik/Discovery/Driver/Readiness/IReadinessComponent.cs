@@ -17,5 +17,5 @@ internal interface IReadinessComponent
     bool HasQuorum => false;
 
     /// <summary>Evaluates the component's current state without blocking.</summary>
-    ComponentReadiness Check(ReadinessContext node);
+    ComponentReadiness CheckReadiness(ReadinessContext node);
 }

@@ -19,7 +19,7 @@ internal sealed class JoiningComponent(TimeProvider time, Func<bool> isJoining) 
     /// <summary>Returns whether the other replicas' data has been copied. Null for a component without data.</summary>
     public Func<bool>? HasData { get; init; }
 
-    public ComponentReadiness Check(ReadinessContext node)
+    public ComponentReadiness CheckReadiness(ReadinessContext node)
     {
         if (_hasJoined)
             return ComponentReadiness.Ready;

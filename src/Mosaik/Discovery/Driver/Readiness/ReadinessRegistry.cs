@@ -13,7 +13,7 @@ internal sealed class ReadinessRegistry(SeedTracker seeds)
     private readonly Lock _lock = new();
     private readonly List<IReadinessComponent> _components = [];
     private volatile int _version;
-    private volatile Evaluation? _evaluation;
+    private volatile Evaluation? _cachedEvaluation;
 
     /// <summary>The components, in the order in which they were opened.</summary>
     public IReadinessComponent[] Components
@@ -48,20 +48,20 @@ internal sealed class ReadinessRegistry(SeedTracker seeds)
     /// probe, this check also waits for a component that a rolling update has not yet brought online.
     /// </summary>
     /// <remarks>Every work queue calls this method before it starts jobs, so the result is reused briefly unless a component was added.</remarks>
-    public string? FindUnusable(TimeSpan now, IReadinessComponent? except)
+    public string? DescribeUnusableComponent(TimeSpan now, IReadinessComponent? excludedComponent)
     {
-        var (evaluation, version) = (_evaluation, _version);
-        if (evaluation?.Version != version || now - evaluation.At >= MaxResultAge)
+        var (evaluation, version) = (_cachedEvaluation, _version);
+        if (evaluation?.Version != version || now - evaluation.EvaluatedAt >= MaxResultAge)
         {
-            var node = GetContext();
-            var unusable = Components.Where(static component => component.AffectsReadiness).Select(component => (Component: component, Result: component.Check(node)))
+            var context = GetContext();
+            var unusableComponents = Components.Where(static component => component.AffectsReadiness).Select(component => (Component: component, Result: component.CheckReadiness(context)))
                 .Where(static item => item.Result is { State: not ComponentState.Ready, IsOnlyWarning: false })
                 .Select(static item => (item.Component, $"The {item.Component.Kind} \"{item.Component.Name}\" {item.Result.Reason}."));
-            _evaluation = evaluation = new(version, now, [.. unusable.Take(2)]);
+            _cachedEvaluation = evaluation = new(version, now, [.. unusableComponents.Take(2)]);
         }
 
-        return Array.Find(evaluation.Unusable, item => item.Component != except).Reason;
+        return Array.Find(evaluation.UnusableComponents, item => item.Component != excludedComponent).Reason;
     }
 
-    private sealed record Evaluation(int Version, TimeSpan At, (IReadinessComponent Component, string Reason)[] Unusable);
+    private sealed record Evaluation(int Version, TimeSpan EvaluatedAt, (IReadinessComponent Component, string Reason)[] UnusableComponents);
 }

@@ -17,20 +17,20 @@ namespace Mosaik.Discovery.Driver.Readiness;
 /// </remarks>
 internal sealed class SeedTracker(DiscoveryDriver discovery)
 {
-    private const int MaxProbes = 64, MaxListed = 3;
+    private const int MaxConcurrentProbes = 64, MaxItemsInMessage = 3;
 
     /// <summary>Port probes are repeated and their results expire, because a node may start listening at any time.</summary>
-    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(5), ClosedLifetime = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(5), ClosedResultLifetime = TimeSpan.FromSeconds(60);
 
     private readonly Lock _lock = new();
-    private readonly long _epoch = discovery.TimeProvider.GetTimestamp();
+    private readonly long _startTimestamp = discovery.TimeProvider.GetTimestamp();
     private readonly List<SeedName> _names = [];
 
     // The known addresses of each peer that was configured by id and has not sent its catalog yet.
     private readonly SortedDictionary<PeerId, List<Seed>> _pendingById = new(discovery.Options.BootstrapPeers
         .Select(static peer => peer.Id).Where(id => id != discovery.Node.Id).Distinct().ToDictionary(static id => id, static _ => new List<Seed>()));
 
-    private int _probes;
+    private int _runningProbeCount;
 
     /// <summary>Probes whether a host reports a port as closed. Null if the node has no sockets to probe with.</summary>
     public Func<IPEndPoint, CancellationToken, Task<bool>>? IsPortClosed { get; set; }
@@ -38,10 +38,10 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     /// <summary>Whether the node looks for peers by mDNS or in the DHT.</summary>
     public bool IsSearching { get; set; }
 
-    private TimeSpan Now => discovery.TimeProvider.GetElapsedTime(_epoch);
+    private TimeSpan Now => discovery.TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <summary>Registers a configured DNS name that has not been resolved yet.</summary>
-    public void Expect(DnsEndPoint name)
+    public void AddName(DnsEndPoint name)
     {
         lock (_lock)
             _names.Add(new SeedName(name));
@@ -49,27 +49,27 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
 
     /// <summary>Records the result of a DNS lookup.</summary>
     /// <param name="name">The DNS name.</param>
-    /// <param name="others">The resolved addresses, excluding this node's own addresses.</param>
-    /// <param name="listsSelf">Whether the name also resolved to an address of this node.</param>
-    public void OnResolved(DnsEndPoint name, List<IPEndPoint> others, bool listsSelf)
+    /// <param name="remoteSeeds">The resolved addresses, excluding this node's own addresses.</param>
+    /// <param name="includesLocalNode">Whether the name also resolved to an address of this node.</param>
+    public void OnResolved(DnsEndPoint name, List<IPEndPoint> remoteSeeds, bool includesLocalNode)
     {
         lock (_lock)
         {
-            var known = _names.First(n => n.At.Equals(name));
+            var known = _names.First(n => n.EndPoint.Equals(name));
 
             // Ignore addresses of an IP version that this node cannot use, unless the name has no other addresses. A dual-stack name lists
             // the same hosts under both IP versions.
-            known.Seeds = UpdateSeeds(known.Seeds, listsSelf || others.Exists(CanSendTo) ? others.Where(CanSendTo) : others);
-            known.ListsSelf = listsSelf;
+            known.Seeds = UpdateSeeds(known.Seeds, includesLocalNode || remoteSeeds.Exists(CanSendTo) ? remoteSeeds.Where(CanSendTo) : remoteSeeds);
+            known.IncludesLocalNode = includesLocalNode;
         }
     }
 
     /// <summary>Records which node responded at an address, since its peer entry may not list that address.</summary>
-    public void OnAnswered(IPEndPoint at, PeerId peer)
+    public void OnPeerIdentified(IPEndPoint endPoint, PeerId peer)
     {
         lock (_lock)
         {
-            foreach (var seed in _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.At.Equals(at)))
+            foreach (var seed in _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.EndPoint.Equals(endPoint)))
                 (seed.Peer, seed.ClosedUntil) = (peer, TimeSpan.Zero);
         }
     }
@@ -82,116 +82,116 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
 
     /// <summary>Returns a display list of the configured peers that may be running but have not responded, or null if there are none.</summary>
     /// <param name="isUnconfirmed">Returns true if a peer must be treated as unresponsive even though it is in the catalog.</param>
-    public string? FindUnanswered(Func<PeerId, bool> isUnconfirmed)
+    public string? DescribeUnresponsivePeers(Func<PeerId, bool> isUnconfirmed)
     {
-        List<PeerEntry> confirmed = [.. discovery.State.Signed.Values.Select(static peer => peer.Entry).Where(entry => !isUnconfirmed(entry.Id))];
+        List<PeerEntry> confirmedPeers = [.. discovery.State.SignedEntries.Values.Select(static peer => peer.Entry).Where(entry => !isUnconfirmed(entry.Id))];
         lock (_lock)
         {
-            List<string> unresponsive = [.. _names.Where(static n => n.Seeds is null).Select(static n => $"dns:{n.At.Host}:{n.At.Port}")];
+            List<string> unresponsiveSeeds = [.. _names.Where(static n => n.Seeds is null).Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}")];
 
             // Exclude addresses that lead back to this node, which can happen behind NAT or a load balancer.
-            var others = _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
-            unresponsive.AddRange(ProbeAbsent(others, confirmed).Where(IsUnresponsive).Select(static seed => $"{seed.At}"));
-            foreach (var peer in _pendingById.Keys.Except(confirmed.Select(static entry => entry.Id)).ToList())
+            var remoteSeeds = _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
+            unresponsiveSeeds.AddRange(ProbeUnmatchedSeeds(remoteSeeds, confirmedPeers).Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
+            foreach (var peer in _pendingById.Keys.Except(confirmedPeers.Select(static entry => entry.Id)).ToList())
             {
-                var addresses = discovery.Node.ResolveKnown(peer).OfType<TransportAddress.Ip>().Select(static ip => new IPEndPoint(ip.Address, ip.Port));
+                var addresses = discovery.Node.GetKnownAddresses(peer).OfType<TransportAddress.Ip>().Select(static ip => new IPEndPoint(ip.Address, ip.Port));
                 var seeds = _pendingById[peer] = UpdateSeeds(_pendingById[peer], addresses);
-                if (ProbeAbsent(seeds, confirmed).Count(IsUnresponsive) == seeds.Count)
-                    unresponsive.Add($"{peer:S}@{ListOf(seeds)}".TrimEnd('@'));
+                if (ProbeUnmatchedSeeds(seeds, confirmedPeers).Count(IsUnresponsive) == seeds.Count)
+                    unresponsiveSeeds.Add($"{peer:S}@{FormatList(seeds)}".TrimEnd('@'));
             }
 
-            return unresponsive.Count == 0 ? null : ListOf(unresponsive);
+            return unresponsiveSeeds.Count == 0 ? null : FormatList(unresponsiveSeeds);
         }
     }
 
     /// <summary>Returns an error message fragment if this node has no socket for the address's IP version. Otherwise returns null.</summary>
-    public string? FindFamilyProblem(IPEndPoint at) => CanSendTo(at) ? null
-        : $"{at} is an {(at.AddressFamily == AddressFamily.InterNetworkV6 ? "IPv6" : "IPv4")} address, but this node listens only on "
-            + $"{ListOf([.. discovery.Node.Endpoint.LocalEndPoints])}; set Mosaik:Listen to [::]:{discovery.Node.Endpoint.LocalEndPoints[0].Port}";
+    public string? DescribeAddressFamilyMismatch(IPEndPoint endPoint) => CanSendTo(endPoint) ? null
+        : $"{endPoint} is an {(endPoint.AddressFamily == AddressFamily.InterNetworkV6 ? "IPv6" : "IPv4")} address, but this node listens only on "
+            + $"{FormatList([.. discovery.Node.Endpoint.LocalEndPoints])}; set Mosaik:Listen to [::]:{discovery.Node.Endpoint.LocalEndPoints[0].Port}";
 
     /// <summary>Returns the node-wide readiness state, and starts probing the seeds at which no node is known.</summary>
     public ReadinessContext GetContext()
     {
-        var (catalog, faults, since) = (discovery.Catalog, discovery.Node.Faults.Current, discovery.InitialSync.SinceFirstContact);
-        var (coverage, problem) = Evaluate(catalog, hasSynced: since is not null);
+        var (catalog, faults, timeSinceFirstSync) = (discovery.Catalog, discovery.Node.Faults.Current, discovery.InitialSync.TimeSinceFirstSync);
+        var (coverage, problem) = EvaluateCoverage(catalog, hasSynced: timeSinceFirstSync is not null);
         return new ReadinessContext(coverage, Now)
         {
-            SinceFirstContact = since,
+            TimeSinceFirstSync = timeSinceFirstSync,
             Problem = problem,
-            IsRefused = faults.Any(static f => f is { IsKeyFault: true, Kind: not ContactFaultKind.CallerRefused } or { Kind: ContactFaultKind.DifferentNetwork }),
+            HasNetworkMismatch = faults.Any(static f => f is { IsKeyFault: true, Kind: not ContactFaultKind.CallerRefused } or { Kind: ContactFaultKind.DifferentNetwork }),
         };
     }
 
-    private (PeerCoverage, string?) Evaluate(Catalog catalog, bool hasSynced)
+    private (PeerCoverage, string?) EvaluateCoverage(Catalog catalog, bool hasSynced)
     {
-        var contacts = discovery.InitialSync.TimeLeft();
+        var remainingSyncWait = discovery.InitialSync.GetRemainingTime();
         lock (_lock)
         {
-            var absent = _names.Count == 0 ? [] : ProbeAbsent(_names.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
-            var listsSelf = _names.Exists(static n => n.ListsSelf);
-            if (_names.Find(static n => n.Seeds is null) is { } unresolved)
-                return (PeerCoverage.Incomplete, $"The peer name {unresolved.At.Host} has not resolved yet.");
-            if (absent.Select(seed => FindFamilyProblem(seed.At)).OfType<string>().FirstOrDefault() is { } problem && (!listsSelf || absent.Exists(IsUnresponsive)))
-                return (absent.Exists(IsUnresponsive) ? PeerCoverage.Incomplete : PeerCoverage.Unverified, $"The peer {problem}.");
-            if (absent.FindAll(IsUnresponsive) is [_, ..] unresponsive)
-                return (PeerCoverage.Incomplete, $"This node has not reached {ListOf(unresponsive)}. Check that UDP is allowed between the replicas.");
-            if (contacts is null && _names.Count == 0)
+            var unmatchedSeeds = _names.Count == 0 ? [] : ProbeUnmatchedSeeds(_names.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
+            var includesLocalNode = _names.Exists(static n => n.IncludesLocalNode);
+            if (_names.Find(static n => n.Seeds is null) is { } unresolvedName)
+                return (PeerCoverage.Incomplete, $"The peer name {unresolvedName.EndPoint.Host} has not resolved yet.");
+            if (unmatchedSeeds.Select(seed => DescribeAddressFamilyMismatch(seed.EndPoint)).OfType<string>().FirstOrDefault() is { } problem && (!includesLocalNode || unmatchedSeeds.Exists(IsUnresponsive)))
+                return (unmatchedSeeds.Exists(IsUnresponsive) ? PeerCoverage.Incomplete : PeerCoverage.Unverified, $"The peer {problem}.");
+            if (unmatchedSeeds.FindAll(IsUnresponsive) is [_, ..] unresponsiveSeeds)
+                return (PeerCoverage.Incomplete, $"This node has not reached {FormatList(unresponsiveSeeds)}. Check that UDP is allowed between the replicas.");
+            if (remainingSyncWait is null && _names.Count == 0)
                 return (PeerCoverage.Incomplete, "None of the configured peers has answered.");
-            if (absent.Count > 0 && !listsSelf)
-                return (PeerCoverage.Unverified, $"No node runs at {ListOf(absent)}, and the peer names do not include this node. Check the name and the port in Mosaik:Peers.");
-            return hasSynced || listsSelf ? (PeerCoverage.Complete, null)
+            if (unmatchedSeeds.Count > 0 && !includesLocalNode)
+                return (PeerCoverage.Unverified, $"No node runs at {FormatList(unmatchedSeeds)}, and the peer names do not include this node. Check the name and the port in Mosaik:Peers.");
+            return hasSynced || includesLocalNode ? (PeerCoverage.Complete, null)
                 : IsSearching ? (PeerCoverage.Searching, "Peer discovery has not found any peers yet.")
                 : (PeerCoverage.Unverified, "This node has no peers. Set Mosaik:Peers, unless the other replicas connect to this one.");
         }
     }
 
-    private static string ListOf<T>(List<T> items) =>
-        string.Join(", ", items.Take(MaxListed)) + (items.Count > MaxListed ? $" and {items.Count - MaxListed} more" : "");
+    private static string FormatList<T>(List<T> items) =>
+        string.Join(", ", items.Take(MaxItemsInMessage)) + (items.Count > MaxItemsInMessage ? $" and {items.Count - MaxItemsInMessage} more" : "");
 
-    private static List<Seed> UpdateSeeds(List<Seed>? before, IEnumerable<IPEndPoint> addresses) =>
-        [.. addresses.Select(at => before?.Find(seed => seed.At.Equals(at)) ?? new Seed(at))];
+    private static List<Seed> UpdateSeeds(List<Seed>? previousSeeds, IEnumerable<IPEndPoint> addresses) =>
+        [.. addresses.Select(endPoint => previousSeeds?.Find(seed => seed.EndPoint.Equals(endPoint)) ?? new Seed(endPoint))];
 
     private bool IsUnresponsive(Seed seed) => seed.ClosedUntil <= Now;
 
-    private bool CanSendTo(IPEndPoint at) => discovery.Node.Endpoint.LocalEndPoints is var sockets && (sockets.Count == 0
-        || at.Address.IsIPv4MappedToIPv6 || sockets.Any(own => own.AddressFamily == at.AddressFamily || own.Address.Equals(IPAddress.IPv6Any)));
+    private bool CanSendTo(IPEndPoint endPoint) => discovery.Node.Endpoint.LocalEndPoints is var sockets && (sockets.Count == 0
+        || endPoint.Address.IsIPv4MappedToIPv6 || sockets.Any(localEndPoint => localEndPoint.AddressFamily == endPoint.AddressFamily || localEndPoint.Address.Equals(IPAddress.IPv6Any)));
 
     /// <summary>Probes and returns the addresses that belong to neither this node nor a known peer. The caller must hold the lock.</summary>
-    private List<Seed> ProbeAbsent(IEnumerable<Seed> seeds, List<PeerEntry> peers)
+    private List<Seed> ProbeUnmatchedSeeds(IEnumerable<Seed> seeds, List<PeerEntry> peers)
     {
         var known = peers.SelectMany(static peer => peer.Address.EndPoints).Concat(discovery.Node.Endpoint.LocalAddresses).ToHashSet();
-        var absent = seeds.Where(seed => !known.Contains(seed.At) && !peers.Exists(peer => peer.Id == seed.Peer)).ToList();
-        absent.ForEach(Probe);
-        return absent;
+        var unmatchedSeeds = seeds.Where(seed => !known.Contains(seed.EndPoint) && !peers.Exists(peer => peer.Id == seed.Peer)).ToList();
+        unmatchedSeeds.ForEach(StartPortProbe);
+        return unmatchedSeeds;
     }
 
     /// <summary>Checks in the background whether a seed's port is closed. The caller must hold the lock.</summary>
-    private void Probe(Seed seed)
+    private void StartPortProbe(Seed seed)
     {
-        if (IsPortClosed is not { } isClosed || seed.NextProbeAt > Now || _probes == MaxProbes || discovery.Node.Termination.IsCancellationRequested)
+        if (IsPortClosed is not { } isClosed || seed.NextProbeAt > Now || _runningProbeCount == MaxConcurrentProbes || discovery.Node.Termination.IsCancellationRequested)
             return;
-        (_probes, seed.NextProbeAt) = (_probes + 1, TimeSpan.MaxValue);
-        discovery.Start(async () =>
+        (_runningProbeCount, seed.NextProbeAt) = (_runningProbeCount + 1, TimeSpan.MaxValue);
+        discovery.StartBackgroundTask(async () =>
         {
-            var result = await isClosed(seed.At, discovery.Node.Termination).ConfigureAwait(false);
+            var result = await isClosed(seed.EndPoint, discovery.Node.Termination).ConfigureAwait(false);
             lock (_lock)
-                (_probes, seed.NextProbeAt, seed.ClosedUntil) = (_probes - 1, Now + ProbeInterval, result ? Now + ClosedLifetime : TimeSpan.Zero);
+                (_runningProbeCount, seed.NextProbeAt, seed.ClosedUntil) = (_runningProbeCount - 1, Now + ProbeInterval, result ? Now + ClosedResultLifetime : TimeSpan.Zero);
         });
     }
 
-    private sealed class SeedName(DnsEndPoint at)
+    private sealed class SeedName(DnsEndPoint endPoint)
     {
-        public DnsEndPoint At => at;
+        public DnsEndPoint EndPoint => endPoint;
 
         /// <summary>The addresses from the last successful lookup, or null if the name has never resolved.</summary>
         public List<Seed>? Seeds { get; set; }
 
-        public bool ListsSelf { get; set; }
+        public bool IncludesLocalNode { get; set; }
     }
 
-    private sealed class Seed(IPEndPoint at)
+    private sealed class Seed(IPEndPoint endPoint)
     {
-        public IPEndPoint At => at;
+        public IPEndPoint EndPoint => endPoint;
 
         public PeerId? Peer { get; set; }
 
@@ -199,6 +199,6 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
 
         public TimeSpan NextProbeAt { get; set; }
 
-        public override string ToString() => $"{at}";
+        public override string ToString() => $"{endPoint}";
     }
 }

@@ -26,12 +26,12 @@ internal sealed class SlotSearch : DhtSearch
 
     private readonly SlotRecord[] _slots;
     private readonly DhtPollBackoff _backoff;
-    private Publication? _published;
+    private Publication? _lastPublication;
 
     public SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
         : base(node, discovery, options, logger)
     {
-        _slots = SlotRecord.Of(node.NetworkId);
+        _slots = SlotRecord.CreateAll(node.NetworkId);
         _backoff = new DhtPollBackoff(discovery.Options.DhtPollInterval, options.Random.NextDouble);
     }
 
@@ -40,17 +40,17 @@ internal sealed class SlotSearch : DhtSearch
     {
         while (true)
         {
-            var (claimable, isPublished, hasFound) = await ScanAsync(dht).ConfigureAwait(false);
+            var (claimableSlots, isPublished, hasFoundPeer) = await ScanAsync(dht).ConfigureAwait(false);
             WarnIfUnreachable(dht);
-            var mayPublish = !isPublished && !Discovery.Options.IsObserver && (_published is not { } last || Node.Now - last.At >= RecordLifetime);
-            var pause = _backoff.Next(IsIsolated, hasFound);
-            if (mayPublish && claimable.Count > 0 && !Node.Address.Addresses.IsEmpty
-                && await PublishAsync(dht, claimable[Options.Random.NextBelow(claimable.Count)]).ConfigureAwait(false) is { } rescanDelay)
+            var mayPublish = !isPublished && !Discovery.Options.IsObserver && (_lastPublication is not { } lastPublication || Node.Now - lastPublication.PublishedAt >= RecordLifetime);
+            var delay = _backoff.GetNextDelay(IsIsolated, hasFoundPeer);
+            if (mayPublish && claimableSlots.Count > 0 && !Node.Address.Addresses.IsEmpty
+                && await PublishAsync(dht, claimableSlots[Options.Random.NextBelow(claimableSlots.Count)]).ConfigureAwait(false) is { } rescanDelay)
             {
-                pause = rescanDelay * (1 + (2 * Options.Random.NextDouble()));
+                delay = rescanDelay * (1 + (2 * Options.Random.NextDouble()));
             }
 
-            await PauseAsync(pause).ConfigureAwait(false);
+            await PauseAsync(delay).ConfigureAwait(false);
         }
     }
 
@@ -61,30 +61,30 @@ internal sealed class SlotSearch : DhtSearch
     private async ValueTask<(List<SlotState> Claimable, bool IsPublished, bool HasFound)> ScanAsync(DhtNode dht)
     {
         var slots = await Task.WhenAll(_slots.Select(s => ReadAsync(dht, s).AsTask())).ConfigureAwait(false);
-        if (_published is { } mine && Array.Exists(slots, s => s?.Slot == mine.Slot && s.Item?.Sequence > mine.Sequence))
-            _published = null; // another node has overwritten this node's slot
-        if (slots.FirstOrDefault(s => s?.Node?.Id == Node.Id) is { } own)
+        if (_lastPublication is { } lastPublication && Array.Exists(slots, s => s?.Slot == lastPublication.Slot && s.Item?.Sequence > lastPublication.Sequence))
+            _lastPublication = null; // another node has overwritten this node's slot
+        if (slots.FirstOrDefault(s => s?.Node?.Id == Node.Id) is { } localSlot)
         {
-            var isCurrent = own.Slot.Write(Node.Address).AsSpan().SequenceEqual(own.Item!.Value.Span); // not null: the node was parsed from this item
+            var isCurrent = localSlot.Slot.Write(Node.Address).AsSpan().SequenceEqual(localSlot.Item!.Value.Span); // not null: the node was parsed from this item
             if (!isCurrent)
-                _published = null;
+                _lastPublication = null;
             await ContactAllAsync(slots).ConfigureAwait(false);
-            return (isCurrent ? [] : [own], isCurrent, false);
+            return (isCurrent ? [] : [localSlot], isCurrent, false);
         }
 
-        var answered = await ContactAllAsync(slots).ConfigureAwait(false);
-        return ([.. slots.OfType<SlotState>().Where(s => s.Node is null || !answered.Contains(s.Node.Id))], false, answered.Count > 0);
+        var livePeers = await ContactAllAsync(slots).ConfigureAwait(false);
+        return ([.. slots.OfType<SlotState>().Where(s => s.Node is null || !livePeers.Contains(s.Node.Id))], false, livePeers.Count > 0);
     }
 
     private async ValueTask<SlotState?> ReadAsync(DhtNode dht, SlotRecord slot)
     {
-        using var limit = new Deadline(Options.TimeProvider, ReadTimeout, "Reading a DHT slot", null, null, ShutdownToken);
+        using var deadline = new Deadline(Options.TimeProvider, ReadTimeout, "Reading a DHT slot", null, null, ShutdownToken);
         try
         {
-            var item = await dht.GetMostRecentAsync(slot.Key.PeerId.ToByteArray(), limit.Token).ConfigureAwait(false);
+            var item = await dht.GetMostRecentAsync(slot.Key.PeerId.ToByteArray(), deadline.Token).ConfigureAwait(false);
             return new SlotState(slot, item, item is null ? null : slot.Read(item.Value.Span));
         }
-        catch (OperationCanceledException) when (limit.IsExpired)
+        catch (OperationCanceledException) when (deadline.IsExpired)
         {
             return null; // the slot's state is unknown
         }
@@ -102,12 +102,12 @@ internal sealed class SlotSearch : DhtSearch
 
     private async ValueTask<bool> IsAliveAsync(EndpointAddress node)
     {
-        if (Discovery.State.Signed.ContainsKey(node.Id))
+        if (Discovery.State.SignedEntries.ContainsKey(node.Id))
             return true; // a peer in the catalog counts as alive, because a single ping could be lost
         try
         {
-            var answer = await Ping.RunAsync(Discovery, node, ShutdownToken).ConfigureAwait(false);
-            Contact(answer.Entry.Entry.Address);
+            var response = await Ping.RunAsync(Discovery, node, ShutdownToken).ConfigureAwait(false);
+            ContactPeer(response.Entry.Entry.Address);
             return true;
         }
         catch (MosaikException e)
@@ -121,14 +121,14 @@ internal sealed class SlotSearch : DhtSearch
     /// <returns>The delay before the next scan, or null to use the normal interval.</returns>
     private async ValueTask<TimeSpan?> PublishAsync(DhtNode dht, SlotState target)
     {
-        _published = null;
-        if (NextSequence(target.Item?.Sequence) is not { } sequence)
+        _lastPublication = null;
+        if (GetNextSequence(target.Item?.Sequence) is not { } sequence)
             return null; // the slot already has the maximum sequence number
         var item = MutableItem.Sign(target.Slot.Key.ExportSeed(), target.Slot.Write(Node.Address), sequence);
         var result = await dht.PutAsync(item, target.Item?.Sequence, ShutdownToken).ConfigureAwait(false);
         DiscoveryLog.PublishedInDht(Logger, 1, result);
         if (result == PutResult.Stored)
-            _published = new Publication(target.Slot, sequence, Node.Now);
+            _lastPublication = new Publication(target.Slot, sequence, Node.Now);
         return result switch
         {
             PutResult.Stored => VerifyDelay,
@@ -141,5 +141,5 @@ internal sealed class SlotSearch : DhtSearch
     private sealed record SlotState(SlotRecord Slot, MutableItem? Item, EndpointAddress? Node);
 
     /// <summary>This node's last successful write.</summary>
-    private sealed record Publication(SlotRecord Slot, long Sequence, TimeSpan At);
+    private sealed record Publication(SlotRecord Slot, long Sequence, TimeSpan PublishedAt);
 }

@@ -12,18 +12,18 @@ namespace Mosaik.Discovery.Gossip.Driver;
 internal sealed partial class GossipConnection
 {
     /// <summary>The maximum number of inbound streams whose header has not arrived yet. Accepting streams pauses at this limit.</summary>
-    internal const int MaxWithoutHeader = 16;
+    internal const int MaxStreamsAwaitingHeader = 16;
 
     /// <summary>How long a new stream has to deliver its header.</summary>
-    internal static readonly TimeSpan HeaderDeadline = TimeSpan.FromSeconds(5);
+    internal static readonly TimeSpan HeaderTimeout = TimeSpan.FromSeconds(5);
 
     // Receive buffers start small, because most messages are short and a node has many gossip streams.
-    private const int SmallestBuffer = 512;
-    private const int LargestBuffer = 8 * 1024;
+    private const int MinBufferSize = 512;
+    private const int MaxBufferSize = 8 * 1024;
 
-    private readonly Signal _headerSlot;
-    private int _withoutHeader;
-    private int _openInbound;
+    private readonly Signal _headerSlotSignal;
+    private int _awaitingHeaderCount;
+    private int _inboundStreamCount;
 
     private async Task AcceptAsync()
     {
@@ -31,12 +31,12 @@ internal sealed partial class GossipConnection
         {
             while (true)
             {
-                while (Volatile.Read(ref _withoutHeader) >= MaxWithoutHeader)
-                    await _headerSlot.WaitAsync().ConfigureAwait(false);
+                while (Volatile.Read(ref _awaitingHeaderCount) >= MaxStreamsAwaitingHeader)
+                    await _headerSlotSignal.WaitAsync().ConfigureAwait(false);
                 var stream = await Transport
                     .AcceptStreamAsync(TransportStreamDirection.Unidirectional).ConfigureAwait(false);
-                Interlocked.Increment(ref _withoutHeader);
-                Interlocked.Increment(ref _openInbound);
+                Interlocked.Increment(ref _awaitingHeaderCount);
+                Interlocked.Increment(ref _inboundStreamCount);
                 _tasks.Start(() => ReceiveAsync(stream));
             }
         }
@@ -48,7 +48,7 @@ internal sealed partial class GossipConnection
 
     private async Task ReceiveAsync(ITransportStream stream)
     {
-        using var buffer = new FrameBuffer(null, SmallestBuffer, LargestBuffer);
+        using var buffer = new FrameBuffer(null, MinBufferSize, MaxBufferSize);
         try
         {
             if (await ReceiveHeaderAsync(stream, buffer).ConfigureAwait(false) is not { } topic)
@@ -63,7 +63,7 @@ internal sealed partial class GossipConnection
                 }
 
                 _context.Metrics.OnReceived(message.Kind);
-                if (!await _inbox.PostAsync(new Inbound(this, topic, message)).ConfigureAwait(false))
+                if (!await _inbox.PostAsync(new InboundGossip(this, topic, message)).ConfigureAwait(false))
                     return;
             }
         }
@@ -73,14 +73,14 @@ internal sealed partial class GossipConnection
         }
         finally
         {
-            Interlocked.Decrement(ref _openInbound);
+            Interlocked.Decrement(ref _inboundStreamCount);
         }
     }
 
     /// <summary>Reads a stream's topic. Returns null on end of stream, timeout or protocol violation.</summary>
     private async ValueTask<TopicId?> ReceiveHeaderAsync(ITransportStream stream, FrameBuffer buffer)
     {
-        using var deadline = new Deadline(_context.TimeProvider, HeaderDeadline, "The header of a gossip stream", Peer);
+        using var deadline = new Deadline(_context.TimeProvider, HeaderTimeout, "The header of a gossip stream", Peer);
         try
         {
             if (await ReadFrameAsync(stream, buffer, deadline.Token).ConfigureAwait(false) is not { } payload)
@@ -99,8 +99,8 @@ internal sealed partial class GossipConnection
         }
         finally
         {
-            Interlocked.Decrement(ref _withoutHeader);
-            _headerSlot.Set();
+            Interlocked.Decrement(ref _awaitingHeaderCount);
+            _headerSlotSignal.Set();
         }
     }
 
@@ -124,11 +124,11 @@ internal sealed partial class GossipConnection
                     return null;
             }
 
-            var read = await stream.ReadAsync(buffer.GetMemory(), cancellationToken).ConfigureAwait(false);
-            buffer.Advance(read);
-            if (read > 0)
+            var bytesRead = await stream.ReadAsync(buffer.GetMemory(), cancellationToken).ConfigureAwait(false);
+            buffer.Advance(bytesRead);
+            if (bytesRead > 0)
                 continue;
-            if (buffer.Buffered >= FrameBuffer.HeaderLength)
+            if (buffer.BufferedBytes >= FrameBuffer.HeaderLength)
             {
                 _context.Metrics.OnDropped("undecodable");
                 AbortForViolation("a stream closed in the middle of a message");

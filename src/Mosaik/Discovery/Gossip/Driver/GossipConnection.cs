@@ -18,25 +18,25 @@ internal sealed partial class GossipConnection
     /// <summary>
     /// The maximum number of finished streams to remember, so that shutdown can wait until the peer has acknowledged their data.
     /// </summary>
-    private const int MaxFinished = 8;
+    private const int MaxFinishedStreams = 8;
 
     private readonly GossipContext _context;
     private readonly GossipInbox _inbox;
-    private readonly LogLimiter _limiter;
+    private readonly LogLimiter _logLimiter;
     private readonly TaskSet _tasks;
     private readonly Dictionary<TopicId, ITransportStream> _streams = [];
-    private readonly Queue<ITransportStream> _finished = new();
+    private readonly Queue<ITransportStream> _finishedStreams = new();
     private readonly FrameBatch _batch = new();
 
-    public GossipConnection(ITransportConnection transport, GossipContext context, GossipInbox inbox, LogLimiter limiter)
+    public GossipConnection(ITransportConnection transport, GossipContext context, GossipInbox inbox, LogLimiter logLimiter)
     {
         Transport = transport;
         _context = context;
         _inbox = inbox;
-        _limiter = limiter;
+        _logLimiter = logLimiter;
         _tasks = new TaskSet(context.Scheduler);
-        _headerSlot = new Signal(context.Scheduler);
-        Queue = new GossipSendQueue(
+        _headerSlotSignal = new Signal(context.Scheduler);
+        SendQueue = new GossipSendQueue(
             context.Options.SendQueueCapacity, context.Options.SendInterval, context.Scheduler, context.TimeProvider);
     }
 
@@ -55,23 +55,23 @@ internal sealed partial class GossipConnection
 
     public ITransportConnection Transport { get; }
 
-    public GossipSendQueue Queue { get; }
+    public GossipSendQueue SendQueue { get; }
 
     public PeerId Peer => Transport.RemoteId;
 
-    public int OpenInbound => Volatile.Read(ref _openInbound);
+    public int InboundStreamCount => Volatile.Read(ref _inboundStreamCount);
 
     public Use CurrentUse { get; set; }
 
     /// <summary>The last time that a message was sent or received, or that <see cref="CurrentUse"/> changed.</summary>
-    public TimeSpan LastActivity { get; set; }
+    public TimeSpan LastActivityAt { get; set; }
 
     /// <summary>The due time of the next idle check. Timers cannot be canceled, so an idle timer with any other due time is ignored.</summary>
     public TimeSpan? IdleCheckAt { get; set; }
 
-    public bool IsQueueWatched { get; set; }
+    public bool IsStallTimerRunning { get; set; }
 
-    public int BadIds { get; set; }
+    public int InvalidMessageIdCount { get; set; }
 
     /// <summary>Sends and receives until the connection closes, then posts a close notification after the last message.</summary>
     public async Task RunAsync()
@@ -79,14 +79,14 @@ internal sealed partial class GossipConnection
         _tasks.Start(SendAsync);
         _tasks.Start(AcceptAsync);
         await Transport.WaitClosedAsync().ConfigureAwait(false);
-        Queue.Complete();
+        SendQueue.Complete();
         try
         {
             await _tasks.WhenEmptyAsync().ConfigureAwait(false);
         }
         finally
         {
-            await _inbox.PostAsync(new Inbound(this, default, null)).ConfigureAwait(false); // always report the close, or the peer stays a neighbor
+            await _inbox.PostAsync(new InboundGossip(this, default, null)).ConfigureAwait(false); // always report the close, or the peer stays a neighbor
         }
     }
 
@@ -95,7 +95,7 @@ internal sealed partial class GossipConnection
     {
         if (Transport.CloseInfo is not null)
             return;
-        if (_limiter.TryPass("gossip violation", out var suppressed))
+        if (_logLimiter.ShouldLog("gossip violation", out var suppressed))
             GossipLog.Violation(_context.Logger, Peer, problem, suppressed);
         Transport.Abort(CloseCode.ProtocolViolation, CloseCode.ProtocolViolation.Name);
     }
@@ -105,15 +105,15 @@ internal sealed partial class GossipConnection
         var items = new List<GossipSendQueue.Item>();
         try
         {
-            while (await Queue.TakeAsync(items).ConfigureAwait(false))
+            while (await SendQueue.DequeueBatchAsync(items).ConfigureAwait(false))
             {
-                for (int at = 0, count; at < items.Count; at += Math.Max(1, count))
+                for (int start = 0, count; start < items.Count; start += Math.Max(1, count))
                 {
-                    count = CountBatch(items, at);
+                    count = CountBatch(items, start);
                     if (count > 0)
-                        await SendAsync(items, at, count).ConfigureAwait(false);
+                        await SendAsync(items, start, count).ConfigureAwait(false);
                     else
-                        await FinishAsync(items[at]).ConfigureAwait(false);
+                        await FinishStreamsAsync(items[start]).ConfigureAwait(false);
                 }
 
                 items.Clear();
@@ -126,17 +126,17 @@ internal sealed partial class GossipConnection
         finally
         {
             foreach (var item in items)
-                item.Acknowledged?.TrySetResult(); // unblock a shutdown that is waiting for these unsent items
+                item.AckCompletion?.TrySetResult(); // unblock a shutdown that is waiting for these unsent items
         }
     }
 
     /// <summary>
     /// Counts the consecutive messages that can be sent in one write. A batch has a single topic, and ends after a Disconnect message.
     /// </summary>
-    private static int CountBatch(List<GossipSendQueue.Item> items, int at)
+    private static int CountBatch(List<GossipSendQueue.Item> items, int start)
     {
-        var end = at;
-        var topic = items[at].Message?.Topic;
+        var end = start;
+        var topic = items[start].Message?.Topic;
         while (end < items.Count && items[end].Message is { } message && message.Topic == topic)
         {
             end++;
@@ -144,36 +144,36 @@ internal sealed partial class GossipConnection
                 break;
         }
 
-        return end - at;
+        return end - start;
     }
 
     /// <summary>Sends messages in one write. If the peer has stopped the stream, the next message opens a new stream.</summary>
-    private async ValueTask SendAsync(List<GossipSendQueue.Item> items, int at, int count)
+    private async ValueTask SendAsync(List<GossipSendQueue.Item> items, int start, int count)
     {
-        var last = items[at + count - 1].Message!; // not null: a batch contains only messages
-        var isLast = last.Kind == GossipMessageKind.Disconnect;
+        var lastMessage = items[start + count - 1].Message!; // not null: a batch contains only messages
+        var endsStream = lastMessage.Kind == GossipMessageKind.Disconnect;
         try
         {
-            var isOpen = _streams.TryGetValue(last.Topic, out var stream);
+            var isOpen = _streams.TryGetValue(lastMessage.Topic, out var stream);
             if (stream is null)
             {
                 stream = await Transport.OpenStreamAsync(TransportStreamDirection.Unidirectional).ConfigureAwait(false);
-                _streams.Add(last.Topic, stream);
+                _streams.Add(lastMessage.Topic, stream);
             }
 
             // Send a new stream's header together with its first messages. The peer may not read other streams until the header arrives.
             if (!isOpen)
-                _batch.Add(GossipCodec.EncodeHeader(last.Topic));
-            for (var i = at; i < at + count; i++)
+                _batch.Add(GossipCodec.EncodeHeader(lastMessage.Topic));
+            for (var i = start; i < start + count; i++)
                 _batch.Add(items[i].Message!.Frame); // not null: a batch contains only messages
-            await stream.WriteAsync(_batch.Join(), isLast).ConfigureAwait(false);
-            if (isLast)
-                Retire(last.Topic, stream);
+            await stream.WriteAsync(_batch.Join(), endsStream).ConfigureAwait(false);
+            if (endsStream)
+                MarkStreamFinished(lastMessage.Topic, stream);
         }
         catch (TransportException e) when (Transport.CloseInfo is null)
         {
             GossipLog.StreamEnded(_context.Logger, Peer, e.Message);
-            _streams.Remove(last.Topic);
+            _streams.Remove(lastMessage.Topic);
         }
         finally
         {
@@ -181,19 +181,19 @@ internal sealed partial class GossipConnection
         }
     }
 
-    private async ValueTask FinishAsync(GossipSendQueue.Item marker)
+    private async ValueTask FinishStreamsAsync(GossipSendQueue.Item marker)
     {
         try
         {
             foreach ((var topic, var stream) in _streams.ToArray())
             {
                 stream.CompleteWrites();
-                Retire(topic, stream);
+                MarkStreamFinished(topic, stream);
             }
 
-            if (marker.Acknowledged is null)
+            if (marker.AckCompletion is null)
                 return;
-            while (_finished.TryDequeue(out var stream))
+            while (_finishedStreams.TryDequeue(out var stream))
                 await stream.WaitAllAcknowledgedAsync().ConfigureAwait(false);
         }
         catch (TransportException e) when (Transport.CloseInfo is null)
@@ -202,15 +202,15 @@ internal sealed partial class GossipConnection
         }
         finally
         {
-            marker.Acknowledged?.TrySetResult();
+            marker.AckCompletion?.TrySetResult();
         }
     }
 
-    private void Retire(TopicId topic, ITransportStream stream)
+    private void MarkStreamFinished(TopicId topic, ITransportStream stream)
     {
         _streams.Remove(topic);
-        if (_finished.Count == MaxFinished)
-            _finished.Dequeue();
-        _finished.Enqueue(stream);
+        if (_finishedStreams.Count == MaxFinishedStreams)
+            _finishedStreams.Dequeue();
+        _finishedStreams.Enqueue(stream);
     }
 }

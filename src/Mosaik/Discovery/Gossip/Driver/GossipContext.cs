@@ -23,9 +23,9 @@ internal sealed class GossipContext
     public required Func<PeerId, CancellationToken, ValueTask<ITransportConnection>> ConnectAsync { get; init; }
 
     /// <summary>Receives peer addresses learned through gossip. Must not block or throw.</summary>
-    public required Action<PeerId, IReadOnlyList<TransportAddress>> AddressesSeen { get; init; }
+    public required Action<PeerId, IReadOnlyList<TransportAddress>> OnAddressesLearned { get; init; }
 
-    public required Action<string, Exception> Failed { get; init; }
+    public required Action<string, Exception> OnFailed { get; init; }
 
     public required TimeProvider TimeProvider { get; init; }
 
@@ -37,15 +37,15 @@ internal sealed class GossipContext
 
     public required GossipMetrics Metrics { get; init; }
 
-    public static GossipContext Of(LocalNode node, GossipOptions options, RandomSource random, Meter meter, ILogger logger) => new()
+    public static GossipContext Create(LocalNode node, GossipOptions options, RandomSource random, Meter meter, ILogger logger) => new()
     {
         LocalId = node.Id,
         Address = node.Address,
         Options = options,
         ConnectAsync = (peer, token) => node.ConnectAsync(WireProtocol.Announce, peer, token),
-        AddressesSeen = (peer, addresses) =>
+        OnAddressesLearned = (peer, addresses) =>
             node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Gossip, addresses, now)),
-        Failed = node.Fail,
+        OnFailed = node.Fail,
         TimeProvider = node.Links.TimeProvider,
         Scheduler = node.Links.Scheduler,
         Random = random,

@@ -8,20 +8,20 @@ namespace Mosaik.Discovery.Gossip.Driver;
 // Dials peers by id. Attempts beyond the concurrency limit are queued.
 internal sealed partial class GossipDriver
 {
-    internal const int MaxDials = 16;
-    internal const int MaxDialsWaiting = 256;
+    internal const int MaxConcurrentDials = 16;
+    internal const int MaxQueuedDials = 256;
 
-    private readonly Queue<GossipDial> _dialsWaiting = new();
-    private int _dialsRunning;
+    private readonly Queue<GossipDial> _queuedDials = new();
+    private int _runningDialCount;
 
     /// <summary>
     /// The number of running and queued connection attempts. The value is unreliable while the event loop is processing inputs.
     /// </summary>
-    internal int Dials => _dialsRunning + _dialsWaiting.Count;
+    internal int DialCount => _runningDialCount + _queuedDials.Count;
 
     private bool TryDial(GossipPeer peer)
     {
-        if (_dialsRunning >= MaxDials && _dialsWaiting.Count >= MaxDialsWaiting)
+        if (_runningDialCount >= MaxConcurrentDials && _queuedDials.Count >= MaxQueuedDials)
         {
             _context.Metrics.OnDial("failure");
             GossipLog.DialFailed(_context.Logger, peer.Id, "too many connection attempts are pending");
@@ -30,20 +30,20 @@ internal sealed partial class GossipDriver
 
         var dial = new GossipDial(peer.Id);
         peer.Dial = dial;
-        if (_dialsRunning < MaxDials)
+        if (_runningDialCount < MaxConcurrentDials)
             StartDial(dial);
         else
-            _dialsWaiting.Enqueue(dial);
+            _queuedDials.Enqueue(dial);
         return true;
     }
 
     private void StartDial(GossipDial dial)
     {
-        _dialsRunning++;
+        _runningDialCount++;
         _tasks.Start(async () =>
         {
             (var connection, var problem) = await ConnectAsync(dial).ConfigureAwait(false);
-            if (!await _inbox.PostAsync(Lane.Dials, () => OnDialled(dial, connection, problem)).ConfigureAwait(false))
+            if (!await _inbox.PostAsync(Lane.DialResults, () => OnDialCompleted(dial, connection, problem)).ConfigureAwait(false))
                 connection?.Abort(CloseCode.None, "");
         });
     }
@@ -69,10 +69,10 @@ internal sealed partial class GossipDriver
         }
     }
 
-    private void OnDialled(GossipDial dial, ITransportConnection? connection, string? problem)
+    private void OnDialCompleted(GossipDial dial, ITransportConnection? connection, string? problem)
     {
-        _dialsRunning--;
-        while (_dialsRunning < MaxDials && _dialsWaiting.TryDequeue(out var next))
+        _runningDialCount--;
+        while (_runningDialCount < MaxConcurrentDials && _queuedDials.TryDequeue(out var next))
         {
             if (next.IsCancelled)
                 next.Dispose();
@@ -91,22 +91,22 @@ internal sealed partial class GossipDriver
         peer.Dial = null;
         if (connection is not null)
         {
-            OnEstablished(connection, isDialled: true);
+            OnEstablished(connection, isOutbound: true);
             return;
         }
 
         GossipLog.DialFailed(_context.Logger, dial.Peer, problem!); // not null when the dial failed
         peer.IsReleased = false;
-        if (peer.Sending is not null)
+        if (peer.SendingConnection is not null)
             return;
         DropPending(peer); // the next message for this peer starts a new dial
-        Run((core, _) => core.OnPeerDisconnected(dial.Peer));
+        RunCoreStep((core, _) => core.OnPeerDisconnected(dial.Peer));
     }
 
     private static void CancelDial(GossipPeer peer)
     {
         peer.Dial?.Cancel();
         peer.Dial = null;
-        peer.Waiting.Clear();
+        peer.PendingMessages.Clear();
     }
 }

@@ -7,15 +7,15 @@ namespace Mosaik.Discovery.Gossip.Driver;
 internal sealed partial class GossipDriver
 {
     /// <summary>A connection is closed after this many payloads that do not match their message id.</summary>
-    private const int MaxBadIds = 16;
+    private const int MaxInvalidMessageIds = 16;
 
-    private readonly Queue<PeerId> _disconnected = new();
-    private GossipConnection? _current;
-    private GossipMessage? _lastEncoded;
+    private readonly Queue<PeerId> _disconnectedPeers = new();
+    private GossipConnection? _receivingConnection;
+    private GossipMessage? _lastEncodedMessage;
     private byte[] _lastFrame = [];
 
     /// <summary>Passes one input to the core, then performs the resulting effects.</summary>
-    private void Run(Action<GossipCore, TimeSpan> step)
+    private void RunCoreStep(Action<GossipCore, TimeSpan> step)
     {
         step(_core, Now);
         DrainEffects();
@@ -28,13 +28,13 @@ internal sealed partial class GossipDriver
     private void DrainEffects()
     {
         ApplyEffects();
-        while (_disconnected.TryDequeue(out var peer))
+        while (_disconnectedPeers.TryDequeue(out var peer))
         {
             _core.OnPeerDisconnected(peer);
             ApplyEffects();
         }
 
-        _lastEncoded = null;
+        _lastEncodedMessage = null;
     }
 
     private void OnReceived(GossipConnection connection, TopicId topic, GossipMessage message)
@@ -43,16 +43,16 @@ internal sealed partial class GossipDriver
         // may wrongly consider this node a neighbor, and closing the connection corrects that.
         var now = Now;
         if (!message.IsBroadcastLayer || connection.CurrentUse != GossipConnection.Use.Lingering)
-            connection.LastActivity = now;
-        _current = connection;
+            connection.LastActivityAt = now;
+        _receivingConnection = connection;
         _core.Receive(connection.Peer, topic, message, now);
         DrainEffects();
-        _current = null;
+        _receivingConnection = null;
     }
 
-    private void OnTimer(GossipEffect.Schedule due)
+    private void OnTimer(GossipEffect.Schedule schedule)
     {
-        _core.OnTimer(due.Topic, due.Timer, Now);
+        _core.OnTimer(schedule.Topic, schedule.Timer, Now);
         DrainEffects();
     }
 
@@ -74,11 +74,11 @@ internal sealed partial class GossipDriver
                 case GossipEffect.DisconnectPeer disconnect:
                     ReleasePeer(disconnect.Peer);
                     break;
-                case GossipEffect.PeerDataSeen seen:
-                    OnPeerData(seen.Peer, seen.Data);
+                case GossipEffect.RecordPeerData peerData:
+                    OnPeerData(peerData.Peer, peerData.Data);
                     break;
-                case GossipEffect.Refuse refuse:
-                    OnRefused(refuse.Reason);
+                case GossipEffect.ReportRejection refuse:
+                    OnMessageRejected(refuse.Reason);
                     break;
             }
         }
@@ -91,23 +91,23 @@ internal sealed partial class GossipDriver
         if (!PeerDataCodec.TryDecode(data, out var addresses))
             _context.Metrics.OnDropped("bad-peer-data");
         else if (addresses.Count > 0)
-            _context.AddressesSeen(peer, addresses);
+            _context.OnAddressesLearned(peer, addresses);
     }
 
-    private void OnRefused(GossipFault reason)
+    private void OnMessageRejected(GossipFault reason)
     {
         _context.Metrics.OnDropped(reason == GossipFault.BadId ? "bad-id" : "bad-peer-data");
-        if (reason == GossipFault.BadId && _current is { } connection && ++connection.BadIds == MaxBadIds)
+        if (reason == GossipFault.BadId && _receivingConnection is { } connection && ++connection.InvalidMessageIdCount == MaxInvalidMessageIds)
             connection.AbortForViolation("the peer sent payloads that do not match their message ids");
     }
 
     /// <summary>Encodes a message, reusing the frame if the same message goes to several peers in a row.</summary>
     private byte[] Encode(GossipMessage message)
     {
-        if (!ReferenceEquals(message, _lastEncoded))
+        if (!ReferenceEquals(message, _lastEncodedMessage))
         {
             _lastFrame = GossipCodec.Encode(message);
-            _lastEncoded = message;
+            _lastEncodedMessage = message;
         }
 
         return _lastFrame;

@@ -18,50 +18,50 @@ internal sealed partial class GossipDriver
     /// </summary>
     private static readonly TimeSpan MinStallTimeout = TimeSpan.FromMilliseconds(500);
 
-    private bool _leaving;
+    private bool _isLeaving;
 
     /// <inheritdoc/>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
-        var acknowledged = new Completion(_context.Scheduler);
+        var allAcknowledged = new Completion(_context.Scheduler);
         using var deadline = new Deadline(
             _context.TimeProvider, LeaveTimeout, "Leaving gossip", null, null, cancellationToken);
         try
         {
-            if (!await _inbox.PostAsync(Lane.Accepted, () => BeginLeaving(acknowledged), deadline.Token).ConfigureAwait(false))
+            if (!await _inbox.PostAsync(Lane.Lifecycle, () => BeginLeaving(allAcknowledged), deadline.Token).ConfigureAwait(false))
                 return;
-            await acknowledged.WaitAsync(deadline.Token).ConfigureAwait(false);
+            await allAcknowledged.WaitAsync(deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
             // Timed out. Undelivered messages are lost when the connections close.
         }
 
-        await _inbox.PostAsync(Lane.Accepted, CloseAll, CancellationToken.None).ConfigureAwait(false);
+        await _inbox.PostAsync(Lane.Lifecycle, CloseAll, CancellationToken.None).ConfigureAwait(false);
     }
 
     /// <summary>Leaves all topics, and waits in the background until the peers have acknowledged the final messages.</summary>
-    private void BeginLeaving(Completion acknowledged)
+    private void BeginLeaving(Completion allAcknowledged)
     {
-        _leaving = true;
+        _isLeaving = true;
         foreach (var topic in _topics.Values.ToArray())
-            EndTopic(topic);
-        List<(GossipConnection Connection, Completion Mark)> waiting = [];
+            LeaveTopic(topic);
+        List<(GossipConnection Connection, Completion Mark)> pendingAcks = [];
         foreach (var peer in _peers.Values.ToArray())
         {
             CancelDial(peer);
             foreach (var connection in peer.Connections)
             {
-                var mark = new Completion(_context.Scheduler);
-                waiting.Add((connection, mark));
-                connection.Queue.Finish(mark);
+                var ack = new Completion(_context.Scheduler);
+                pendingAcks.Add((connection, ack));
+                connection.SendQueue.EnqueueFinishMarker(ack);
             }
 
             if (peer.IsEmpty)
                 _peers.Remove(peer.Id);
         }
 
-        _tasks.Start(() => WaitForAcknowledgementsAsync(waiting, acknowledged));
+        _tasks.Start(() => WaitForAcknowledgementsAsync(pendingAcks, allAcknowledged));
     }
 
     /// <summary>
@@ -69,41 +69,41 @@ internal sealed partial class GossipDriver
     /// transport takes up to 30 s to detect a dead peer, which is too long for shutdown.
     /// </summary>
     private async Task WaitForAcknowledgementsAsync(
-        List<(GossipConnection Connection, Completion Mark)> waiting, Completion acknowledged)
+        List<(GossipConnection Connection, Completion Mark)> pendingAcks, Completion allAcknowledged)
     {
         var progress = new Signal(_context.Scheduler, _context.TimeProvider);
-        foreach ((_, var mark) in waiting)
+        foreach ((_, var ack) in pendingAcks)
         {
             _tasks.Start(async () =>
             {
-                await mark.WaitAsync().ConfigureAwait(false);
+                await ack.WaitAsync().ConfigureAwait(false);
                 progress.Set();
             });
         }
 
         while (true)
         {
-            waiting.RemoveAll(static w => w.Mark.IsCompleted);
-            if (waiting.Count == 0)
+            pendingAcks.RemoveAll(static w => w.Mark.IsCompleted);
+            if (pendingAcks.Count == 0)
                 break;
-            var dequeued = waiting.Sum(static w => w.Connection.Queue.DequeuedCount);
-            if (await progress.WaitAsync(GetStallTimeout(waiting)).ConfigureAwait(false)
-                || waiting.Sum(static w => w.Connection.Queue.DequeuedCount) != dequeued)
+            var dequeuedCount = pendingAcks.Sum(static w => w.Connection.SendQueue.DequeuedCount);
+            if (await progress.WaitAsync(GetStallTimeout(pendingAcks)).ConfigureAwait(false)
+                || pendingAcks.Sum(static w => w.Connection.SendQueue.DequeuedCount) != dequeuedCount)
             {
                 continue;
             }
 
-            GossipLog.NotAcknowledged(_context.Logger, waiting.Count);
+            GossipLog.NotAcknowledged(_context.Logger, pendingAcks.Count);
             break;
         }
 
-        acknowledged.TrySetResult();
+        allAcknowledged.TrySetResult();
     }
 
-    private static TimeSpan GetStallTimeout(List<(GossipConnection Connection, Completion Mark)> waiting)
+    private static TimeSpan GetStallTimeout(List<(GossipConnection Connection, Completion Mark)> pendingAcks)
     {
-        var roundTrips = waiting.Max(static w => w.Connection.Transport.Rtt ?? TimeSpan.Zero) * StallRoundTrips;
-        return roundTrips > MinStallTimeout ? roundTrips : MinStallTimeout;
+        var timeout = pendingAcks.Max(static w => w.Connection.Transport.Rtt ?? TimeSpan.Zero) * StallRoundTrips;
+        return timeout > MinStallTimeout ? timeout : MinStallTimeout;
     }
 
     private void CloseAll()

@@ -12,7 +12,7 @@ internal sealed partial class GossipDriver
 {
     internal const int MaxConnectionsPerPeer = 4;
 
-    private const string UnneededReason = "close from disconnect";
+    private const string DisconnectReason = "close from disconnect";
 
     private static readonly TimeSpan LingerTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(120);
@@ -25,116 +25,116 @@ internal sealed partial class GossipDriver
     {
         var frame = Encode(message);
         var length = frame.Length - GossipCodec.PrefixLength;
-        if (!GossipCodec.MaySend(length, _context.Options.MaxMessageSize))
+        if (!GossipCodec.IsWithinSendLimit(length, _context.Options.MaxMessageSize))
         {
             _context.Metrics.OnDropped("oversized");
-            if (_limiter.TryPass("gossip oversized", out var suppressed))
+            if (_logLimiter.ShouldLog("gossip oversized", out var suppressed))
                 GossipLog.Oversized(_context.Logger, id, length, suppressed);
             return;
         }
 
-        var outgoing = new Outgoing(topic, message.Kind, frame);
+        var outgoing = new OutboundGossip(topic, message.Kind, frame);
         if (!_peers.TryGetValue(id, out var peer))
         {
-            if (_leaving)
+            if (_isLeaving)
                 return;
             _peers[id] = peer = new GossipPeer(id);
         }
 
         peer.IsReleased = false;
         PromoteConnection(peer);
-        if (peer.Sending is { } connection)
+        if (peer.SendingConnection is { } connection)
             Enqueue(connection, outgoing);
         else
-            WaitForConnection(peer, outgoing);
+            QueueUntilConnected(peer, outgoing);
     }
 
     /// <summary>If no connection to the peer is used for sending, selects the newest open connection.</summary>
     private void PromoteConnection(GossipPeer peer)
     {
-        if (peer.Sending is not null || peer.Others.FindLast(static c => c.Transport.CloseInfo is null) is not { } newest)
+        if (peer.SendingConnection is not null || peer.ReceiveOnlyConnections.FindLast(static c => c.Transport.CloseInfo is null) is not { } newest)
             return;
-        peer.Others.Remove(newest);
+        peer.ReceiveOnlyConnections.Remove(newest);
         SetSendingConnection(peer, newest);
     }
 
-    private void WaitForConnection(GossipPeer peer, Outgoing message)
+    private void QueueUntilConnected(GossipPeer peer, OutboundGossip message)
     {
-        if (_leaving)
+        if (_isLeaving)
             return; // no new connections during shutdown
         if (peer.Dial is null && !TryDial(peer))
         {
             RemoveIfEmpty(peer);
-            _disconnected.Enqueue(peer.Id);
+            _disconnectedPeers.Enqueue(peer.Id);
             return;
         }
 
-        peer.Waiting.Enqueue(message);
-        if (peer.Waiting.Count < _context.Options.SendQueueCapacity)
+        peer.PendingMessages.Enqueue(message);
+        if (peer.PendingMessages.Count < _context.Options.SendQueueCapacity)
             return;
         CancelDial(peer);
         DropPending(peer);
-        _disconnected.Enqueue(peer.Id);
+        _disconnectedPeers.Enqueue(peer.Id);
     }
 
     /// <summary>Drops a Join that is waiting for a connection, and cancels the dial if no other message needs it.</summary>
-    private void WithdrawJoin(TopicId topic, PeerId id)
+    private void CancelJoin(TopicId topic, PeerId id)
     {
-        if (!_peers.TryGetValue(id, out var peer) || peer.Waiting.Count == 0)
+        if (!_peers.TryGetValue(id, out var peer) || peer.PendingMessages.Count == 0)
             return;
-        Outgoing[] others = [.. peer.Waiting.Where(m => m.Kind != GossipMessageKind.Join || m.Topic != topic)];
-        if (others.Length == peer.Waiting.Count)
+        OutboundGossip[] remainingMessages = [.. peer.PendingMessages.Where(m => m.Kind != GossipMessageKind.Join || m.Topic != topic)];
+        if (remainingMessages.Length == peer.PendingMessages.Count)
             return;
-        peer.Waiting.Clear();
-        foreach (var message in others)
-            peer.Waiting.Enqueue(message);
-        if (others.Length > 0)
+        peer.PendingMessages.Clear();
+        foreach (var message in remainingMessages)
+            peer.PendingMessages.Enqueue(message);
+        if (remainingMessages.Length > 0)
             return;
         CancelDial(peer);
         RemoveIfEmpty(peer);
-        _disconnected.Enqueue(id);
+        _disconnectedPeers.Enqueue(id);
     }
 
-    private void Enqueue(GossipConnection connection, Outgoing message)
+    private void Enqueue(GossipConnection connection, OutboundGossip message)
     {
         _context.Metrics.OnSent(message.Kind);
-        connection.LastActivity = Now;
-        if (!connection.Queue.Enqueue(message))
+        connection.LastActivityAt = Now;
+        if (!connection.SendQueue.Enqueue(message))
             _context.Metrics.OnDropped("queue-full");
-        if (connection.Queue.IsFull && !connection.IsQueueWatched)
+        if (connection.SendQueue.IsFull && !connection.IsStallTimerRunning)
         {
-            connection.IsQueueWatched = true;
-            WatchQueue(connection);
+            connection.IsStallTimerRunning = true;
+            StartStallTimer(connection);
         }
     }
 
     /// <summary>Closes the connection if its queue stays full without progress for 5 s.</summary>
-    private void WatchQueue(GossipConnection connection)
+    private void StartStallTimer(GossipConnection connection)
     {
-        var dequeued = connection.Queue.DequeuedCount;
+        var dequeuedCount = connection.SendQueue.DequeuedCount;
         SetTimer(connection.Transport.Id, Now + FullQueueTimeout, connection =>
         {
-            if (!connection.Queue.IsFull)
+            if (!connection.SendQueue.IsFull)
             {
-                connection.IsQueueWatched = false;
+                connection.IsStallTimerRunning = false;
             }
-            else if (connection.Queue.DequeuedCount != dequeued)
+            else if (connection.SendQueue.DequeuedCount != dequeuedCount)
             {
-                WatchQueue(connection);
+                StartStallTimer(connection);
             }
             else
             {
-                if (_limiter.TryPass("gossip queue full", out var suppressed))
+                if (_logLimiter.ShouldLog("gossip queue full", out var suppressed))
                     GossipLog.QueueFull(_context.Logger, connection.Peer, FullQueueTimeout, suppressed);
-                connection.Transport.Abort(CloseCode.None, UnneededReason);
+                connection.Transport.Abort(CloseCode.None, DisconnectReason);
             }
         });
     }
 
     /// <summary>Registers an inbound or outbound connection. The newest connection is used for sending.</summary>
-    private void OnEstablished(ITransportConnection transport, bool isDialled)
+    private void OnEstablished(ITransportConnection transport, bool isOutbound)
     {
-        if (_leaving)
+        if (_isLeaving)
         {
             transport.Abort(CloseCode.None, "");
             return;
@@ -142,19 +142,19 @@ internal sealed partial class GossipDriver
 
         if (!_peers.TryGetValue(transport.RemoteId, out var peer))
             _peers[transport.RemoteId] = peer = new GossipPeer(transport.RemoteId);
-        var connection = new GossipConnection(transport, _context, _inbox, _limiter);
+        var connection = new GossipConnection(transport, _context, _inbox, _logLimiter);
         _connections.Add(transport.Id, connection);
         _context.Metrics.SetConnections(_connections.Count);
         _tasks.Start(connection.RunAsync);
         SetSendingConnection(peer, connection);
-        while (peer.Waiting.TryDequeue(out var waiting))
-            Enqueue(connection, waiting);
-        if (peer.IsReleased && (isDialled || peer.Dial is not null))
+        while (peer.PendingMessages.TryDequeue(out var pendingMessage))
+            Enqueue(connection, pendingMessage);
+        if (peer.IsReleased && (isOutbound || peer.Dial is not null))
             StartLingering(peer);
         if (peer.Dial is null)
             peer.IsReleased = false;
-        if (peer.Others.Count + (peer.Sending is null ? 0 : 1) > MaxConnectionsPerPeer)
-            peer.Others[0].Transport.Abort(CloseCode.None, UnneededReason);
+        if (peer.ReceiveOnlyConnections.Count + (peer.SendingConnection is null ? 0 : 1) > MaxConnectionsPerPeer)
+            peer.ReceiveOnlyConnections[0].Transport.Abort(CloseCode.None, DisconnectReason);
     }
 
     private void OnConnectionClosed(GossipConnection connection)
@@ -164,17 +164,17 @@ internal sealed partial class GossipDriver
         connection.IdleCheckAt = null;
         if (!_peers.TryGetValue(connection.Peer, out var peer))
             return;
-        if (peer.Sending == connection)
+        if (peer.SendingConnection == connection)
         {
-            peer.Sending = null;
-            foreach (var other in peer.Others)
+            peer.SendingConnection = null;
+            foreach (var other in peer.ReceiveOnlyConnections)
                 SetUse(other, Use.Lingering);
             RemoveIfEmpty(peer);
-            Run((core, _) => core.OnPeerDisconnected(connection.Peer));
+            RunCoreStep((core, _) => core.OnPeerDisconnected(connection.Peer));
         }
-        else if (peer.Others.Remove(connection) && RemoveIfEmpty(peer))
+        else if (peer.ReceiveOnlyConnections.Remove(connection) && RemoveIfEmpty(peer))
         {
-            Run((core, _) => core.OnConnectionsEnded(connection.Peer));
+            RunCoreStep((core, _) => core.OnLastConnectionClosed(connection.Peer));
         }
     }
 
@@ -189,53 +189,53 @@ internal sealed partial class GossipDriver
 
     private void StartLingering(GossipPeer peer)
     {
-        if (peer.Sending is not { } connection)
+        if (peer.SendingConnection is not { } connection)
             return;
-        peer.Sending = null;
-        peer.Others.Add(connection);
-        connection.Queue.Finish();
-        foreach (var other in peer.Others)
+        peer.SendingConnection = null;
+        peer.ReceiveOnlyConnections.Add(connection);
+        connection.SendQueue.EnqueueFinishMarker();
+        foreach (var other in peer.ReceiveOnlyConnections)
             SetUse(other, Use.Lingering);
     }
 
     /// <summary>Selects the connection to use for sending. The previously selected connection continues to receive.</summary>
     private void SetSendingConnection(GossipPeer peer, GossipConnection connection)
     {
-        if (peer.Sending is { } former)
+        if (peer.SendingConnection is { } previousConnection)
         {
-            former.Queue.Finish();
-            peer.Others.Add(former);
-            SetUse(former, Use.Superseded);
+            previousConnection.SendQueue.EnqueueFinishMarker();
+            peer.ReceiveOnlyConnections.Add(previousConnection);
+            SetUse(previousConnection, Use.Superseded);
         }
 
-        foreach (var other in peer.Others)
+        foreach (var other in peer.ReceiveOnlyConnections)
         {
             if (other.CurrentUse == Use.Lingering)
                 SetUse(other, Use.Superseded);
         }
 
-        peer.Sending = connection;
+        peer.SendingConnection = connection;
         SetUse(connection, Use.Sending);
     }
 
     private void SetUse(GossipConnection connection, Use use)
     {
         connection.CurrentUse = use;
-        connection.LastActivity = Now;
-        ScheduleIdleCheck(connection, Now + TimeoutFor(use));
+        connection.LastActivityAt = Now;
+        ScheduleIdleCheck(connection, Now + GetIdleTimeout(use));
     }
 
-    private static TimeSpan TimeoutFor(Use use) => use == Use.Lingering ? LingerTimeout : IdleTimeout;
+    private static TimeSpan GetIdleTimeout(Use use) => use == Use.Lingering ? LingerTimeout : IdleTimeout;
 
     /// <summary>Schedules an idle check, unless an earlier check is pending.</summary>
-    private void ScheduleIdleCheck(GossipConnection connection, TimeSpan at)
+    private void ScheduleIdleCheck(GossipConnection connection, TimeSpan dueAt)
     {
-        if (connection.IdleCheckAt <= at || connection.Transport.CloseInfo is not null)
+        if (connection.IdleCheckAt <= dueAt || connection.Transport.CloseInfo is not null)
             return;
-        connection.IdleCheckAt = at;
-        SetTimer(connection.Transport.Id, at, connection =>
+        connection.IdleCheckAt = dueAt;
+        SetTimer(connection.Transport.Id, dueAt, connection =>
         {
-            if (connection.IdleCheckAt != at)
+            if (connection.IdleCheckAt != dueAt)
                 return;
             connection.IdleCheckAt = null;
             CheckIdle(connection);
@@ -246,7 +246,7 @@ internal sealed partial class GossipDriver
     /// Sets a timer for a connection. Timers cannot be canceled, so the timer captures only the connection id. Capturing the connection
     /// would keep it in memory after it closes.
     /// </summary>
-    private void SetTimer(long id, TimeSpan at, Action<GossipConnection> action) => _timers.Set(at, () =>
+    private void SetTimer(long id, TimeSpan dueAt, Action<GossipConnection> action) => _timers.Set(dueAt, () =>
     {
         if (_connections.TryGetValue(id, out var connection))
             action(connection);
@@ -256,27 +256,27 @@ internal sealed partial class GossipDriver
     {
         if (connection.Transport.CloseInfo is not null || !_peers.TryGetValue(connection.Peer, out var peer))
             return;
-        var limit = TimeoutFor(connection.CurrentUse);
-        var isIdle = Now - connection.LastActivity >= limit;
-        if (!isIdle || (connection.CurrentUse == Use.Superseded && connection.OpenInbound > 0))
+        var timeout = GetIdleTimeout(connection.CurrentUse);
+        var isIdle = Now - connection.LastActivityAt >= timeout;
+        if (!isIdle || (connection.CurrentUse == Use.Superseded && connection.InboundStreamCount > 0))
         {
-            ScheduleIdleCheck(connection, isIdle ? Now + limit : connection.LastActivity + limit);
+            ScheduleIdleCheck(connection, isIdle ? Now + timeout : connection.LastActivityAt + timeout);
             return;
         }
 
         if (connection.CurrentUse != Use.Sending)
         {
-            connection.Transport.Abort(CloseCode.None, UnneededReason);
+            connection.Transport.Abort(CloseCode.None, DisconnectReason);
         }
         else if (_core.IsNeighbor(connection.Peer))
         {
-            ScheduleIdleCheck(connection, Now + limit);
+            ScheduleIdleCheck(connection, Now + timeout);
         }
         else
         {
             // The peer is idle and never became a neighbor.
             StartLingering(peer);
-            Run((core, _) => core.OnPeerDisconnected(connection.Peer));
+            RunCoreStep((core, _) => core.OnPeerDisconnected(connection.Peer));
         }
     }
 
@@ -285,7 +285,7 @@ internal sealed partial class GossipDriver
     /// <summary>Drops a peer's pending messages, and removes the peer if it has no connection or dial.</summary>
     private void DropPending(GossipPeer peer)
     {
-        peer.Waiting.Clear();
+        peer.PendingMessages.Clear();
         RemoveIfEmpty(peer);
     }
 }

@@ -15,7 +15,7 @@ internal sealed partial class GossipDriver
     /// Returns a topic's protocol state, or null if the topic is not joined. Do not read the state while the event loop is processing
     /// inputs.
     /// </summary>
-    internal TopicCore? Find(TopicId topic) => _core.Find(topic);
+    internal TopicCore? FindTopic(TopicId topic) => _core.FindTopic(topic);
 
     /// <inheritdoc/>
     public async ValueTask<IGossipTopic> SubscribeAsync(
@@ -24,14 +24,14 @@ internal sealed partial class GossipDriver
         PeerId[] peers = [.. bootstrap];
         var events = new GossipEvents(_context.Options.SubscriberQueueCapacity, _context.Scheduler, OnHandleDisposed);
         var handle = new GossipTopic(this, topic, events);
-        var subscribed = new Completion(_context.Scheduler);
+        var completion = new Completion(_context.Scheduler);
         try
         {
-            var posted = await _inbox
-                .PostAsync(Lane.Commands, () => Subscribe(handle, peers, subscribed), cancellationToken).ConfigureAwait(false);
-            if (!posted)
+            var isPosted = await _inbox
+                .PostAsync(Lane.Commands, () => Subscribe(handle, peers, completion), cancellationToken).ConfigureAwait(false);
+            if (!isPosted)
                 throw new NetworkClosedException();
-            await subscribed.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await completion.WaitAsync(cancellationToken).ConfigureAwait(false);
             return handle;
         }
         catch
@@ -44,38 +44,38 @@ internal sealed partial class GossipDriver
 
     /// <summary>Queues a broadcast. The caller must have checked the content's size.</summary>
     public ValueTask BroadcastAsync(TopicId topic, byte[] content, GossipScope scope, CancellationToken cancellationToken) =>
-        CommandAsync(() => Run((core, now) => core.Broadcast(topic, content, scope, now)), cancellationToken);
+        PostCommandAsync(() => RunCoreStep((core, now) => core.Broadcast(topic, content, scope, now)), cancellationToken);
 
     /// <summary>Queues a join request, which is ignored if the topic has been left.</summary>
-    public ValueTask JoinAsync(TopicId topic, PeerId[] peers, CancellationToken cancellationToken) => CommandAsync(
+    public ValueTask JoinAsync(TopicId topic, PeerId[] peers, CancellationToken cancellationToken) => PostCommandAsync(
         () =>
         {
             if (_topics.ContainsKey(topic))
-                Run((core, _) => core.Join(topic, peers));
+                RunCoreStep((core, _) => core.Join(topic, peers));
         },
         cancellationToken);
 
     /// <summary>Queues a request to cancel the Join messages that are still waiting for a connection to the given peers.</summary>
-    public ValueTask WithdrawJoinsAsync(TopicId topic, PeerId[] peers, CancellationToken cancellationToken) => CommandAsync(
+    public ValueTask CancelJoinsAsync(TopicId topic, PeerId[] peers, CancellationToken cancellationToken) => PostCommandAsync(
         () =>
         {
             foreach (var peer in peers)
-                WithdrawJoin(topic, peer);
+                CancelJoin(topic, peer);
             DrainEffects();
         },
         cancellationToken);
 
-    private async ValueTask CommandAsync(Action command, CancellationToken cancellationToken)
+    private async ValueTask PostCommandAsync(Action command, CancellationToken cancellationToken)
     {
         if (!await _inbox.PostAsync(Lane.Commands, command, cancellationToken).ConfigureAwait(false))
             throw new NetworkClosedException();
     }
 
-    private void Subscribe(GossipTopic handle, PeerId[] peers, Completion subscribed)
+    private void Subscribe(GossipTopic handle, PeerId[] peers, Completion completion)
     {
-        if (_leaving)
+        if (_isLeaving)
         {
-            subscribed.TrySetException(new NetworkClosedException());
+            completion.TrySetException(new NetworkClosedException());
             return;
         }
 
@@ -83,36 +83,36 @@ internal sealed partial class GossipDriver
             _topics[handle.Id] = topic = new TopicState(handle.Id);
         handle.State = topic;
         topic.Handles.Add(handle);
-        topic.Readers.Add(handle.Reader);
+        topic.EventQueues.Add(handle.EventSink);
         foreach (var neighbor in topic.Neighbors)
-            handle.Reader.Post(new GossipEvent.NeighborUp(neighbor));
+            handle.EventSink.Post(new GossipEvent.NeighborUp(neighbor));
         try
         {
-            Run((core, _) => core.Join(handle.Id, peers));
+            RunCoreStep((core, _) => core.Join(handle.Id, peers));
         }
         finally
         {
-            subscribed.TrySetResult(); // also on an exception: the loop then exits and completes the handle's event queue
+            completion.TrySetResult(); // also on an exception: the loop then exits and completes the handle's event queue
         }
     }
 
-    private void EndUnusedTopics()
+    private void LeaveUnusedTopics()
     {
         foreach (var topic in _topics.Values.ToArray())
         {
             topic.Handles.RemoveAll(static h => h.IsDisposed);
-            topic.Readers.RemoveAll(static r => r.IsDisposed);
-            if (topic.Handles.Count == 0 && topic.Readers.Count == 0)
-                EndTopic(topic);
+            topic.EventQueues.RemoveAll(static r => r.IsDisposed);
+            if (topic.Handles.Count == 0 && topic.EventQueues.Count == 0)
+                LeaveTopic(topic);
         }
     }
 
-    private void EndTopic(TopicState topic)
+    private void LeaveTopic(TopicState topic)
     {
-        Run((core, _) => core.Quit(topic.Id));
+        RunCoreStep((core, _) => core.Leave(topic.Id));
         _topics.Remove(topic.Id);
-        topic.End();
-        CountNeighbors();
+        topic.Close();
+        UpdateNeighborMetric();
     }
 
     private void Emit(TopicId id, GossipEvent item)
@@ -133,12 +133,12 @@ internal sealed partial class GossipDriver
 
         if (item is GossipEvent.NeighborUp or GossipEvent.NeighborDown)
         {
-            topic.Publish(_core.NeighborsOf(id)); // update the neighbor list before subscribers see the event
-            CountNeighbors();
+            topic.PublishNeighbors(_core.GetNeighbors(id)); // update the neighbor list before subscribers see the event
+            UpdateNeighborMetric();
         }
 
         topic.Post(item);
     }
 
-    private void CountNeighbors() => _context.Metrics.SetNeighbors(_topics.Values.Sum(static t => t.Neighbors.Count));
+    private void UpdateNeighborMetric() => _context.Metrics.SetNeighbors(_topics.Values.Sum(static t => t.Neighbors.Count));
 }

@@ -28,30 +28,30 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     private readonly GossipCore _core;
     private readonly GossipInbox _inbox;
     private readonly GossipTimers _timers = new();
-    private readonly LogLimiter _limiter;
+    private readonly LogLimiter _logLimiter;
     private readonly TaskSet _tasks;
-    private readonly long _epoch;
+    private readonly long _startTimestamp;
     private EndpointAddress? _changedAddress;
     private int _handleDisposed;
-    private volatile bool _stopping;
+    private volatile bool _isStopping;
     private Task _loop = Task.CompletedTask;
 
     public GossipDriver(GossipContext context)
     {
         _context = context;
         _inbox = new GossipInbox(context.Options, context.Scheduler);
-        _limiter = new LogLimiter(context.TimeProvider);
+        _logLimiter = new LogLimiter(context.TimeProvider);
         _tasks = new TaskSet(context.Scheduler);
-        _epoch = context.TimeProvider.GetTimestamp();
+        _startTimestamp = context.TimeProvider.GetTimestamp();
         _core = new GossipCore(context.LocalId, EncodeAddress(context.Address), context.Options, context.Random, context.Options.EmulatesRust)
         {
-            RoundTrips = context.Options.EmulatesRust ? RoundTrips.None : new RoundTrips(peer => _peers.GetValueOrDefault(peer)?.Sending?.Transport.Rtt),
+            RttProvider = context.Options.EmulatesRust ? RttProvider.None : new RttProvider(peer => _peers.GetValueOrDefault(peer)?.SendingConnection?.Transport.Rtt),
         };
     }
 
     public GossipOptions Options => _context.Options;
 
-    private TimeSpan Now => _context.TimeProvider.GetElapsedTime(_epoch);
+    private TimeSpan Now => _context.TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <inheritdoc/>
     public void Start() => _loop = _context.Scheduler.Start(RunAsync);
@@ -60,7 +60,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         var connection = inbound.Connection;
-        if (!await _inbox.PostAsync(Lane.Accepted, () => OnEstablished(connection, isDialled: false), CancellationToken.None)
+        if (!await _inbox.PostAsync(Lane.Lifecycle, () => OnEstablished(connection, isOutbound: false), CancellationToken.None)
                 .ConfigureAwait(false))
         {
             connection.Abort(CloseCode.None, "");
@@ -84,7 +84,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        _stopping = true;
+        _isStopping = true;
         _inbox.Complete();
         await _loop.ConfigureAwait(false);
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
@@ -95,19 +95,19 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         var alarm = new Alarm(_context.TimeProvider, _inbox.Wake);
         try
         {
-            while (!_stopping)
+            while (!_isStopping)
             {
                 if (RunIteration())
                     continue;
-                if (_timers.Next is { } next)
-                    alarm.Set(next, Now);
+                if (_timers.NextDueAt is { } nextDueAt)
+                    alarm.Set(nextDueAt, Now);
                 await _inbox.WaitAsync().ConfigureAwait(false);
             }
         }
         catch (Exception e)
         {
             // After any exception the state may be inconsistent, so the whole node stops.
-            _context.Failed("gossip", e);
+            _context.OnFailed("gossip", e);
         }
         finally
         {
@@ -120,33 +120,33 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     /// <summary>Handles a bounded batch from each input source. Returns false if there was no work.</summary>
     private bool RunIteration()
     {
-        var didWork = ProcessLane(Lane.Accepted) | ProcessLane(Lane.Commands);
+        var didWork = ProcessLane(Lane.Lifecycle) | ProcessLane(Lane.Commands);
         if (Interlocked.Exchange(ref _changedAddress, null) is { } address)
         {
             didWork = true;
             var data = EncodeAddress(address);
-            Run((core, _) => core.UpdatePeerData(data));
+            RunCoreStep((core, _) => core.UpdatePeerData(data));
         }
 
-        didWork |= ProcessLane(Lane.Dials) | ProcessInbound();
-        for (var i = 0; i < MaxItemsPerIteration && _timers.TryTakeDue(Now, out var due); i++)
+        didWork |= ProcessLane(Lane.DialResults) | ProcessInbound();
+        for (var i = 0; i < MaxItemsPerIteration && _timers.TryTakeDue(Now, out var timerWork); i++)
         {
             didWork = true;
-            if (due.Timer is { } timer)
+            if (timerWork.Timer is { } timer)
                 OnTimer(timer);
             else
-                due.Action!(); // not null when Timer is null
+                timerWork.Action!(); // not null when Timer is null
         }
 
         if (Interlocked.Exchange(ref _handleDisposed, 0) != 0)
-            EndUnusedTopics();
+            LeaveUnusedTopics();
         return didWork;
     }
 
     private bool ProcessLane(Lane lane)
     {
         var count = 0;
-        while (count < MaxItemsPerIteration && !_stopping && _inbox.TryTake(lane, out var action))
+        while (count < MaxItemsPerIteration && !_isStopping && _inbox.TryTake(lane, out var action))
         {
             count++;
             action();
@@ -158,7 +158,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     private bool ProcessInbound()
     {
         var count = 0;
-        while (count < MaxItemsPerIteration && !_stopping && _inbox.TryTake(out var inbound))
+        while (count < MaxItemsPerIteration && !_isStopping && _inbox.TryTake(out var inbound))
         {
             count++;
             if (inbound.Message is { } message)
@@ -171,20 +171,20 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     }
 
     private PeerData EncodeAddress(EndpointAddress address) =>
-        PeerDataCodec.Encode(address, PeerData.LimitFor(_context.Options.MaxMessageSize));
+        PeerDataCodec.Encode(address, PeerData.GetMaxLength(_context.Options.MaxMessageSize));
 
     /// <summary>Closes all topics, dials and connections after the loop has exited.</summary>
     private void ShutDown()
     {
-        _leaving = true;
+        _isLeaving = true;
         foreach (var topic in _topics.Values)
-            topic.End();
+            topic.Close();
         _topics.Clear();
         foreach (var peer in _peers.Values)
             peer.Dial?.Cancel();
         CloseAll();
-        _dialsWaiting.Clear();
-        foreach (var lane in (Lane[])[Lane.Accepted, Lane.Commands, Lane.Dials])
+        _queuedDials.Clear();
+        foreach (var lane in (Lane[])[Lane.Lifecycle, Lane.Commands, Lane.DialResults])
         {
             // Run the remaining items, so that their connections and calls are rejected rather than left hanging.
             while (_inbox.TryTake(lane, out var action))

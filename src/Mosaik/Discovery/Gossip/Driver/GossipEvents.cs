@@ -16,7 +16,7 @@ internal sealed class GossipEvents(int capacity, TaskScheduler scheduler, Action
     {
         if (Interlocked.Exchange(ref _isDisposed, true))
             return;
-        End();
+        Complete();
         Clear();
         onDisposed();
     }

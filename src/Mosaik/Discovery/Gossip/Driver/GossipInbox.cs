@@ -6,11 +6,11 @@ namespace Mosaik.Discovery.Gossip.Driver;
 /// <summary>The gossip loop's input: four bounded queues of different priority that share one wake-up signal.</summary>
 internal sealed class GossipInbox
 {
-    private const int AcceptedCapacity = 256;
-    private const int DialsCapacity = 64;
+    private const int AcceptQueueCapacity = 256;
+    private const int DialResultCapacity = 64;
 
     private readonly Mailbox<Action>[] _lanes;
-    private readonly Mailbox<Inbound> _inbound;
+    private readonly Mailbox<InboundGossip> _inbound;
     private readonly Signal _signal;
 
     public GossipInbox(GossipOptions options, TaskScheduler scheduler)
@@ -18,24 +18,24 @@ internal sealed class GossipInbox
         _signal = new Signal(scheduler);
         _lanes =
         [
-            new Mailbox<Action>(AcceptedCapacity, scheduler),
+            new Mailbox<Action>(AcceptQueueCapacity, scheduler),
             new Mailbox<Action>(options.CommandQueueCapacity, scheduler),
-            new Mailbox<Action>(DialsCapacity, scheduler),
+            new Mailbox<Action>(DialResultCapacity, scheduler),
         ];
-        _inbound = new Mailbox<Inbound>(options.InboundQueueCapacity, scheduler);
+        _inbound = new Mailbox<InboundGossip>(options.InboundQueueCapacity, scheduler);
     }
 
     /// <summary>The action queues, in processing order. Received messages are processed after them.</summary>
     public enum Lane
     {
         /// <summary>Newly accepted connections and shutdown requests.</summary>
-        Accepted,
+        Lifecycle,
 
         /// <summary>Calls made through topic handles.</summary>
         Commands,
 
         /// <summary>The results of outbound connection attempts.</summary>
-        Dials,
+        DialResults,
     }
 
     /// <summary>Posts an item, waiting while the queue is full. Returns false if the loop has exited.</summary>
@@ -43,11 +43,11 @@ internal sealed class GossipInbox
         PostAsync(_lanes[(int)lane], action, cancellationToken);
 
     /// <inheritdoc cref="PostAsync(Lane, Action, CancellationToken)"/>
-    public ValueTask<bool> PostAsync(in Inbound inbound) => PostAsync(_inbound, inbound, CancellationToken.None);
+    public ValueTask<bool> PostAsync(in InboundGossip inbound) => PostAsync(_inbound, inbound, CancellationToken.None);
 
     public bool TryTake(Lane lane, [MaybeNullWhen(false)] out Action action) => _lanes[(int)lane].TryRead(out action);
 
-    public bool TryTake(out Inbound inbound) => _inbound.TryRead(out inbound);
+    public bool TryTake(out InboundGossip inbound) => _inbound.TryRead(out inbound);
 
     public void Wake() => _signal.Set();
 
@@ -65,17 +65,17 @@ internal sealed class GossipInbox
 
     private ValueTask<bool> PostAsync<T>(Mailbox<T> queue, T item, CancellationToken cancellationToken)
     {
-        var posted = queue.PostAsync(item, cancellationToken);
-        if (!posted.IsCompletedSuccessfully)
-            return WakeAfterAsync(posted);
+        var result = queue.PostAsync(item, cancellationToken);
+        if (!result.IsCompletedSuccessfully)
+            return WakeAfterPostAsync(result);
         _signal.Set();
-        return posted;
+        return result;
     }
 
-    private async ValueTask<bool> WakeAfterAsync(ValueTask<bool> posting)
+    private async ValueTask<bool> WakeAfterPostAsync(ValueTask<bool> postTask)
     {
-        var posted = await posting.ConfigureAwait(false);
+        var result = await postTask.ConfigureAwait(false);
         _signal.Set();
-        return posted;
+        return result;
     }
 }

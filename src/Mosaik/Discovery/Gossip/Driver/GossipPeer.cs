@@ -7,15 +7,15 @@ internal sealed class GossipPeer(PeerId id)
 {
     public PeerId Id { get; } = id;
 
-    public Queue<Outgoing> Waiting { get; } = new();
+    public Queue<OutboundGossip> PendingMessages { get; } = new();
 
     /// <summary>The running or queued dial, if any.</summary>
     public GossipDial? Dial { get; set; }
 
-    public GossipConnection? Sending { get; set; }
+    public GossipConnection? SendingConnection { get; set; }
 
     /// <summary>The connections that are no longer used for sending, oldest first.</summary>
-    public List<GossipConnection> Others { get; } = [];
+    public List<GossipConnection> ReceiveOnlyConnections { get; } = [];
 
     /// <summary>
     /// Whether gossip stopped needing this peer while a dial was in progress. If so, the new connection sends the waiting messages and is
@@ -23,8 +23,8 @@ internal sealed class GossipPeer(PeerId id)
     /// </summary>
     public bool IsReleased { get; set; }
 
-    public bool IsEmpty => Dial is null && Sending is null && Others.Count == 0;
+    public bool IsEmpty => Dial is null && SendingConnection is null && ReceiveOnlyConnections.Count == 0;
 
     /// <summary>All connections, with the sending connection last.</summary>
-    public IEnumerable<GossipConnection> Connections => Sending is null ? Others : Others.Append(Sending);
+    public IEnumerable<GossipConnection> Connections => SendingConnection is null ? ReceiveOnlyConnections : ReceiveOnlyConnections.Append(SendingConnection);
 }

@@ -20,13 +20,13 @@ internal sealed class GossipSendQueue
     private readonly TimeSpan _interval;
     private readonly TimeProvider _timeProvider;
     private readonly Signal _signal;
-    private SenderState _sender;
+    private SenderState _senderState;
     private long? _dequeuedAt;
-    private int _frames;
+    private int _messageCount;
     private bool _isUrgent;
     private bool _endsWithMarker;
     private long _dequeuedCount;
-    private bool _completed;
+    private bool _isCompleted;
 
     /// <summary>Creates an empty queue.</summary>
     /// <param name="capacity">The maximum number of messages.</param>
@@ -58,7 +58,7 @@ internal sealed class GossipSendQueue
         get
         {
             lock (_lock)
-                return _frames >= _capacity;
+                return _messageCount >= _capacity;
         }
     }
 
@@ -74,14 +74,14 @@ internal sealed class GossipSendQueue
 
     /// <summary>Enqueues a message. In a full queue, a membership message evicts the oldest broadcast message.</summary>
     /// <returns>False if the queue was full, so that either the new message or an older message was dropped.</returns>
-    public bool Enqueue(Outgoing message)
+    public bool Enqueue(OutboundGossip message)
     {
         bool nothingDropped = true, shouldWake;
         lock (_lock)
         {
-            if (_completed)
+            if (_isCompleted)
                 return true; // the closed connection is reported separately
-            if (_frames >= _capacity)
+            if (_messageCount >= _capacity)
             {
                 nothingDropped = false;
                 if (message.IsDroppable || !RemoveOldestDroppable())
@@ -90,8 +90,8 @@ internal sealed class GossipSendQueue
 
             _items.Enqueue(new Item(message, null));
             _endsWithMarker = false;
-            _frames++;
-            _isUrgent |= !message.IsDroppable || 2 * _frames >= _capacity;
+            _messageCount++;
+            _isUrgent |= !message.IsDroppable || 2 * _messageCount >= _capacity;
             shouldWake = TryClaimWakeUp();
         }
 
@@ -101,20 +101,20 @@ internal sealed class GossipSendQueue
     }
 
     /// <summary>Queues a marker that makes the sender gracefully close all outbound streams. Later messages open new streams.</summary>
-    /// <param name="acknowledged">Completed when the peer has acknowledged all data or the connection has closed.</param>
-    public void Finish(Completion? acknowledged = null)
+    /// <param name="ackCompletion">Completed when the peer has acknowledged all data or the connection has closed.</param>
+    public void EnqueueFinishMarker(Completion? ackCompletion = null)
     {
         lock (_lock)
         {
-            if (_completed)
+            if (_isCompleted)
             {
-                acknowledged?.TrySetResult();
+                ackCompletion?.TrySetResult();
                 return;
             }
 
-            if (acknowledged is null && _endsWithMarker && _items.Count > 0)
+            if (ackCompletion is null && _endsWithMarker && _items.Count > 0)
                 return; // a marker is already queued
-            _items.Enqueue(new Item(null, acknowledged));
+            _items.Enqueue(new Item(null, ackCompletion));
             _endsWithMarker = true;
             _isUrgent = true;
             if (!TryClaimWakeUp())
@@ -127,32 +127,32 @@ internal sealed class GossipSendQueue
     /// <summary>Waits for the next batch and dequeues it. Returns false when the connection has closed.</summary>
     /// <param name="batch">An empty list that receives the items.</param>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // pooled: called per write and awaited once
-    public async ValueTask<bool> TakeAsync(List<Item> batch)
+    public async ValueTask<bool> DequeueBatchAsync(List<Item> batch)
     {
         while (true)
         {
-            var wait = Timeout.InfiniteTimeSpan;
+            var timeout = Timeout.InfiniteTimeSpan;
             lock (_lock)
             {
-                _sender = SenderState.Busy;
-                if (_completed)
+                _senderState = SenderState.Busy;
+                if (_isCompleted)
                     return false;
                 if (_items.Count > 0)
                 {
-                    wait = _isUrgent || _dequeuedAt is not { } last
+                    timeout = _isUrgent || _dequeuedAt is not { } lastDequeuedAt
                         ? TimeSpan.Zero
-                        : _interval - _timeProvider.GetElapsedTime(last);
-                    if (wait <= TimeSpan.Zero)
+                        : _interval - _timeProvider.GetElapsedTime(lastDequeuedAt);
+                    if (timeout <= TimeSpan.Zero)
                     {
-                        TakeAll(batch);
+                        DequeueAll(batch);
                         return true;
                     }
                 }
 
-                _sender = _items.Count > 0 ? SenderState.Batching : SenderState.Idle;
+                _senderState = _items.Count > 0 ? SenderState.Batching : SenderState.Idle;
             }
 
-            await _signal.WaitAsync(wait).ConfigureAwait(false);
+            await _signal.WaitAsync(timeout).ConfigureAwait(false);
         }
     }
 
@@ -161,22 +161,22 @@ internal sealed class GossipSendQueue
     {
         lock (_lock)
         {
-            _completed = true;
+            _isCompleted = true;
             foreach (var item in _items)
-                item.Acknowledged?.TrySetResult();
+                item.AckCompletion?.TrySetResult();
             _items.Clear();
-            _frames = 0;
+            _messageCount = 0;
         }
 
         _signal.Set();
     }
 
-    private void TakeAll(List<Item> batch)
+    private void DequeueAll(List<Item> batch)
     {
         batch.AddRange(_items);
         _items.Clear();
-        _dequeuedCount += _frames;
-        _frames = 0;
+        _dequeuedCount += _messageCount;
+        _messageCount = 0;
         _isUrgent = false;
         _dequeuedAt = _timeProvider.GetTimestamp();
     }
@@ -184,30 +184,30 @@ internal sealed class GossipSendQueue
     /// <summary>Returns whether the caller must signal the sender. Marks the sender as busy, so that each wait is signaled only once.</summary>
     private bool TryClaimWakeUp()
     {
-        if (_sender == SenderState.Busy || (_sender == SenderState.Batching && !_isUrgent))
+        if (_senderState == SenderState.Busy || (_senderState == SenderState.Batching && !_isUrgent))
             return false;
-        _sender = SenderState.Busy;
+        _senderState = SenderState.Busy;
         return true;
     }
 
     private bool RemoveOldestDroppable()
     {
-        var removed = false;
-        for (var left = _items.Count; left > 0; left--)
+        var hasRemoved = false;
+        for (var remainingCount = _items.Count; remainingCount > 0; remainingCount--)
         {
             var item = _items.Dequeue();
-            if (removed || item.Message is not { IsDroppable: true })
+            if (hasRemoved || item.Message is not { IsDroppable: true })
                 _items.Enqueue(item);
             else
-                removed = true;
+                hasRemoved = true;
         }
 
-        if (removed)
-            _frames--;
-        return removed;
+        if (hasRemoved)
+            _messageCount--;
+        return hasRemoved;
     }
 
     /// <summary>A message or, if the message is null, a marker that finishes the streams.</summary>
     [StructLayout(LayoutKind.Auto)]
-    internal readonly record struct Item(Outgoing? Message, Completion? Acknowledged);
+    internal readonly record struct Item(OutboundGossip? Message, Completion? AckCompletion);
 }

@@ -15,13 +15,13 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
     public IReadOnlyCollection<PeerId> Neighbors => State?.Neighbors ?? [];
 
     /// <inheritdoc/>
-    public int MaxContentBytes => GossipCodec.MaxContent(GossipScope.Swarm, driver.Options.MaxMessageSize);
+    public int MaxContentBytes => GossipCodec.GetMaxContentLength(GossipScope.Swarm, driver.Options.MaxMessageSize);
 
     /// <inheritdoc/>
     public IGossipEvents Events => events;
 
     /// <summary>The same object as <see cref="Events"/>, typed so that the gossip event loop can post events to it.</summary>
-    public GossipEvents Reader => events;
+    public GossipEvents EventSink => events;
 
     /// <summary>The topic's shared state. The gossip event loop sets it before the subscriber receives this handle.</summary>
     public TopicState? State { get; set; }
@@ -31,7 +31,7 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
     /// <inheritdoc/>
     public ValueTask BroadcastAsync(ReadOnlyMemory<byte> content, GossipScope scope, CancellationToken cancellationToken = default)
     {
-        var limit = GossipCodec.MaxContent(scope, driver.Options.MaxMessageSize);
+        var limit = GossipCodec.GetMaxContentLength(scope, driver.Options.MaxMessageSize);
         if (content.Length > limit)
             throw new GossipMessageTooLargeException(limit, content.Length);
         ObjectDisposedException.ThrowIf(IsDisposed, this);
@@ -48,11 +48,11 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
     }
 
     /// <inheritdoc/>
-    public ValueTask WithdrawJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default)
+    public ValueTask CancelJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default)
     {
         ObjectDisposedException.ThrowIf(IsDisposed, this);
         PeerId[] copy = [.. peers];
-        return driver.WithdrawJoinsAsync(id, copy, cancellationToken);
+        return driver.CancelJoinsAsync(id, copy, cancellationToken);
     }
 
     /// <inheritdoc/>

@@ -13,24 +13,24 @@ internal sealed class TopicState(TopicId id)
     public List<GossipTopic> Handles { get; } = [];
 
     /// <summary>The subscribers' event queues. Accessed only by the gossip event loop.</summary>
-    public List<GossipEvents> Readers { get; } = [];
+    public List<GossipEvents> EventQueues { get; } = [];
 
     /// <summary>A snapshot of the current neighbors, which any thread can read.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => Volatile.Read(ref _neighbors);
 
-    public void Publish(PeerId[] neighbors) => Volatile.Write(ref _neighbors, neighbors);
+    public void PublishNeighbors(PeerId[] neighbors) => Volatile.Write(ref _neighbors, neighbors);
 
     public void Post(GossipEvent item)
     {
-        foreach (var reader in Readers)
-            reader.Post(item);
+        foreach (var queue in EventQueues)
+            queue.Post(item);
     }
 
     /// <summary>Clears the neighbors and completes the event queues when the node leaves the topic.</summary>
-    public void End()
+    public void Close()
     {
-        Publish([]);
-        foreach (var reader in Readers)
-            reader.End();
+        PublishNeighbors([]);
+        foreach (var queue in EventQueues)
+            queue.Complete();
     }
 }

@@ -9,7 +9,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <param name="Scope">The delivery scope and hop count.</param>
 internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Content, GossipScope Scope) : GossipMessage
 {
-    private const uint Swarm = 0, Neighbors = 1, Scopes = 2;
+    private const uint SwarmVariant = 0, NeighborsVariant = 1, ScopeVariantCount = 2;
 
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.Gossip;
@@ -17,10 +17,10 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
     private bool IsIdVerified { get; init; }
 
     /// <summary>Creates the message for a payload that this node originates.</summary>
-    public static BroadcastMessage Of(ReadOnlyMemory<byte> content, GossipScope scope)
+    public static BroadcastMessage Create(ReadOnlyMemory<byte> content, GossipScope scope)
     {
-        var id = MessageId.Of(content.Span);
-        KnownPayloads.Shared.Add(id, content);
+        var id = MessageId.FromContent(content.Span);
+        VerifiedPayloadCache.Shared.Add(id, content);
         return new BroadcastMessage(id, content, scope) { IsIdVerified = true };
     }
 
@@ -29,9 +29,9 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
     {
         if (IsIdVerified)
             return true;
-        if (MessageId.Of(Content.Span) != Id)
+        if (MessageId.FromContent(Content.Span) != Id)
             return false;
-        KnownPayloads.Shared.Add(Id, Content);
+        VerifiedPayloadCache.Shared.Add(Id, Content);
         return true;
     }
 
@@ -39,8 +39,8 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
     {
         var id = new MessageId(reader.ReadId());
         var content = reader.ReadBytes();
-        var scope = reader.ReadUInt32(Scopes - 1) == Swarm ? GossipScope.SwarmAt(reader.ReadUInt16()) : GossipScope.Neighbors;
-        var isKnown = KnownPayloads.Shared.TryGet(id, content, out var payload);
+        var scope = reader.ReadUInt32(ScopeVariantCount - 1) == SwarmVariant ? GossipScope.FromSwarmRound(reader.ReadUInt16()) : GossipScope.Neighbors;
+        var isKnown = VerifiedPayloadCache.Shared.TryGet(id, content, out var payload);
         return new BroadcastMessage(id, isKnown ? payload : content.ToArray(), scope) { IsIdVerified = isKnown };
     }
 
@@ -48,7 +48,7 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
     {
         Id.Write(ref writer);
         writer.WriteBytes(Content.Span);
-        writer.WriteVariant(Scope.IsSwarm ? Swarm : Neighbors);
+        writer.WriteVariant(Scope.IsSwarm ? SwarmVariant : NeighborsVariant);
         if (Scope.IsSwarm)
             writer.WriteUInt16(Scope.Round);
     }

@@ -10,7 +10,7 @@ internal static class GossipCodec
 {
     public const int PrefixLength = 4;
 
-    private const uint Layers = 2, MembershipMessages = 6, BroadcastMessages = 4;
+    private const uint LayerCount = 2, MembershipKindCount = 6, BroadcastKindCount = 4;
 
     /// <summary>
     /// The encoded size of a broadcast's two type tags, message id, scope and initial hop count. Excludes the content's length prefix.
@@ -57,14 +57,14 @@ internal static class GossipCodec
     /// <summary>
     /// Whether a payload of this length may be sent. Sent payloads must be shorter than the limit, although received payloads may equal it.
     /// </summary>
-    public static bool MaySend(int payloadLength, int maxMessageSize) => payloadLength < maxMessageSize;
+    public static bool IsWithinSendLimit(int payloadLength, int maxMessageSize) => payloadLength < maxMessageSize;
 
     /// <summary>Returns the maximum content size, in bytes, for a broadcast that this node originates.</summary>
-    public static int MaxContent(GossipScope scope, int maxMessageSize)
+    public static int GetMaxContentLength(GossipScope scope, int maxMessageSize)
     {
-        var available = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // neighbor-only broadcasts have no hop count
-        var length = available - 1;
-        while (length + VarintLength(length) > available)
+        var availableBytes = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // neighbor-only broadcasts have no hop count
+        var length = availableBytes - 1;
+        while (length + GetVarintLength(length) > availableBytes)
             length--;
         return length;
     }
@@ -75,8 +75,8 @@ internal static class GossipCodec
     public static bool TryDecode(ReadOnlySpan<byte> payload, [NotNullWhen(true)] out GossipMessage? message)
     {
         var reader = new PostcardReader(payload);
-        var layer = reader.ReadUInt32(Layers - 1);
-        var tag = reader.ReadUInt32((layer == 0 ? MembershipMessages : BroadcastMessages) - 1);
+        var layer = reader.ReadUInt32(LayerCount - 1);
+        var tag = reader.ReadUInt32((layer == 0 ? MembershipKindCount : BroadcastKindCount) - 1);
         var body = ReadBody((GossipMessageKind)((layer << 8) | tag), ref reader);
         message = reader.IsValid() ? body : null;
         return message is not null;
@@ -96,7 +96,7 @@ internal static class GossipCodec
         _ => PruneMessage.Instance,
     };
 
-    private static int VarintLength(int value)
+    private static int GetVarintLength(int value)
     {
         var length = 1;
         while ((value >>= 7) > 0)

@@ -15,44 +15,44 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// </remarks>
 internal sealed class GossipCore
 {
-    private readonly PeerId _me;
+    private readonly PeerId _localId;
     private readonly GossipOptions _options;
     private readonly RandomSource _random;
     private readonly bool _emulatesIrohGossip;
     private readonly List<GossipEffect> _effects = [];
     private readonly Dictionary<TopicId, TopicCore> _topics = [];
-    private readonly List<TopicId> _order = [];
-    private readonly Dictionary<PeerId, HashSet<TopicId>> _topicsOf = [];
-    private PeerData? _myData;
+    private readonly List<TopicId> _topicOrder = [];
+    private readonly Dictionary<PeerId, HashSet<TopicId>> _topicsByPeer = [];
+    private PeerData? _localPeerData;
 
-    /// <param name="me">This node.</param>
-    /// <param name="myData">The peer data that this node advertises, or null for none.</param>
+    /// <param name="localId">This node.</param>
+    /// <param name="localPeerData">The peer data that this node advertises, or null for none.</param>
     /// <param name="options">Settings.</param>
     /// <param name="random">The random source that seeds each topic's random number generator.</param>
     /// <param name="emulatesIrohGossip">Whether to behave exactly like iroh-gossip. Only the simulator sets this.</param>
-    public GossipCore(PeerId me, PeerData? myData, GossipOptions options, RandomSource random, bool emulatesIrohGossip = false)
+    public GossipCore(PeerId localId, PeerData? localPeerData, GossipOptions options, RandomSource random, bool emulatesIrohGossip = false)
     {
-        _me = me;
-        _myData = myData;
+        _localId = localId;
+        _localPeerData = localPeerData;
         _options = options;
         _random = random;
         _emulatesIrohGossip = emulatesIrohGossip;
     }
 
     /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
-    public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
+    public RttProvider RttProvider { get; init; } = RttProvider.None;
 
     /// <summary>The actions that the driver must perform, in order.</summary>
     public List<GossipEffect> Effects => _effects;
 
     /// <summary>The number of connected peers that have sent a message in any topic.</summary>
-    public int TrackedPeerCount => _topicsOf.Count;
+    public int TrackedPeerCount => _topicsByPeer.Count;
 
     /// <summary>Returns a topic for inspection, or null if it has not been joined.</summary>
-    public TopicCore? Find(TopicId topic) => _topics.GetValueOrDefault(topic);
+    public TopicCore? FindTopic(TopicId topic) => _topics.GetValueOrDefault(topic);
 
     /// <summary>Returns the neighbors in a topic, sorted by id.</summary>
-    public PeerId[] NeighborsOf(TopicId topic) => Find(topic) is { } t ? [.. t.Membership.Active.Order()] : [];
+    public PeerId[] GetNeighbors(TopicId topic) => FindTopic(topic) is { } t ? [.. t.Membership.ActiveView.Order()] : [];
 
     /// <summary>Whether the peer is a neighbor in any topic.</summary>
     public bool IsNeighbor(PeerId peer) => _topics.Values.Any(t => t.Membership.IsActive(peer));
@@ -62,98 +62,98 @@ internal sealed class GossipCore
     {
         if (!_topics.TryGetValue(topic, out var core))
         {
-            core = new TopicCore(topic, _me, _myData, _options, Xoshiro256.Fork(_random), _emulatesIrohGossip, RoundTrips, _effects);
+            core = new TopicCore(topic, _localId, _localPeerData, _options, Xoshiro256.Fork(_random), _emulatesIrohGossip, RttProvider, _effects);
             _topics.Add(topic, core);
-            _order.Add(topic);
+            _topicOrder.Add(topic);
         }
 
-        var start = _effects.Count;
+        var firstEffect = _effects.Count;
         core.Join(peers);
-        FilterDisconnects(topic, start);
+        FilterDisconnects(topic, firstEffect);
     }
 
     public void Broadcast(TopicId topic, ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now) =>
-        Find(topic)?.Broadcast(content, scope, now);
+        FindTopic(topic)?.Broadcast(content, scope, now);
 
     /// <summary>Leaves a topic and discards its state.</summary>
-    public void Quit(TopicId topic)
+    public void Leave(TopicId topic)
     {
         if (!_topics.TryGetValue(topic, out var core))
             return;
-        var start = _effects.Count;
-        core.Quit();
-        FilterDisconnects(topic, start);
+        var firstEffect = _effects.Count;
+        core.Leave();
+        FilterDisconnects(topic, firstEffect);
         _topics.Remove(topic);
-        _order.Remove(topic);
-        foreach ((var peer, var topics) in _topicsOf.ToArray())
+        _topicOrder.Remove(topic);
+        foreach ((var peer, var topics) in _topicsByPeer.ToArray())
         {
             topics.Remove(topic);
             if (topics.Count == 0)
-                _topicsOf.Remove(peer);
+                _topicsByPeer.Remove(peer);
         }
     }
 
-    public void Receive(PeerId from, TopicId topic, GossipMessage message, TimeSpan now)
+    public void Receive(PeerId sender, TopicId topic, GossipMessage message, TimeSpan now)
     {
         if (!_topics.TryGetValue(topic, out var core))
             return;
-        if (!_topicsOf.TryGetValue(from, out var topics))
-            _topicsOf[from] = topics = [];
+        if (!_topicsByPeer.TryGetValue(sender, out var topics))
+            _topicsByPeer[sender] = topics = [];
         topics.Add(topic);
-        var start = _effects.Count;
-        core.Receive(from, message, now);
-        FilterDisconnects(topic, start);
+        var firstEffect = _effects.Count;
+        core.Receive(sender, message, now);
+        FilterDisconnects(topic, firstEffect);
     }
 
     public void OnTimer(TopicId topic, GossipTimer timer, TimeSpan now)
     {
         if (!_topics.TryGetValue(topic, out var core))
             return;
-        var start = _effects.Count;
+        var firstEffect = _effects.Count;
         core.OnTimer(timer, now);
-        FilterDisconnects(topic, start);
+        FilterDisconnects(topic, firstEffect);
     }
 
     /// <summary>Handles a lost connection or a failed dial.</summary>
     public void OnPeerDisconnected(PeerId peer)
     {
-        foreach (var topic in _order)
+        foreach (var topic in _topicOrder)
         {
-            var start = _effects.Count;
+            var firstEffect = _effects.Count;
             _topics[topic].OnPeerDisconnected(peer);
-            FilterDisconnects(topic, start);
+            FilterDisconnects(topic, firstEffect);
         }
 
-        _topicsOf.Remove(peer);
+        _topicsByPeer.Remove(peer);
     }
 
     /// <summary>Handles the expected close of the last connection to a peer, after the core has requested the disconnect.</summary>
-    public void OnConnectionsEnded(PeerId peer)
+    public void OnLastConnectionClosed(PeerId peer)
     {
-        foreach (var topic in _order)
+        foreach (var topic in _topicOrder)
         {
-            var start = _effects.Count;
-            _topics[topic].OnConnectionsEnded(peer);
-            FilterDisconnects(topic, start);
+            var firstEffect = _effects.Count;
+            _topics[topic].OnLastConnectionClosed(peer);
+            FilterDisconnects(topic, firstEffect);
         }
 
-        _topicsOf.Remove(peer);
+        _topicsByPeer.Remove(peer);
     }
 
     public void UpdatePeerData(PeerData data)
     {
-        _myData = data;
-        foreach (var topic in _order)
-            _topics[topic].UpdateMyData(data);
+        _localPeerData = data;
+        foreach (var topic in _topicOrder)
+            _topics[topic].UpdateLocalPeerData(data);
     }
 
     /// <summary>
-    /// Filters the DisconnectPeer effects that a topic has added from index <paramref name="start"/> onward. An effect is kept only if no
+    /// Filters the DisconnectPeer effects that a topic has added from index <paramref name="firstEffect"/> onward. An effect is kept only if no
     /// other topic still uses the peer.
     /// </summary>
-    private void FilterDisconnects(TopicId topic, int start)
+    private void FilterDisconnects(TopicId topic, int firstEffect)
     {
-        for (var i = start; i < _effects.Count; i++)
+        for (var i = firstEffect; i < _effects.Count; i++)
         {
             if (_effects[i] is GossipEffect.DisconnectPeer { Peer: var peer } && !ReleasePeer(topic, peer))
                 _effects.RemoveAt(i--);
@@ -162,12 +162,12 @@ internal sealed class GossipCore
 
     private bool ReleasePeer(TopicId topic, PeerId peer)
     {
-        if (!_topicsOf.TryGetValue(peer, out var topics))
+        if (!_topicsByPeer.TryGetValue(peer, out var topics))
             return false;
         topics.Remove(topic);
         if (topics.Count > 0)
             return false;
-        _topicsOf.Remove(peer);
+        _topicsByPeer.Remove(peer);
         return true;
     }
 }

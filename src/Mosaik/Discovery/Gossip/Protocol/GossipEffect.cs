@@ -22,10 +22,10 @@ internal abstract record GossipEffect
     public sealed record DisconnectPeer(PeerId Peer) : GossipEffect;
 
     /// <summary>Record a peer's addresses. They were reported either by the peer itself or by another node.</summary>
-    public sealed record PeerDataSeen(PeerId Peer, PeerData Data) : GossipEffect;
+    public sealed record RecordPeerData(PeerId Peer, PeerData Data) : GossipEffect;
 
     /// <summary>Record in the metrics that the core rejected an input.</summary>
     /// <param name="From">The sender.</param>
     /// <param name="Reason">The reason for the rejection.</param>
-    public sealed record Refuse(PeerId From, GossipFault Reason) : GossipEffect;
+    public sealed record ReportRejection(PeerId From, GossipFault Reason) : GossipEffect;
 }

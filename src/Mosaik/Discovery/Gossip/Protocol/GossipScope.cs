@@ -20,7 +20,7 @@ internal readonly record struct GossipScope
     public ushort Round { get; }
 
     /// <summary>Returns the swarm scope with the given hop count.</summary>
-    public static GossipScope SwarmAt(ushort round) => new(false, round);
+    public static GossipScope FromSwarmRound(ushort round) => new(false, round);
 
     /// <inheritdoc/>
     public override string ToString() => _isNeighbors ? "neighbors" : $"swarm, round {Round}";

@@ -5,48 +5,48 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 // Handles Join and ForwardJoin.
 internal sealed partial class HyParViewCore
 {
-    private void OnJoin(PeerId joiner, JoinMessage message)
+    private void OnJoin(PeerId joiningPeer, JoinMessage message)
     {
-        if (joiner == _me && !_emulatesIrohGossip)
+        if (joiningPeer == _localId && !_emulatesIrohGossip)
             return;
         // A Join from an existing neighbor means that the neighbor has restarted. Clear any request that is still pending from before the
         // restart, because a pending request would suppress the reply.
-        if (_active.Contains(joiner) && !_emulatesIrohGossip)
+        if (_activeView.Contains(joiningPeer) && !_emulatesIrohGossip)
         {
-            _pending.Remove(joiner);
-            _repliedTo.Remove(joiner);
+            _pendingPeers.Remove(joiningPeer);
+            _repliedTo.Remove(joiningPeer);
         }
 
-        var data = LimitPeerData(joiner, message.Data);
-        AddActive(joiner, data, NeighborPriority.High, Reply.ToJoin);
-        var forwardJoin = new ForwardJoinMessage(new GossipPeerInfo(joiner, data), (ushort)_options.ActiveRandomWalkLength);
-        foreach (var peer in _active.Items)
+        var data = LimitPeerData(joiningPeer, message.Data);
+        AddActive(joiningPeer, data, NeighborPriority.High, ReplyKind.ToJoin);
+        var forwardJoin = new ForwardJoinMessage(new GossipPeerInfo(joiningPeer, data), (ushort)_options.ActiveRandomWalkLength);
+        foreach (var peer in _activeView.Items)
         {
-            if (peer != joiner)
+            if (peer != joiningPeer)
                 _effects.Send(peer, forwardJoin);
         }
     }
 
-    private void OnForwardJoin(PeerId from, ForwardJoinMessage message)
+    private void OnForwardJoin(PeerId sender, ForwardJoinMessage message)
     {
-        var joiner = message.Peer.Id;
-        if (joiner == _me && !_emulatesIrohGossip)
+        var joiningPeer = message.Peer.Id;
+        if (joiningPeer == _localId && !_emulatesIrohGossip)
             return;
-        var data = LimitPeerData(from, message.Peer.Data);
+        var data = LimitPeerData(sender, message.Peer.Data);
         var ttl = Math.Min(message.Ttl, _options.ActiveRandomWalkLength);
-        if (_active.Contains(joiner) || ttl == 0 || _active.Count <= 1)
+        if (_activeView.Contains(joiningPeer) || ttl == 0 || _activeView.Count <= 1)
         {
             // The peer becomes a neighbor only when it replies, which proves that it is reachable.
-            StoreData(joiner, data);
-            SendNeighbor(joiner, NeighborPriority.High);
+            StorePeerData(joiningPeer, data);
+            SendNeighbor(joiningPeer, NeighborPriority.High);
             return;
         }
 
         if (ttl == _options.PassiveRandomWalkLength)
-            AddPassive(joiner, data);
-        if (_pending.Contains(joiner))
+            AddPassive(joiningPeer, data);
+        if (_pendingPeers.Contains(joiningPeer))
             return;
-        if (_active.Pick(_random, peer => peer != from) is { } next)
-            _effects.Send(next, new ForwardJoinMessage(new GossipPeerInfo(joiner, data), (ushort)(ttl - 1)));
+        if (_activeView.PickRandom(_random, peer => peer != sender) is { } nextHop)
+            _effects.Send(nextHop, new ForwardJoinMessage(new GossipPeerInfo(joiningPeer, data), (ushort)(ttl - 1)));
     }
 }

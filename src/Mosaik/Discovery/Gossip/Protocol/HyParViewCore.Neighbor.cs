@@ -6,34 +6,34 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 // accepts.
 internal sealed partial class HyParViewCore
 {
-    private void OnNeighbor(PeerId from, NeighborMessage message)
+    private void OnNeighbor(PeerId sender, NeighborMessage message)
     {
-        MarkForCleanup(from);
-        var isReply = _pending.Remove(from) && !TryAcceptRepeatedRequest(from);
-        _repliedTo.Remove(from);
+        MarkForCleanup(sender);
+        var isReply = _pendingPeers.Remove(sender) && !TryAcceptRepeatedRequest(sender);
+        _repliedTo.Remove(sender);
         // A reply is late if this node sent Disconnect while the reply was in flight. The peer will drop this node when the Disconnect
         // arrives, so do not add the peer as a neighbor.
-        var isLate = _lateReplyExpected.Remove(from) && !isReply && !_active.Contains(from);
-        var data = LimitPeerData(from, message.Data);
-        if (isLate || !AddActive(from, data, message.Priority, isReply ? Reply.None : Reply.ToRequest))
-            SendDisconnect(from, isAlive: true);
+        var isLate = _lateReplyExpected.Remove(sender) && !isReply && !_activeView.Contains(sender);
+        var data = LimitPeerData(sender, message.Data);
+        if (isLate || !AddActive(sender, data, message.Priority, isReply ? ReplyKind.None : ReplyKind.ToRequest))
+            SendDisconnect(sender, isAlive: true);
     }
 
-    private void OnDisconnect(PeerId from, DisconnectMessage message)
+    private void OnDisconnect(PeerId sender, DisconnectMessage message)
     {
-        MarkForCleanup(from);
-        var isRefusal = _pending.Remove(from);
-        _repliedTo.Remove(from);
-        _lateReplyExpected.Remove(from);
-        if (_active.Contains(from))
+        MarkForCleanup(sender);
+        var isRefusal = _pendingPeers.Remove(sender);
+        _repliedTo.Remove(sender);
+        _lateReplyExpected.Remove(sender);
+        if (_activeView.Contains(sender))
         {
-            RemoveActive(from, message.IsAlive ? RemovalReason.Disconnected : RemovalReason.LeftTopic);
+            RemoveActive(sender, message.IsAlive ? RemovalReason.Disconnected : RemovalReason.LeftTopic);
         }
-        else if (message.IsAlive && _passive.Contains(from))
+        else if (message.IsAlive && _passiveView.Contains(sender))
         {
-            _knownAlive.Add(from);
+            _livePassivePeers.Add(sender);
             if (isRefusal)
-                _refused.Add(from);
+                _refusingPeers.Add(sender);
         }
     }
 
@@ -43,7 +43,7 @@ internal sealed partial class HyParViewCore
     /// </summary>
     private void DisconnectIfNotNeighbor(PeerId peer)
     {
-        if (_emulatesIrohGossip || _active.Contains(peer) || _pending.Contains(peer) || _disconnectSent.Contains(peer))
+        if (_emulatesIrohGossip || _activeView.Contains(peer) || _pendingPeers.Contains(peer) || _disconnectSent.Contains(peer))
             return;
         AddBounded(_disconnectSent, peer);
         _effects.Send(peer, new DisconnectMessage(true));
@@ -56,11 +56,11 @@ internal sealed partial class HyParViewCore
     /// Otherwise two nodes that mistake replies for requests would reply to each other indefinitely.
     /// </summary>
     private bool TryAcceptRepeatedRequest(PeerId peer) =>
-        !_emulatesIrohGossip && _repliedTo.Contains(peer) && _repeatedRequests.Count < MaxRemembered && _repeatedRequests.Add(peer);
+        !_emulatesIrohGossip && _repliedTo.Contains(peer) && _repeatedRequests.Count < MaxTrackedPeers && _repeatedRequests.Add(peer);
 
     private static void AddBounded(HashSet<PeerId> peers, PeerId peer)
     {
-        if (peers.Count < MaxRemembered)
+        if (peers.Count < MaxTrackedPeers)
             peers.Add(peer);
     }
 }

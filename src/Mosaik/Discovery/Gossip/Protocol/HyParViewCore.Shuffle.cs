@@ -5,60 +5,60 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 // Handles shuffles, in which two nodes exchange samples of known peers to refresh their passive views (their standby peers).
 internal sealed partial class HyParViewCore
 {
-    private void DoShuffle()
+    private void StartShuffle()
     {
-        _refused.Clear(); // peers that refused a neighbor request may have capacity by now
+        _refusingPeers.Clear(); // peers that refused a neighbor request may have capacity by now
         _repeatedRequests.Clear();
         _lateReplyExpected.Clear();
         _disconnectSent.Clear();
-        if (_active.Pick(_random) is { } target)
+        if (_activeView.PickRandom(_random) is { } target)
         {
             List<GossipPeerInfo> nodes =
             [
-                .. _active.Sample(_random, _options.ShuffleActiveCount, target).Select(InfoOf),
-                .. _passive.Sample(_random, _options.ShufflePassiveCount, target).Select(InfoOf),
-                new GossipPeerInfo(_me, _myData),
+                .. _activeView.Sample(_random, _options.ShuffleActiveCount, target).Select(GetPeerInfo),
+                .. _passiveView.Sample(_random, _options.ShufflePassiveCount, target).Select(GetPeerInfo),
+                new GossipPeerInfo(_localId, _localPeerData),
             ];
-            SendShuffle(target, _me, nodes, _options.ShuffleRandomWalkLength);
+            SendShuffle(target, _localId, nodes, _options.ShuffleRandomWalkLength);
         }
 
         _effects.Schedule(_options.ShuffleInterval, new GossipTimer.DoShuffle());
     }
 
-    private void OnShuffle(PeerId from, ShuffleMessage message)
+    private void OnShuffle(PeerId sender, ShuffleMessage message)
     {
-        if (message.Origin == _me && !_emulatesIrohGossip)
+        if (message.Origin == _localId && !_emulatesIrohGossip)
             return; // correct peers never forward a shuffle to its origin
-        var nodes = LimitPeerData(from, message.Nodes);
+        var nodes = LimitPeerData(sender, message.Nodes);
         var ttl = Math.Min(message.Ttl, _options.ShuffleRandomWalkLength);
-        if (ttl == 0 || _active.Count <= 1)
+        if (ttl == 0 || _activeView.Count <= 1)
         {
             foreach (var node in nodes)
                 AddPassive(node.Id, node.Data);
             SendShuffleReply(message.Origin, nodes.Count);
         }
-        else if (_active.Pick(_random, peer => peer != from && peer != message.Origin) is { } next)
+        else if (_activeView.PickRandom(_random, peer => peer != sender && peer != message.Origin) is { } nextHop)
         {
-            SendShuffle(next, message.Origin, nodes, ttl - 1);
+            SendShuffle(nextHop, message.Origin, nodes, ttl - 1);
         }
     }
 
-    private void OnShuffleReply(PeerId from, ShuffleReplyMessage message)
+    private void OnShuffleReply(PeerId sender, ShuffleReplyMessage message)
     {
-        foreach (var node in LimitPeerData(from, message.Nodes))
+        foreach (var node in LimitPeerData(sender, message.Nodes))
             AddPassive(node.Id, node.Data);
-        Refill(null);
+        RefillActiveView(null);
     }
 
-    private void SendShuffle(PeerId to, PeerId origin, List<GossipPeerInfo> nodes, int ttl) =>
-        _effects.Send(to, new ShuffleMessage(origin, TrimToFrame(nodes, fixedSize: 2 + PeerId.Length + 3), (ushort)ttl));
+    private void SendShuffle(PeerId recipient, PeerId origin, List<GossipPeerInfo> nodes, int ttl) =>
+        _effects.Send(recipient, new ShuffleMessage(origin, TrimToFrame(nodes, fixedSize: 2 + PeerId.Length + 3), (ushort)ttl));
 
-    private void SendShuffleReply(PeerId to, int count)
+    private void SendShuffleReply(PeerId recipient, int count)
     {
-        List<PeerId> peers = [.. _passive.Sample(_random, count)];
+        List<PeerId> peers = [.. _passiveView.Sample(_random, count)];
         if (peers.Count < count)
-            peers.AddRange(_active.Sample(_random, count - peers.Count));
-        _effects.Send(to, new ShuffleReplyMessage(TrimToFrame([.. peers.Select(InfoOf)], fixedSize: 2)));
+            peers.AddRange(_activeView.Sample(_random, count - peers.Count));
+        _effects.Send(recipient, new ShuffleReplyMessage(TrimToFrame([.. peers.Select(GetPeerInfo)], fixedSize: 2)));
     }
 
     /// <summary>
@@ -67,19 +67,19 @@ internal sealed partial class HyParViewCore
     /// </summary>
     private List<GossipPeerInfo> TrimToFrame(List<GossipPeerInfo> nodes, int fixedSize)
     {
-        var available = _options.MaxMessageSize - 1 - fixedSize - 1; // the last 1 is the list's one-byte count prefix
-        var fitting = Math.Min(nodes.Count, available / GossipPeerInfo.MinimumSize);
-        if (fitting < nodes.Count)
-            nodes.RemoveRange(0, nodes.Count - fitting);
-        available -= fitting * GossipPeerInfo.MinimumSize;
-        for (var i = fitting - 1; i >= 0; i--)
+        var availableBytes = _options.MaxMessageSize - 1 - fixedSize - 1; // the last 1 is the list's one-byte count prefix
+        var nodeCount = Math.Min(nodes.Count, availableBytes / GossipPeerInfo.MinimumSize);
+        if (nodeCount < nodes.Count)
+            nodes.RemoveRange(0, nodes.Count - nodeCount);
+        availableBytes -= nodeCount * GossipPeerInfo.MinimumSize;
+        for (var i = nodeCount - 1; i >= 0; i--)
         {
             if (nodes[i].Data is not { } data)
                 continue;
-            available -= data.Length + 2; // the length prefix needs at most two bytes, because peer data is limited to 1024 bytes
-            if (available < 0)
+            availableBytes -= data.Length + 2; // the length prefix needs at most two bytes, because peer data is limited to 1024 bytes
+            if (availableBytes < 0)
             {
-                available += data.Length + 2;
+                availableBytes += data.Length + 2;
                 nodes[i] = nodes[i] with { Data = null };
             }
         }
@@ -87,17 +87,17 @@ internal sealed partial class HyParViewCore
         return nodes;
     }
 
-    private List<GossipPeerInfo> LimitPeerData(PeerId from, IReadOnlyList<GossipPeerInfo> nodes) =>
-        [.. nodes.Take(GossipPeerInfo.MaxPerMessage).Select(n => n with { Data = LimitPeerData(from, n.Data) })];
+    private List<GossipPeerInfo> LimitPeerData(PeerId sender, IReadOnlyList<GossipPeerInfo> nodes) =>
+        [.. nodes.Take(GossipPeerInfo.MaxPerMessage).Select(n => n with { Data = LimitPeerData(sender, n.Data) })];
 
     /// <summary>Returns the peer data, or null if it exceeds the size limit.</summary>
-    private PeerData? LimitPeerData(PeerId from, PeerData? data)
+    private PeerData? LimitPeerData(PeerId sender, PeerData? data)
     {
-        if (data is null || data.Length <= _maxPeerData)
+        if (data is null || data.Length <= _maxPeerDataLength)
             return data;
-        _effects.Refuse(from, GossipFault.BadPeerData);
+        _effects.ReportRejection(sender, GossipFault.BadPeerData);
         return null;
     }
 
-    private GossipPeerInfo InfoOf(PeerId peer) => new(peer, _peerData.GetValueOrDefault(peer));
+    private GossipPeerInfo GetPeerInfo(PeerId peer) => new(peer, _peerData.GetValueOrDefault(peer));
 }

@@ -9,7 +9,7 @@ internal sealed partial class HyParViewCore
     private const int ReplacementPeerCount = 7;
 
     /// <summary>The reply to send to a new neighbor.</summary>
-    private enum Reply
+    private enum ReplyKind
     {
         /// <summary>No reply, because the peer's message was itself a reply.</summary>
         None,
@@ -21,110 +21,110 @@ internal sealed partial class HyParViewCore
         ToRequest,
     }
 
-    private bool AddActive(PeerId peer, PeerData? data, NeighborPriority priority, Reply reply)
+    private bool AddActive(PeerId peer, PeerData? data, NeighborPriority priority, ReplyKind reply)
     {
-        if (peer == _me)
+        if (peer == _localId)
             return false;
-        StoreData(peer, data);
-        if (!_active.Contains(peer))
+        StorePeerData(peer, data);
+        if (!_activeView.Contains(peer))
         {
-            if (_active.Count >= _options.ActiveViewCapacity)
+            if (_activeView.Count >= _options.ActiveViewCapacity)
             {
-                if (priority == NeighborPriority.Low || _active.Pick(_random) is not { } victim)
+                if (priority == NeighborPriority.Low || _activeView.PickRandom(_random) is not { } evictedPeer)
                     return false;
-                RemoveCore(victim, RemovalReason.Evicted);
+                RemoveActiveCore(evictedPeer, RemovalReason.Evicted);
             }
 
             MarkForCleanup(peer);
-            _passive.Remove(peer);
-            _knownAlive.Remove(peer);
+            _passiveView.Remove(peer);
+            _livePassivePeers.Remove(peer);
             _lateReplyExpected.Remove(peer);
             _disconnectSent.Remove(peer);
-            _active.Add(peer);
+            _activeView.Add(peer);
             _effects.Emit(new GossipEvent.NeighborUp(peer));
         }
 
-        if (reply == Reply.None)
+        if (reply == ReplyKind.None)
             return true;
         SendNeighbor(peer, priority);
-        if (reply == Reply.ToRequest)
+        if (reply == ReplyKind.ToRequest)
             _repliedTo.Add(peer);
         return true;
     }
 
     private void SendNeighbor(PeerId peer, NeighborPriority priority)
     {
-        if (peer == _me && !_emulatesIrohGossip)
+        if (peer == _localId && !_emulatesIrohGossip)
             return;
         MarkForCleanup(peer);
-        if (_pending.Add(peer))
-            _effects.Send(peer, new NeighborMessage(priority, _myData));
+        if (_pendingPeers.Add(peer))
+            _effects.Send(peer, new NeighborMessage(priority, _localPeerData));
     }
 
     private void AddPassive(PeerId peer, PeerData? data)
     {
-        if (peer == _me)
+        if (peer == _localId)
             return;
-        StoreData(peer, data);
-        if (_active.Contains(peer) || _passive.Contains(peer))
+        StorePeerData(peer, data);
+        if (_activeView.Contains(peer) || _passiveView.Contains(peer))
             return;
-        if (_passive.Count >= _options.PassiveViewCapacity && _passive.Pick(_random) is { } evicted)
+        if (_passiveView.Count >= _options.PassiveViewCapacity && _passiveView.PickRandom(_random) is { } evictedPeer)
         {
-            _passive.Remove(evicted);
-            MarkForCleanup(evicted);
+            _passiveView.Remove(evictedPeer);
+            MarkForCleanup(evictedPeer);
         }
 
-        _passive.Add(peer);
+        _passiveView.Add(peer);
     }
 
-    private void StoreData(PeerId peer, PeerData? data)
+    private void StorePeerData(PeerId peer, PeerData? data)
     {
-        if (peer == _me)
+        if (peer == _localId)
             return; // ignore data about this node
         MarkForCleanup(peer);
         if (data is null)
             return;
-        var isSame = _peerData.TryGetValue(peer, out var known) && known.Equals(data);
+        var isSame = _peerData.TryGetValue(peer, out var storedData) && storedData.Equals(data);
         if (!isSame && data.Length > 0)
-            _effects.PeerDataSeen(peer, data);
+            _effects.RecordPeerData(peer, data);
         _peerData[peer] = data;
     }
 
     private void RemoveActive(PeerId peer, RemovalReason reason)
     {
-        RemoveCore(peer, reason);
-        Refill(peer);
+        RemoveActiveCore(peer, reason);
+        RefillActiveView(peer);
     }
 
-    private void RemoveCore(PeerId peer, RemovalReason reason)
+    private void RemoveActiveCore(PeerId peer, RemovalReason reason)
     {
         MarkForCleanup(peer);
-        _active.Remove(peer);
+        _activeView.Remove(peer);
         _effects.Emit(new GossipEvent.NeighborDown(peer));
         if (!_emulatesIrohGossip)
-            CloseExchange(peer, reason);
+            EndHandshake(peer, reason);
         if (reason == RemovalReason.Evicted)
             SendDisconnect(peer, isAlive: true);
         else
             _effects.DisconnectPeer(peer);
-        var isKept = reason is RemovalReason.Evicted or RemovalReason.Disconnected
-            || (reason == RemovalReason.ConnectionClosed && _knownAlive.Remove(peer));
-        if (!isKept)
+        var movesToPassiveView = reason is RemovalReason.Evicted or RemovalReason.Disconnected
+            || (reason == RemovalReason.ConnectionClosed && _livePassivePeers.Remove(peer));
+        if (!movesToPassiveView)
             return;
         AddPassive(peer, _peerData.GetValueOrDefault(peer));
         if (reason != RemovalReason.ConnectionClosed)
-            _knownAlive.Add(peer); // keep the peer in the passive view when its connection closes
+            _livePassivePeers.Add(peer); // keep the peer in the passive view when its connection closes
     }
 
     /// <summary>
     /// Clears the handshake state of a removed neighbor, so that the peer's next Neighbor message is treated as a new request. If the peer
     /// was evicted while its reply was outstanding, records that the next message is a late reply instead.
     /// </summary>
-    private void CloseExchange(PeerId peer, RemovalReason reason)
+    private void EndHandshake(PeerId peer, RemovalReason reason)
     {
-        var owesAnswer = _pending.Remove(peer) && !_repliedTo.Contains(peer);
+        var isReplyOutstanding = _pendingPeers.Remove(peer) && !_repliedTo.Contains(peer);
         _repliedTo.Remove(peer);
-        if (owesAnswer && reason == RemovalReason.Evicted)
+        if (isReplyOutstanding && reason == RemovalReason.Evicted)
             AddBounded(_lateReplyExpected, peer);
     }
 
@@ -137,17 +137,17 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>Sends a neighbor request to one passive peer if the active view has a free slot.</summary>
-    private void Refill(PeerId? skip)
+    private void RefillActiveView(PeerId? excludedPeer)
     {
-        var load = _active.Count + (_emulatesIrohGossip ? _pending.Count : _pending.Count(p => !_active.Contains(p)));
-        if (load >= _options.ActiveViewCapacity)
+        var usedSlots = _activeView.Count + (_emulatesIrohGossip ? _pendingPeers.Count : _pendingPeers.Count(p => !_activeView.Contains(p)));
+        if (usedSlots >= _options.ActiveViewCapacity)
             return;
-        if (_passive.Pick(_random, p => p != skip && !_pending.Contains(p) && !HasRefused(p)) is not { } candidate)
+        if (_passiveView.PickRandom(_random, p => p != excludedPeer && !_pendingPeers.Contains(p) && !HasRefused(p)) is not { } candidate)
             return;
-        SendNeighbor(candidate, _active.Count == 0 ? NeighborPriority.High : NeighborPriority.Low);
+        SendNeighbor(candidate, _activeView.Count == 0 ? NeighborPriority.High : NeighborPriority.Low);
 
         // Allow three round trips: handshake, reply and margin. The candidate's RTT is assumed to be similar to the neighbors'.
-        _effects.Schedule(_options.NeighborRequestTimeout + (3 * RoundTrips.Largest(_active.Items)), new GossipTimer.PendingNeighbor(candidate));
+        _effects.Schedule(_options.NeighborRequestTimeout + (3 * RttProvider.GetMaxRtt(_activeView.Items)), new GossipTimer.PendingNeighbor(candidate));
     }
 
     /// <summary>
@@ -155,5 +155,5 @@ internal sealed partial class HyParViewCore
     /// ShuffleReply, which triggers another request, so asking the same peers again would cause a message loop. Always false if this node
     /// has no neighbors, because its requests then have high priority and cannot be refused.
     /// </summary>
-    private bool HasRefused(PeerId peer) => !_emulatesIrohGossip && _active.Count > 0 && _refused.Contains(peer);
+    private bool HasRefused(PeerId peer) => !_emulatesIrohGossip && _activeView.Count > 0 && _refusingPeers.Contains(peer);
 }

@@ -26,167 +26,167 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 internal sealed partial class HyParViewCore
 {
     /// <summary>The size limit of the peer sets that are cleared at each shuffle.</summary>
-    private const int MaxRemembered = 4096;
+    private const int MaxTrackedPeers = 4096;
 
-    private readonly PeerId _me;
+    private readonly PeerId _localId;
     private readonly GossipOptions _options;
     private readonly RandomSource _random;
     private readonly bool _emulatesIrohGossip;
     private readonly TopicEffects _effects;
-    private readonly int _maxPeerData;
-    private readonly PeerSet _active = new();
-    private readonly PeerSet _passive = new();
-    private readonly HashSet<PeerId> _pending = [];
-    private readonly HashSet<PeerId> _knownAlive = [];
-    private readonly HashSet<PeerId> _refused = [];
+    private readonly int _maxPeerDataLength;
+    private readonly PeerSet _activeView = new();
+    private readonly PeerSet _passiveView = new();
+    private readonly HashSet<PeerId> _pendingPeers = [];
+    private readonly HashSet<PeerId> _livePassivePeers = [];
+    private readonly HashSet<PeerId> _refusingPeers = [];
     private readonly HashSet<PeerId> _repliedTo = []; // the subset of the pending peers that was sent a reply, not a request
     private readonly HashSet<PeerId> _repeatedRequests = [];
     private readonly HashSet<PeerId> _lateReplyExpected = [];
     private readonly HashSet<PeerId> _disconnectSent = [];
     private readonly Dictionary<PeerId, PeerData> _peerData = [];
     private readonly List<PeerId> _cleanupCandidates = [];
-    private PeerData? _myData;
+    private PeerData? _localPeerData;
     private bool _shuffleScheduled;
 
     public HyParViewCore(
-        PeerId me, PeerData? myData, GossipOptions options, RandomSource random, bool emulatesIrohGossip, TopicEffects effects)
+        PeerId localId, PeerData? localPeerData, GossipOptions options, RandomSource random, bool emulatesIrohGossip, TopicEffects effects)
     {
-        _me = me;
-        _myData = myData;
+        _localId = localId;
+        _localPeerData = localPeerData;
         _options = options;
         _random = random;
         _emulatesIrohGossip = emulatesIrohGossip;
         _effects = effects;
-        _maxPeerData = PeerData.LimitFor(options.MaxMessageSize);
+        _maxPeerDataLength = PeerData.GetMaxLength(options.MaxMessageSize);
     }
 
     /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
-    public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
+    public RttProvider RttProvider { get; init; } = RttProvider.None;
 
     /// <summary>The active view (the neighbors), oldest first.</summary>
-    public IReadOnlyList<PeerId> Active => _active.Items;
+    public IReadOnlyList<PeerId> ActiveView => _activeView.Items;
 
-    public IReadOnlyList<PeerId> Passive => _passive.Items;
+    public IReadOnlyList<PeerId> PassiveView => _passiveView.Items;
 
     /// <summary>Peers that were asked to be neighbors and have not answered.</summary>
-    public IReadOnlyCollection<PeerId> Pending => _pending;
+    public IReadOnlyCollection<PeerId> PendingPeers => _pendingPeers;
 
     /// <summary>Passive peers known to be alive, which stay in the view when their connection closes.</summary>
-    public IReadOnlyCollection<PeerId> KnownAlive => _knownAlive;
+    public IReadOnlyCollection<PeerId> LivePassivePeers => _livePassivePeers;
 
-    public IReadOnlyCollection<PeerId> Known => _peerData.Keys;
+    public IReadOnlyCollection<PeerId> PeersWithData => _peerData.Keys;
 
     /// <summary>Whether a peer is a neighbor.</summary>
-    public bool IsActive(PeerId peer) => _active.Contains(peer);
+    public bool IsActive(PeerId peer) => _activeView.Contains(peer);
 
     public void Join(IEnumerable<PeerId> peers)
     {
         foreach (var peer in peers)
         {
-            if (peer != _me || _emulatesIrohGossip)
-                _effects.Send(peer, new JoinMessage(_myData));
+            if (peer != _localId || _emulatesIrohGossip)
+                _effects.Send(peer, new JoinMessage(_localPeerData));
         }
 
-        Finish();
+        CompleteStep();
     }
 
     /// <summary>Handles a membership message.</summary>
-    public void Receive(PeerId from, GossipMessage message)
+    public void Receive(PeerId sender, GossipMessage message)
     {
         switch (message)
         {
             case JoinMessage join:
-                OnJoin(from, join);
+                OnJoin(sender, join);
                 break;
             case ForwardJoinMessage forwardJoin:
-                OnForwardJoin(from, forwardJoin);
+                OnForwardJoin(sender, forwardJoin);
                 break;
             case NeighborMessage neighbor:
-                OnNeighbor(from, neighbor);
+                OnNeighbor(sender, neighbor);
                 break;
             case ShuffleMessage shuffle:
-                OnShuffle(from, shuffle);
+                OnShuffle(sender, shuffle);
                 break;
             case ShuffleReplyMessage reply:
-                OnShuffleReply(from, reply);
+                OnShuffleReply(sender, reply);
                 break;
             case DisconnectMessage disconnect:
-                OnDisconnect(from, disconnect);
-                Finish();
+                OnDisconnect(sender, disconnect);
+                CompleteStep();
                 return;
             default:
                 throw new ArgumentException($"{message.Kind} is not a membership message.", nameof(message));
         }
 
         if (message is ForwardJoinMessage or ShuffleMessage)
-            DisconnectIfNotNeighbor(from);
-        if (!_active.Contains(from))
-            _effects.DisconnectPeer(from);
-        Finish();
+            DisconnectIfNotNeighbor(sender);
+        if (!_activeView.Contains(sender))
+            _effects.DisconnectPeer(sender);
+        CompleteStep();
     }
 
     /// <summary>Called for each broadcast message. Disconnects the sender if it is not a neighbor.</summary>
-    public void OnBroadcastFrom(PeerId from) => DisconnectIfNotNeighbor(from);
+    public void OnBroadcastFrom(PeerId sender) => DisconnectIfNotNeighbor(sender);
 
     public void OnTimer(GossipTimer timer)
     {
         switch (timer)
         {
             case GossipTimer.DoShuffle:
-                DoShuffle();
+                StartShuffle();
                 break;
             case GossipTimer.PendingNeighbor { Peer: var peer }:
-                if (_pending.Remove(peer))
+                if (_pendingPeers.Remove(peer))
                 {
                     _repliedTo.Remove(peer);
                     MarkForCleanup(peer);
-                    _passive.Remove(peer);
-                    Refill(null);
+                    _passiveView.Remove(peer);
+                    RefillActiveView(null);
                 }
 
                 break;
         }
 
-        Finish();
+        CompleteStep();
     }
 
     /// <summary>Handles a lost connection or a failed dial.</summary>
     public void OnPeerDisconnected(PeerId peer)
     {
         MarkForCleanup(peer);
-        ClearExchangeState(peer);
-        if (_active.Contains(peer))
+        ClearHandshakeState(peer);
+        if (_activeView.Contains(peer))
             RemoveActive(peer, RemovalReason.ConnectionClosed);
-        else if (!_knownAlive.Remove(peer))
-            _passive.Remove(peer);
-        Finish();
+        else if (!_livePassivePeers.Remove(peer))
+            _passiveView.Remove(peer);
+        CompleteStep();
     }
 
     /// <summary>
     /// Handles the expected close of the last connection to a peer that is no longer needed. The peer stays in the passive view, but its
     /// handshake state is cleared.
     /// </summary>
-    public void OnConnectionsEnded(PeerId peer)
+    public void OnLastConnectionClosed(PeerId peer)
     {
         MarkForCleanup(peer);
-        ClearExchangeState(peer);
-        _knownAlive.Remove(peer);
-        if (_active.Contains(peer))
+        ClearHandshakeState(peer);
+        _livePassivePeers.Remove(peer);
+        if (_activeView.Contains(peer))
             RemoveActive(peer, RemovalReason.ConnectionClosed);
-        Finish();
+        CompleteStep();
     }
 
-    public void UpdateMyData(PeerData data) => _myData = data;
+    public void UpdateLocalPeerData(PeerData data) => _localPeerData = data;
 
     /// <summary>
     /// Leaves the topic without raising NeighborDown events. Each neighbor is sent a list of possible replacements. This must be the last
     /// call.
     /// </summary>
-    public void Quit()
+    public void Leave()
     {
-        foreach (var peer in _active.Items.ToArray())
+        foreach (var peer in _activeView.Items.ToArray())
         {
-            _active.Remove(peer);
+            _activeView.Remove(peer);
             SendDisconnect(peer, isAlive: false);
         }
     }
@@ -205,16 +205,16 @@ internal sealed partial class HyParViewCore
         ConnectionClosed,
     }
 
-    private void ClearExchangeState(PeerId peer)
+    private void ClearHandshakeState(PeerId peer)
     {
-        _pending.Remove(peer);
+        _pendingPeers.Remove(peer);
         _repliedTo.Remove(peer);
         _repeatedRequests.Remove(peer);
         _lateReplyExpected.Remove(peer);
         _disconnectSent.Remove(peer);
     }
 
-    private void Finish()
+    private void CompleteStep()
     {
         if (!_shuffleScheduled)
         {
@@ -225,29 +225,29 @@ internal sealed partial class HyParViewCore
         // Discard the state of peers that are no longer active, passive or pending.
         foreach (var peer in _cleanupCandidates)
         {
-            if (!_passive.Contains(peer))
+            if (!_passiveView.Contains(peer))
             {
-                _knownAlive.Remove(peer);
-                _refused.Remove(peer);
+                _livePassivePeers.Remove(peer);
+                _refusingPeers.Remove(peer);
             }
 
-            if (!_passive.Contains(peer) && !_active.Contains(peer) && !_pending.Contains(peer))
+            if (!_passiveView.Contains(peer) && !_activeView.Contains(peer) && !_pendingPeers.Contains(peer))
                 _peerData.Remove(peer);
         }
 
         _cleanupCandidates.Clear();
-        Check();
+        CheckInvariants();
     }
 
     [Conditional("CHECKED")]
-    private void Check()
+    private void CheckInvariants()
     {
-        Invariant.Holds(_active.Count <= _options.ActiveViewCapacity && _passive.Count <= _options.PassiveViewCapacity);
-        Invariant.Holds(!_active.Contains(_me) && !_passive.Contains(_me));
-        Invariant.Holds(_peerData.Count <= _active.Count + _passive.Count + _pending.Count, "peer data is kept only for active, passive and pending peers");
-        Invariant.Holds(_lateReplyExpected.Count <= MaxRemembered && _disconnectSent.Count <= MaxRemembered);
-        for (var i = 0; i < _active.Count; i++)
-            Invariant.Holds(!_passive.Contains(_active.Items[i]));
+        Invariant.Holds(_activeView.Count <= _options.ActiveViewCapacity && _passiveView.Count <= _options.PassiveViewCapacity);
+        Invariant.Holds(!_activeView.Contains(_localId) && !_passiveView.Contains(_localId));
+        Invariant.Holds(_peerData.Count <= _activeView.Count + _passiveView.Count + _pendingPeers.Count, "peer data is kept only for active, passive and pending peers");
+        Invariant.Holds(_lateReplyExpected.Count <= MaxTrackedPeers && _disconnectSent.Count <= MaxTrackedPeers);
+        for (var i = 0; i < _activeView.Count; i++)
+            Invariant.Holds(!_passiveView.Contains(_activeView.Items[i]));
     }
 
     private void MarkForCleanup(PeerId peer) => _cleanupCandidates.Add(peer);

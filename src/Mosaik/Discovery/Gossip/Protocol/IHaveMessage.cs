@@ -10,16 +10,16 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <param name="Items">The payloads.</param>
 internal sealed record IHaveMessage(IReadOnlyList<AdvertisedPayload> Items) : GossipMessage
 {
-    private const int MinimumItemSize = UniqueId.Length + 1, LargestItemSize = UniqueId.Length + 3;
+    private const int MinItemSize = UniqueId.Length + 1, MaxItemSize = UniqueId.Length + 3;
 
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.IHave;
 
     /// <summary>The maximum number of items per frame. As in Rust, space is reserved for the topic id, layer tag and message header.</summary>
-    public static int MaxItems(int maxMessageSize) => (maxMessageSize - 33 - 3) / LargestItemSize;
+    public static int GetMaxItemCount(int maxMessageSize) => (maxMessageSize - 33 - 3) / MaxItemSize;
 
     public static IHaveMessage Read(ref PostcardReader reader) =>
-        new(reader.ReadList(int.MaxValue, static (ref r) => new AdvertisedPayload(new MessageId(r.ReadId()), r.ReadUInt16()), MinimumItemSize));
+        new(reader.ReadList(int.MaxValue, static (ref r) => new AdvertisedPayload(new MessageId(r.ReadId()), r.ReadUInt16()), MinItemSize));
 
     private protected override void WriteBody(ref PostcardWriter writer)
     {

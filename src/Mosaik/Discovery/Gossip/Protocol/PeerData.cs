@@ -4,9 +4,9 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 internal sealed class PeerData : IEquatable<PeerData>
 {
     /// <summary>
-    /// The maximum number of bytes stored per peer. <see cref="LimitFor"/> returns a lower limit if gossip messages are small.
+    /// The maximum number of bytes stored per peer. <see cref="GetMaxLength"/> returns a lower limit if gossip messages are small.
     /// </summary>
-    public const int MaxStored = 1024;
+    public const int MaxStoredLength = 1024;
 
     private readonly byte[] _bytes;
 
@@ -20,7 +20,7 @@ internal sealed class PeerData : IEquatable<PeerData>
     /// <summary>
     /// Returns the maximum size of peer data, chosen so that any message about a single peer fits within <paramref name="maxMessageSize"/>.
     /// </summary>
-    public static int LimitFor(int maxMessageSize) => Math.Min(MaxStored, maxMessageSize - 64);
+    public static int GetMaxLength(int maxMessageSize) => Math.Min(MaxStoredLength, maxMessageSize - 64);
 
     /// <inheritdoc/>
     public bool Equals(PeerData? other) => other is not null && _bytes.AsSpan().SequenceEqual(other._bytes);

@@ -15,7 +15,7 @@ internal static class PeerDataCodec
     /// Encodes the local relay URL and up to 16 UDP addresses. If the result is too long, omits UDP addresses starting with the last one,
     /// and finally omits the relay URL.
     /// </summary>
-    public static PeerData Encode(EndpointAddress address, int maxLength = PeerData.MaxStored)
+    public static PeerData Encode(EndpointAddress address, int maxLength = PeerData.MaxStoredLength)
     {
         TransportAddress.Ip[] addresses =
         [
@@ -31,8 +31,8 @@ internal static class PeerDataCodec
                 return data;
         }
 
-        var relayAlone = Encode(relay, []);
-        return relayAlone.Length <= maxLength ? relayAlone : Encode(null, []);
+        var relayOnlyData = Encode(relay, []);
+        return relayOnlyData.Length <= maxLength ? relayOnlyData : Encode(null, []);
     }
 
     private static PeerData Encode(string? relay, ReadOnlySpan<TransportAddress.Ip> addresses)
@@ -44,7 +44,7 @@ internal static class PeerDataCodec
         writer.WriteCount(addresses.Length);
         foreach (var ip in addresses)
             IPEndPointCodec.Write(ref writer, new IPEndPoint(ip.Address, ip.Port));
-        return new PeerData(writer.Finish());
+        return new PeerData(writer.ToArrayAndDispose());
     }
 
     /// <summary>Decodes a peer's addresses. Empty data yields an empty list.</summary>
@@ -59,11 +59,11 @@ internal static class PeerDataCodec
 
         var reader = new PostcardReader(data.Span);
         var relay = reader.ReadBool() ? reader.ReadString(int.MaxValue) : null;
-        var endPoints = reader.ReadList(int.MaxValue, static (ref r) => IPEndPointCodec.TryRead(ref r, out var at) ? at : null, MinimumAddressSize);
+        var endPoints = reader.ReadList(int.MaxValue, static (ref r) => IPEndPointCodec.TryRead(ref r, out var endPoint) ? endPoint : null, MinimumAddressSize);
         if (!reader.Require(relay is null || Uri.TryCreate(relay, UriKind.Absolute, out _)))
             return false;
-        var direct = endPoints.OfType<IPEndPoint>().Select(static at => new TransportAddress.Ip(at.Address, at.Port));
-        addresses = relay is null ? [.. direct] : [new TransportAddress.Relay(relay), .. direct];
+        var directAddresses = endPoints.OfType<IPEndPoint>().Select(static endPoint => new TransportAddress.Ip(endPoint.Address, endPoint.Port));
+        addresses = relay is null ? [.. directAddresses] : [new TransportAddress.Relay(relay), .. directAddresses];
         return true;
     }
 }

@@ -27,25 +27,25 @@ internal sealed class PeerSet
     public bool Remove(PeerId peer) => _items.Remove(peer);
 
     /// <summary>Picks an allowed peer uniformly at random, or returns null if there is none.</summary>
-    public PeerId? Pick(RandomSource random, Func<PeerId, bool>? isAllowed = null)
+    public PeerId? PickRandom(RandomSource random, Func<PeerId, bool>? isAllowed = null)
     {
         if (isAllowed is null)
             return _items.Count == 0 ? null : _items[random.NextBelow(_items.Count)];
-        var allowed = _items.FindAll(p => isAllowed(p));
-        return allowed.Count == 0 ? null : allowed[random.NextBelow(allowed.Count)];
+        var candidates = _items.FindAll(p => isAllowed(p));
+        return candidates.Count == 0 ? null : candidates[random.NextBelow(candidates.Count)];
     }
 
     /// <summary>Returns up to <paramref name="count"/> peers in random order, excluding <paramref name="except"/>.</summary>
     public IEnumerable<PeerId> Sample(RandomSource random, int count, PeerId? except = null)
     {
         var candidates = _items.FindAll(p => p != except);
-        var taken = Math.Min(count, candidates.Count);
-        for (var i = 0; i < taken; i++)
+        var sampleSize = Math.Min(count, candidates.Count);
+        for (var i = 0; i < sampleSize; i++)
         {
-            var other = i + random.NextBelow(candidates.Count - i);
-            (candidates[i], candidates[other]) = (candidates[other], candidates[i]);
+            var swapIndex = i + random.NextBelow(candidates.Count - i);
+            (candidates[i], candidates[swapIndex]) = (candidates[swapIndex], candidates[i]);
         }
 
-        return candidates.GetRange(0, taken);
+        return candidates.GetRange(0, sampleSize);
     }
 }

@@ -6,70 +6,70 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 // payload ids (IHave). Graft makes a link eager, and Prune makes it lazy. A payload's "round" is its hop count.
 internal sealed partial class PlumTreeCore
 {
-    private void OnBroadcast(PeerId from, BroadcastMessage message, TimeSpan now)
+    private void OnBroadcast(PeerId sender, BroadcastMessage message, TimeSpan now)
     {
         if (!message.VerifyId())
         {
-            _effects.Refuse(from, GossipFault.BadId);
+            _effects.ReportRejection(sender, GossipFault.BadId);
             return;
         }
 
-        if (_recent.Contains(message.Id))
+        if (_recentPayloads.Contains(message.Id))
         {
             if (MayPrune(message.Id))
-                Prune(from);
+                Prune(sender);
             return;
         }
 
         if (message.Scope.IsSwarm)
-            OnNew(from, message, now);
-        _effects.Emit(new GossipEvent.Received(message.Content, message.Scope, from));
+            OnNewPayload(sender, message, now);
+        _effects.Emit(new GossipEvent.Received(message.Content, message.Scope, sender));
     }
 
     /// <summary>Caches a newly received payload and forwards it to the other neighbors.</summary>
-    private void OnNew(PeerId from, BroadcastMessage message, TimeSpan now)
+    private void OnNewPayload(PeerId sender, BroadcastMessage message, TimeSpan now)
     {
         UpdatePruningPayload(message.Id, now);
         _graftTimers.Remove(message.Id);
-        var wasAnnounced = _missing.Remove(message.Id, out var sources);
+        var wasAdvertised = _missingPayloads.Remove(message.Id, out var sources);
         if (message.Scope.Round == ushort.MaxValue)
         {
-            _recent.Put(message.Id, now);
+            _recentPayloads.Put(message.Id, now);
             EnforceCacheLimits();
             return; // the hop count would overflow
         }
 
         var round = (ushort)(message.Scope.Round + 1);
-        var next = message with { Scope = GossipScope.SwarmAt(round) };
-        Cache(next, now);
-        EagerPush(next, except: from);
-        LazyPush(next.Id, round, except: from, now);
-        if (wasAnnounced)
-            Optimize(from, round, sources!); // not null: Remove returned true
+        var forwardedMessage = message with { Scope = GossipScope.FromSwarmRound(round) };
+        CachePayload(forwardedMessage, now);
+        EagerPush(forwardedMessage, except: sender);
+        LazyPush(forwardedMessage.Id, round, except: sender, now);
+        if (wasAdvertised)
+            OptimizeTree(sender, round, sources!); // not null: Remove returned true
     }
 
     /// <summary>
     /// Shortens the broadcast tree. If another neighbor advertised the payload with a much lower hop count, grafts the link to that
     /// neighbor and prunes the link that delivered the payload.
     /// </summary>
-    private void Optimize(PeerId from, ushort round, List<Source> sources)
+    private void OptimizeTree(PeerId sender, ushort round, List<Source> sources)
     {
-        Source? best = null;
+        Source? bestSource = null;
         foreach (var source in sources)
         {
-            if (IsNeighbor(source.Peer) && (best is null || source.Round < best.Value.Round))
-                best = source;
+            if (IsNeighbor(source.Peer) && (bestSource is null || source.Round < bestSource.Value.Round))
+                bestSource = source;
         }
 
-        if (best is not { } shortest || shortest.Round >= round || round - shortest.Round < _options.OptimizationThreshold)
+        if (bestSource is not { } closestSource || closestSource.Round >= round || round - closestSource.Round < _options.OptimizationThreshold)
             return;
-        if (!_eager.Contains(shortest.Peer))
+        if (!_eagerPeers.Contains(closestSource.Peer))
         {
-            ToEager(shortest.Peer);
-            _effects.Send(shortest.Peer, new GraftMessage(null, shortest.Round));
+            MakeEager(closestSource.Peer);
+            _effects.Send(closestSource.Peer, new GraftMessage(null, closestSource.Round));
         }
 
-        Prune(from);
+        Prune(sender);
     }
 
     /// <summary>
@@ -78,10 +78,10 @@ internal sealed partial class PlumTreeCore
     /// </summary>
     private void UpdatePruningPayload(MessageId id, TimeSpan now)
     {
-        if (_pruningPayload is { } other && now - _pruningSince < PruningWindow && other.Value < id.Value)
+        if (_pruningPayload is { } currentId && now - _pruningWindowStart < PruningWindow && currentId.Value < id.Value)
             return;
         _pruningPayload = id;
-        _pruningSince = now;
+        _pruningWindowStart = now;
     }
 
     private bool MayPrune(MessageId id) => _emulatesIrohGossip || id == _pruningPayload;
@@ -90,21 +90,21 @@ internal sealed partial class PlumTreeCore
     {
         if (!IsNeighbor(peer))
             return;
-        ToLazy(peer);
+        MakeLazy(peer);
         _effects.Send(peer, PruneMessage.Instance);
     }
 
-    private void OnIHave(PeerId from, IHaveMessage message, TimeSpan now)
+    private void OnIHave(PeerId sender, IHaveMessage message, TimeSpan now)
     {
-        if (!IsNeighbor(from))
+        if (!IsNeighbor(sender))
             return;
         TimeSpan? graftDelay = null;
         foreach (var item in message.Items)
         {
-            if (_recent.Contains(item.Id))
+            if (_recentPayloads.Contains(item.Id))
                 continue;
-            AddSource(item, from, now);
-            if (_graftTimers.Count < MaxMissing && _graftTimers.Add(item.Id))
+            AddSource(item, sender, now);
+            if (_graftTimers.Count < MaxMissingPayloads && _graftTimers.Add(item.Id))
                 _effects.Schedule(graftDelay ??= GetFirstGraftDelay(), new GossipTimer.SendGraft(item.Id));
         }
     }
@@ -113,70 +113,70 @@ internal sealed partial class PlumTreeCore
     /// Returns how long to wait for an advertised payload before requesting it. The delay includes four round trips (eight hops), because
     /// the payload's path through the tree can be that much longer than the advertisement's path without needing replacement.
     /// </summary>
-    private TimeSpan GetFirstGraftDelay() => _options.GraftTimeout1 + (4 * RoundTrips.Largest(_eager.Concat(_lazy)));
+    private TimeSpan GetFirstGraftDelay() => _options.GraftTimeout1 + (4 * RttProvider.GetMaxRtt(_eagerPeers.Concat(_lazyPeers)));
 
-    private void AddSource(AdvertisedPayload item, PeerId from, TimeSpan now)
+    private void AddSource(AdvertisedPayload item, PeerId sender, TimeSpan now)
     {
-        if (!_missing.TryGet(item.Id, out var sources))
+        if (!_missingPayloads.TryGet(item.Id, out var sources))
         {
-            if (_missing.Count >= MaxMissing && _missing.TryPeekOldest(out var oldest, out _))
-                _missing.Remove(oldest, out _);
+            if (_missingPayloads.Count >= MaxMissingPayloads && _missingPayloads.TryPeekOldest(out var oldest, out _))
+                _missingPayloads.Remove(oldest, out _);
             sources = [];
-            _missing.Put(item.Id, sources, now);
+            _missingPayloads.Put(item.Id, sources, now);
         }
 
-        if (sources.Count < MaxSources)
-            sources.Add(new Source(from, item.Round));
+        if (sources.Count < MaxSourcesPerPayload)
+            sources.Add(new Source(sender, item.Round));
     }
 
     private void OnGraftTimer(MessageId id)
     {
         _graftTimers.Remove(id);
-        if (_recent.Contains(id) || !_missing.TryGet(id, out var sources))
+        if (_recentPayloads.Contains(id) || !_missingPayloads.TryGet(id, out var sources))
             return;
-        var at = sources.FindIndex(s => IsNeighbor(s.Peer));
-        if (at < 0)
+        var index = sources.FindIndex(s => IsNeighbor(s.Peer));
+        if (index < 0)
         {
-            _missing.Remove(id, out _);
+            _missingPayloads.Remove(id, out _);
             return;
         }
 
-        var source = sources[at];
-        sources.RemoveRange(0, at + 1);
+        var source = sources[index];
+        sources.RemoveRange(0, index + 1);
         if (sources.Count == 0)
-            _missing.Remove(id, out _);
-        ToEager(source.Peer);
+            _missingPayloads.Remove(id, out _);
+        MakeEager(source.Peer);
         _effects.Send(source.Peer, new GraftMessage(id, source.Round));
-        _effects.Schedule(_options.GraftTimeout2 + (1.1 * RoundTrips.To(source.Peer)), new GossipTimer.SendGraft(id));
+        _effects.Schedule(_options.GraftTimeout2 + (1.1 * RttProvider.GetRtt(source.Peer)), new GossipTimer.SendGraft(id));
     }
 
-    private void OnGraft(PeerId from, GraftMessage message)
+    private void OnGraft(PeerId sender, GraftMessage message)
     {
-        if (!IsNeighbor(from))
+        if (!IsNeighbor(sender))
             return;
-        ToEager(from);
-        if (message.Id is { } id && _recent.TryGet(id, out var content, out var round))
-            _effects.Send(from, new BroadcastMessage(id, content, GossipScope.SwarmAt(round)));
+        MakeEager(sender);
+        if (message.Id is { } id && _recentPayloads.TryGet(id, out var content, out var round))
+            _effects.Send(sender, new BroadcastMessage(id, content, GossipScope.FromSwarmRound(round)));
     }
 
-    private void Cache(BroadcastMessage message, TimeSpan now)
+    private void CachePayload(BroadcastMessage message, TimeSpan now)
     {
-        _recent.Put(message.Id, message.Content, message.Scope.Round, now);
+        _recentPayloads.Put(message.Id, message.Content, message.Scope.Round, now);
         EnforceCacheLimits();
     }
 
     private void EnforceCacheLimits()
     {
-        while (_recent.Count > MaxReceived)
-            _recent.RemoveOldest();
-        while (_recent.CachedBytes > MaxCachedBytes)
-            _recent.DropOldestPayload();
+        while (_recentPayloads.Count > MaxRecentIds)
+            _recentPayloads.RemoveOldest();
+        while (_recentPayloads.CachedBytes > MaxCachedBytes)
+            _recentPayloads.DropOldestPayload();
     }
 
     private void Sweep(TimeSpan now)
     {
-        _recent.RemoveOlderThan(_options.MessageCacheRetention, _options.MessageIdRetention, now);
-        _missing.RemoveOlderThan(_options.MessageIdRetention, now);
+        _recentPayloads.RemoveOlderThan(_options.MessageCacheRetention, _options.MessageIdRetention, now);
+        _missingPayloads.RemoveOlderThan(_options.MessageIdRetention, now);
         _effects.Schedule(_options.CacheSweepInterval, new GossipTimer.Sweep());
     }
 }

@@ -24,13 +24,13 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 internal sealed partial class PlumTreeCore
 {
     /// <summary>The maximum number of ids kept for deduplication.</summary>
-    internal const int MaxReceived = 65_536;
+    internal const int MaxRecentIds = 65_536;
 
     /// <summary>The maximum number of payloads tracked as advertised but not received.</summary>
-    internal const int MaxMissing = 4096;
+    internal const int MaxMissingPayloads = 4096;
 
     /// <summary>The maximum number of advertising neighbors remembered for each missing payload.</summary>
-    internal const int MaxSources = 8;
+    internal const int MaxSourcesPerPayload = 8;
 
     internal const long MaxCachedBytes = 16 * 1024 * 1024;
 
@@ -43,16 +43,16 @@ internal sealed partial class PlumTreeCore
     private readonly Func<PeerId, bool> _isActive;
     private readonly bool _emulatesIrohGossip;
     private readonly TopicEffects _effects;
-    private readonly SortedPeers _eager = new();
-    private readonly SortedPeers _lazy = new();
+    private readonly SortedPeers _eagerPeers = new();
+    private readonly SortedPeers _lazyPeers = new();
     private readonly SortedList<PeerId, List<AdvertisedPayload>> _lazyQueue = [];
-    private readonly AgedMap<MessageId, List<Source>> _missing = new();
-    private readonly RecentPayloads _recent = new();
+    private readonly AgeOrderedMap<MessageId, List<Source>> _missingPayloads = new();
+    private readonly RecentPayloads _recentPayloads = new();
     private readonly HashSet<MessageId> _graftTimers = [];
     private MessageId? _pruningPayload;
-    private TimeSpan _pruningSince;
+    private TimeSpan _pruningWindowStart;
     private bool _dispatchScheduled;
-    private TimeSpan _nextDispatch;
+    private TimeSpan _nextDispatchAt;
     private bool _sweepScheduled;
 
     public PlumTreeCore(GossipOptions options, Func<PeerId, bool> isActive, bool emulatesIrohGossip, TopicEffects effects)
@@ -64,88 +64,88 @@ internal sealed partial class PlumTreeCore
     }
 
     /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
-    public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
+    public RttProvider RttProvider { get; init; } = RttProvider.None;
 
     /// <summary>The neighbors that receive full payloads.</summary>
-    public IReadOnlyCollection<PeerId> Eager => _eager;
+    public IReadOnlyCollection<PeerId> EagerPeers => _eagerPeers;
 
     /// <summary>The neighbors that receive only IHave messages.</summary>
-    public IReadOnlyCollection<PeerId> Lazy => _lazy;
+    public IReadOnlyCollection<PeerId> LazyPeers => _lazyPeers;
 
-    public int Cached => _recent.CachedCount;
+    public int CachedPayloadCount => _recentPayloads.CachedCount;
 
     /// <summary>The number of ids kept for deduplication.</summary>
-    public int Remembered => _recent.Count;
+    public int RecentIdCount => _recentPayloads.Count;
 
     /// <summary>The number of payloads advertised but not received.</summary>
-    public int Missing => _missing.Count;
+    public int MissingPayloadCount => _missingPayloads.Count;
 
     public void OnNeighborUp(PeerId peer)
     {
         EnsureSweepScheduled();
-        ToEager(peer);
-        Check();
+        MakeEager(peer);
+        CheckInvariants();
     }
 
     public void OnNeighborDown(PeerId peer)
     {
         EnsureSweepScheduled();
-        List<MessageId>? emptied = null;
-        foreach ((var id, var sources) in _missing.Entries)
+        List<MessageId>? idsWithoutSource = null;
+        foreach ((var id, var sources) in _missingPayloads.Entries)
         {
             sources.RemoveAll(s => s.Peer == peer);
             if (sources.Count == 0)
-                (emptied ??= []).Add(id);
+                (idsWithoutSource ??= []).Add(id);
         }
 
-        foreach (var id in emptied ?? [])
-            _missing.Remove(id, out _);
-        _eager.Remove(peer);
-        _lazy.Remove(peer);
+        foreach (var id in idsWithoutSource ?? [])
+            _missingPayloads.Remove(id, out _);
+        _eagerPeers.Remove(peer);
+        _lazyPeers.Remove(peer);
         _lazyQueue.Remove(peer);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Originates a broadcast. The caller has checked its size.</summary>
     public void Broadcast(ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now)
     {
         EnsureSweepScheduled();
-        var message = BroadcastMessage.Of(content, scope);
+        var message = BroadcastMessage.Create(content, scope);
         if (scope.IsSwarm)
         {
             UpdatePruningPayload(message.Id, now);
-            Cache(message, now);
+            CachePayload(message, now);
             LazyPush(message.Id, message.Scope.Round, except: null, now);
         }
 
         EagerPush(message, except: null);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Handles a message of the broadcast layer.</summary>
-    public void Receive(PeerId from, GossipMessage message, TimeSpan now)
+    public void Receive(PeerId sender, GossipMessage message, TimeSpan now)
     {
         EnsureSweepScheduled();
         switch (message)
         {
             case BroadcastMessage broadcast:
-                OnBroadcast(from, broadcast, now);
+                OnBroadcast(sender, broadcast, now);
                 break;
             case PruneMessage:
-                if (IsNeighbor(from))
-                    ToLazy(from);
+                if (IsNeighbor(sender))
+                    MakeLazy(sender);
                 break;
             case GraftMessage graft:
-                OnGraft(from, graft);
+                OnGraft(sender, graft);
                 break;
             case IHaveMessage iHave:
-                OnIHave(from, iHave, now);
+                OnIHave(sender, iHave, now);
                 break;
             default:
                 throw new ArgumentException($"{message.Kind} is not a broadcast message.", nameof(message));
         }
 
-        Check();
+        CheckInvariants();
     }
 
     public void OnTimer(GossipTimer timer, TimeSpan now)
@@ -157,14 +157,14 @@ internal sealed partial class PlumTreeCore
                 OnGraftTimer(graft.Id);
                 break;
             case GossipTimer.Dispatch:
-                Dispatch();
+                DispatchAdvertisements();
                 break;
             case GossipTimer.Sweep:
                 Sweep(now);
                 break;
         }
 
-        Check();
+        CheckInvariants();
     }
 
     private void EnsureSweepScheduled()
@@ -177,21 +177,21 @@ internal sealed partial class PlumTreeCore
 
     private bool IsNeighbor(PeerId peer) => _emulatesIrohGossip || _isActive(peer);
 
-    private void ToEager(PeerId peer)
+    private void MakeEager(PeerId peer)
     {
-        _lazy.Remove(peer);
-        _eager.Add(peer);
+        _lazyPeers.Remove(peer);
+        _eagerPeers.Add(peer);
     }
 
-    private void ToLazy(PeerId peer)
+    private void MakeLazy(PeerId peer)
     {
-        _eager.Remove(peer);
-        _lazy.Add(peer);
+        _eagerPeers.Remove(peer);
+        _lazyPeers.Add(peer);
     }
 
     private void EagerPush(BroadcastMessage message, PeerId? except)
     {
-        foreach (var peer in _eager)
+        foreach (var peer in _eagerPeers)
         {
             if (peer != except)
                 _effects.Send(peer, message);
@@ -200,7 +200,7 @@ internal sealed partial class PlumTreeCore
 
     private void LazyPush(MessageId id, ushort round, PeerId? except, TimeSpan now)
     {
-        foreach (var peer in _lazy)
+        foreach (var peer in _lazyPeers)
         {
             if (peer == except)
                 continue;
@@ -214,19 +214,19 @@ internal sealed partial class PlumTreeCore
         _dispatchScheduled = true;
         // Send advertisements promptly when traffic is low. Under load, batch them, because they would otherwise make up most of the
         // messages.
-        var wait = _emulatesIrohGossip || now + _options.DispatchTimeout >= _nextDispatch
+        var delay = _emulatesIrohGossip || now + _options.DispatchTimeout >= _nextDispatchAt
             ? _options.DispatchTimeout
-            : _nextDispatch - now;
-        _nextDispatch = now + wait + _options.DispatchInterval;
-        _effects.Schedule(wait, new GossipTimer.Dispatch());
+            : _nextDispatchAt - now;
+        _nextDispatchAt = now + delay + _options.DispatchInterval;
+        _effects.Schedule(delay, new GossipTimer.Dispatch());
     }
 
-    private void Dispatch()
+    private void DispatchAdvertisements()
     {
-        var limit = IHaveMessage.MaxItems(_options.MaxMessageSize);
-        for (var at = 0; at < _lazyQueue.Count; at++)
+        var limit = IHaveMessage.GetMaxItemCount(_options.MaxMessageSize);
+        for (var index = 0; index < _lazyQueue.Count; index++)
         {
-            (var peer, var queue) = (_lazyQueue.GetKeyAtIndex(at), _lazyQueue.GetValueAtIndex(at));
+            (var peer, var queue) = (_lazyQueue.GetKeyAtIndex(index), _lazyQueue.GetValueAtIndex(index));
             if (queue.Count <= limit)
             {
                 _effects.Send(peer, new IHaveMessage(queue));
@@ -242,13 +242,13 @@ internal sealed partial class PlumTreeCore
     }
 
     [Conditional("CHECKED")]
-    private void Check()
+    private void CheckInvariants()
     {
-        Invariant.Holds(_recent.Count <= MaxReceived && _recent.CachedBytes <= MaxCachedBytes);
-        Invariant.Holds(_missing.Count <= MaxMissing && _graftTimers.Count <= MaxMissing);
+        Invariant.Holds(_recentPayloads.Count <= MaxRecentIds && _recentPayloads.CachedBytes <= MaxCachedBytes);
+        Invariant.Holds(_missingPayloads.Count <= MaxMissingPayloads && _graftTimers.Count <= MaxMissingPayloads);
         Invariant.Holds(_lazyQueue.Count == 0 || _dispatchScheduled, "queued IHave items have a dispatch timer");
-        foreach (var peer in _eager)
-            Invariant.Holds(!_lazy.Contains(peer));
+        foreach (var peer in _eagerPeers)
+            Invariant.Holds(!_lazyPeers.Contains(peer));
     }
 
     [StructLayout(LayoutKind.Auto)]

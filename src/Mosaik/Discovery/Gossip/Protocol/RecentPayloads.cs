@@ -13,15 +13,15 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// </remarks>
 internal sealed class RecentPayloads
 {
-    private const int SmallestCapacity = 16;
+    private const int MinCapacity = 16;
     private const int EndOfChain = -1;
     private const int Vacant = -2;
 
     private Entry[] _ring = [];
     private int[] _buckets = []; // the 1-based slot index of each chain's first entry, or 0 if the chain is empty
-    private long _oldest;
-    private long _oldestCached;
-    private long _next;
+    private long _oldestPosition;
+    private long _oldestCachedPosition;
+    private long _nextPosition;
 
     /// <summary>The number of ids.</summary>
     public int Count { get; private set; }
@@ -32,12 +32,12 @@ internal sealed class RecentPayloads
 
     internal int Capacity => _ring.Length;
 
-    public bool Contains(MessageId id) => Find(id) >= 0;
+    public bool Contains(MessageId id) => FindSlot(id) >= 0;
 
     /// <summary>Returns a cached payload and the hop count to forward it with.</summary>
     public bool TryGet(MessageId id, out ReadOnlyMemory<byte> content, out ushort round)
     {
-        var slot = Find(id);
+        var slot = FindSlot(id);
         var isCached = slot >= 0 && _ring[slot].IsCached;
         (content, round) = isCached ? (_ring[slot].Content, _ring[slot].Round) : default;
         return isCached;
@@ -59,49 +59,49 @@ internal sealed class RecentPayloads
     public void RemoveOldest()
     {
         SkipVacant();
-        if (_oldest == _next)
+        if (_oldestPosition == _nextPosition)
             return;
-        Remove(SlotOf(_oldest++));
+        Remove(GetSlot(_oldestPosition++));
     }
 
     /// <summary>Evicts the oldest cached payload but keeps its id.</summary>
     public void DropOldestPayload()
     {
-        _oldestCached = Math.Max(_oldestCached, _oldest);
-        while (_oldestCached < _next && !_ring[SlotOf(_oldestCached)].IsCached)
-            _oldestCached++;
-        if (_oldestCached < _next)
-            Drop(ref _ring[SlotOf(_oldestCached)]);
+        _oldestCachedPosition = Math.Max(_oldestCachedPosition, _oldestPosition);
+        while (_oldestCachedPosition < _nextPosition && !_ring[GetSlot(_oldestCachedPosition)].IsCached)
+            _oldestCachedPosition++;
+        if (_oldestCachedPosition < _nextPosition)
+            DropPayload(ref _ring[GetSlot(_oldestCachedPosition)]);
     }
 
     /// <summary>Evicts the payloads and ids that have reached the given ages.</summary>
     public void RemoveOlderThan(TimeSpan payloadAge, TimeSpan idAge, TimeSpan now)
     {
-        _oldestCached = Math.Max(_oldestCached, _oldest);
-        for (; _oldestCached < _next; _oldestCached++)
+        _oldestCachedPosition = Math.Max(_oldestCachedPosition, _oldestPosition);
+        for (; _oldestCachedPosition < _nextPosition; _oldestCachedPosition++)
         {
-            ref var entry = ref _ring[SlotOf(_oldestCached)];
+            ref var entry = ref _ring[GetSlot(_oldestCachedPosition)];
             if (entry.NextInChain == Vacant)
                 continue;
-            if (now - entry.Since < payloadAge)
+            if (now - entry.AddedAt < payloadAge)
                 break;
-            Drop(ref entry);
+            DropPayload(ref entry);
         }
 
-        for (SkipVacant(); _oldest < _next && now - _ring[SlotOf(_oldest)].Since >= idAge; SkipVacant())
-            Remove(SlotOf(_oldest++));
+        for (SkipVacant(); _oldestPosition < _nextPosition && now - _ring[GetSlot(_oldestPosition)].AddedAt >= idAge; SkipVacant())
+            Remove(GetSlot(_oldestPosition++));
     }
 
-    private int SlotOf(long number) => (int)(number % _ring.Length);
+    private int GetSlot(long position) => (int)(position % _ring.Length);
 
     /// <summary>Returns the head of the id's hash chain.</summary>
-    private ref int BucketOf(MessageId id) => ref _buckets[(uint)id.GetHashCode() % (uint)_buckets.Length];
+    private ref int GetBucket(MessageId id) => ref _buckets[(uint)id.GetHashCode() % (uint)_buckets.Length];
 
-    private int Find(MessageId id)
+    private int FindSlot(MessageId id)
     {
         if (_ring.Length == 0)
             return EndOfChain;
-        var slot = BucketOf(id) - 1;
+        var slot = GetBucket(id) - 1;
         while (slot >= 0 && _ring[slot].Id != id)
             slot = _ring[slot].NextInChain;
         return slot;
@@ -109,14 +109,14 @@ internal sealed class RecentPayloads
 
     private int Append(MessageId id, TimeSpan now)
     {
-        var former = Find(id);
-        if (former >= 0)
-            Remove(former);
-        if (_next - _oldest == _ring.Length)
+        var existing = FindSlot(id);
+        if (existing >= 0)
+            Remove(existing);
+        if (_nextPosition - _oldestPosition == _ring.Length)
             Rebuild();
-        var slot = SlotOf(_next++);
-        ref var bucket = ref BucketOf(id);
-        _ring[slot] = new Entry { Id = id, Since = now, NextInChain = bucket - 1 };
+        var slot = GetSlot(_nextPosition++);
+        ref var bucket = ref GetBucket(id);
+        _ring[slot] = new Entry { Id = id, AddedAt = now, NextInChain = bucket - 1 };
         bucket = slot + 1;
         Count++;
         return slot;
@@ -126,25 +126,25 @@ internal sealed class RecentPayloads
     private void Remove(int slot)
     {
         ref var entry = ref _ring[slot];
-        Drop(ref entry);
-        ref var bucket = ref BucketOf(entry.Id);
+        DropPayload(ref entry);
+        ref var bucket = ref GetBucket(entry.Id);
         if (bucket - 1 == slot)
         {
             bucket = entry.NextInChain + 1;
         }
         else
         {
-            var before = bucket - 1;
-            while (_ring[before].NextInChain != slot)
-                before = _ring[before].NextInChain;
-            _ring[before].NextInChain = entry.NextInChain;
+            var previousSlot = bucket - 1;
+            while (_ring[previousSlot].NextInChain != slot)
+                previousSlot = _ring[previousSlot].NextInChain;
+            _ring[previousSlot].NextInChain = entry.NextInChain;
         }
 
         entry.NextInChain = Vacant;
         Count--;
     }
 
-    private void Drop(ref Entry entry)
+    private void DropPayload(ref Entry entry)
     {
         if (!entry.IsCached)
             return;
@@ -156,28 +156,28 @@ internal sealed class RecentPayloads
 
     private void SkipVacant()
     {
-        while (_oldest < _next && _ring[SlotOf(_oldest)].NextInChain == Vacant)
-            _oldest++;
+        while (_oldestPosition < _nextPosition && _ring[GetSlot(_oldestPosition)].NextInChain == Vacant)
+            _oldestPosition++;
     }
 
     /// <summary>Removes the vacant slots from the ring. If the ring would still be more than 75% full, also grows it by 50%.</summary>
     private void Rebuild()
     {
-        var former = _ring;
-        (var first, var end) = (_oldest, _next);
-        var capacity = Math.Max(SmallestCapacity, former.Length);
+        var existing = _ring;
+        (var first, var end) = (_oldestPosition, _nextPosition);
+        var capacity = Math.Max(MinCapacity, existing.Length);
         if (Count > capacity * 3L / 4)
             capacity += capacity / 2;
         _ring = new Entry[capacity];
         _buckets = new int[capacity];
-        (_oldest, _oldestCached, _next) = (0, 0, 0);
-        for (var number = first; number < end; number++)
+        (_oldestPosition, _oldestCachedPosition, _nextPosition) = (0, 0, 0);
+        for (var position = first; position < end; position++)
         {
-            ref var entry = ref former[(int)(number % former.Length)];
+            ref var entry = ref existing[(int)(position % existing.Length)];
             if (entry.NextInChain == Vacant)
                 continue;
-            var slot = SlotOf(_next++);
-            ref var bucket = ref BucketOf(entry.Id);
+            var slot = GetSlot(_nextPosition++);
+            ref var bucket = ref GetBucket(entry.Id);
             _ring[slot] = entry;
             _ring[slot].NextInChain = bucket - 1;
             bucket = slot + 1;
@@ -188,7 +188,7 @@ internal sealed class RecentPayloads
     private struct Entry
     {
         public MessageId Id;
-        public TimeSpan Since;
+        public TimeSpan AddedAt;
         public ReadOnlyMemory<byte> Content;
         public int NextInChain;
         public ushort Round;

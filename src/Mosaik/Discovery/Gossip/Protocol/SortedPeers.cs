@@ -15,19 +15,19 @@ internal sealed class SortedPeers : IReadOnlyCollection<PeerId>
 
     public bool Add(PeerId peer)
     {
-        var at = _items.BinarySearch(peer);
-        if (at >= 0)
+        var index = _items.BinarySearch(peer);
+        if (index >= 0)
             return false;
-        _items.Insert(~at, peer);
+        _items.Insert(~index, peer);
         return true;
     }
 
     public bool Remove(PeerId peer)
     {
-        var at = _items.BinarySearch(peer);
-        if (at < 0)
+        var index = _items.BinarySearch(peer);
+        if (index < 0)
             return false;
-        _items.RemoveAt(at);
+        _items.RemoveAt(index);
         return true;
     }
 

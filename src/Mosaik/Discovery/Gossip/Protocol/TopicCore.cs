@@ -17,67 +17,67 @@ internal sealed class TopicCore
 
     public TopicCore(
         TopicId id,
-        PeerId me,
-        PeerData? myData,
+        PeerId localId,
+        PeerData? localPeerData,
         GossipOptions options,
         RandomSource random,
         bool emulatesIrohGossip,
-        RoundTrips roundTrips,
+        RttProvider rttProvider,
         List<GossipEffect> effects)
     {
         _effects = effects;
         _emulatesIrohGossip = emulatesIrohGossip;
         var topicEffects = new TopicEffects(id, effects);
-        Membership = new HyParViewCore(me, myData, options, random, emulatesIrohGossip, topicEffects) { RoundTrips = roundTrips };
-        Broadcasts = new PlumTreeCore(options, Membership.IsActive, emulatesIrohGossip, topicEffects) { RoundTrips = roundTrips };
+        Membership = new HyParViewCore(localId, localPeerData, options, random, emulatesIrohGossip, topicEffects) { RttProvider = rttProvider };
+        Broadcasts = new PlumTreeCore(options, Membership.IsActive, emulatesIrohGossip, topicEffects) { RttProvider = rttProvider };
     }
 
     public HyParViewCore Membership { get; }
 
     public PlumTreeCore Broadcasts { get; }
 
-    public void Join(IEnumerable<PeerId> peers) => Run(m => m.Join(peers));
+    public void Join(IEnumerable<PeerId> peers) => RunMembershipStep(m => m.Join(peers));
 
     public void Broadcast(ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now) =>
         Broadcasts.Broadcast(content, scope, now);
 
-    public void Receive(PeerId from, GossipMessage message, TimeSpan now)
+    public void Receive(PeerId sender, GossipMessage message, TimeSpan now)
     {
         if (message.IsBroadcastLayer)
         {
-            Broadcasts.Receive(from, message, now);
-            Membership.OnBroadcastFrom(from);
+            Broadcasts.Receive(sender, message, now);
+            Membership.OnBroadcastFrom(sender);
         }
         else
         {
-            ReceiveMembership(from, message);
+            ReceiveMembership(sender, message);
         }
     }
 
     public void OnTimer(GossipTimer timer, TimeSpan now)
     {
         if (timer is GossipTimer.DoShuffle or GossipTimer.PendingNeighbor)
-            Run(m => m.OnTimer(timer));
+            RunMembershipStep(m => m.OnTimer(timer));
         else
             Broadcasts.OnTimer(timer, now);
     }
 
     public void OnPeerDisconnected(PeerId peer)
     {
-        Run(m => m.OnPeerDisconnected(peer));
+        RunMembershipStep(m => m.OnPeerDisconnected(peer));
         Broadcasts.OnNeighborDown(peer);
     }
 
-    public void OnConnectionsEnded(PeerId peer) => Run(m => m.OnConnectionsEnded(peer));
+    public void OnLastConnectionClosed(PeerId peer) => RunMembershipStep(m => m.OnLastConnectionClosed(peer));
 
-    public void UpdateMyData(PeerData data) => Membership.UpdateMyData(data);
+    public void UpdateLocalPeerData(PeerData data) => Membership.UpdateLocalPeerData(data);
 
-    public void Quit() => Membership.Quit();
+    public void Leave() => Membership.Leave();
 
     // A separate method, so that Receive does not allocate the closure for every payload.
-    private void ReceiveMembership(PeerId from, GossipMessage message) => Run(m => m.Receive(from, message));
+    private void ReceiveMembership(PeerId sender, GossipMessage message) => RunMembershipStep(m => m.Receive(sender, message));
 
-    private void Run(Action<HyParViewCore> step)
+    private void RunMembershipStep(Action<HyParViewCore> step)
     {
         var start = _effects.Count;
         step(Membership);
@@ -91,6 +91,6 @@ internal sealed class TopicCore
         }
 
         Invariant.Holds(
-            _emulatesIrohGossip || Broadcasts.Eager.Count + Broadcasts.Lazy.Count == Membership.Active.Count, "every neighbor is eager or lazy");
+            _emulatesIrohGossip || Broadcasts.EagerPeers.Count + Broadcasts.LazyPeers.Count == Membership.ActiveView.Count, "every neighbor is eager or lazy");
     }
 }

@@ -15,7 +15,7 @@ internal sealed class TopicEffects(TopicId topic, List<GossipEffect> effects)
 
     public void DisconnectPeer(PeerId peer) => effects.Add(new GossipEffect.DisconnectPeer(peer));
 
-    public void PeerDataSeen(PeerId peer, PeerData data) => effects.Add(new GossipEffect.PeerDataSeen(peer, data));
+    public void RecordPeerData(PeerId peer, PeerData data) => effects.Add(new GossipEffect.RecordPeerData(peer, data));
 
-    public void Refuse(PeerId from, GossipFault reason) => effects.Add(new GossipEffect.Refuse(from, reason));
+    public void ReportRejection(PeerId sender, GossipFault reason) => effects.Add(new GossipEffect.ReportRejection(sender, reason));
 }

@@ -18,16 +18,16 @@ namespace Mosaik.Discovery.Protocol.Announcing;
 /// attempt. After losing its last neighbor, a node first gives gossip 500 ms to find a replacement.</para>
 /// <para>Once the node has neighbors, joins that stay unanswered for 500 ms are canceled. Otherwise, a bootstrap peer that starts late
 /// would receive joins from all nodes simultaneously, and each join would evict one of its neighbors. Instead, only the first nodes that
-/// sync catalogs with that peer join it (<see cref="OnReached"/>). The other nodes learn about it through gossip.</para>
+/// sync catalogs with that peer join it (<see cref="OnPeerSynced"/>). The other nodes learn about it through gossip.</para>
 /// <para>If the entry is too large for gossip (<see cref="IsOversized"/>), this class requests catalog syncs with the neighbors instead.
 /// All other peers get the entry through periodic syncs.</para>
 /// <para>The neighbor set is maintained from gossip events, and is rebuilt if events were dropped. Keep-alives are scheduled by
-/// <see cref="AnnounceClock"/>, and reach this class as ordinary new versions.</para>
+/// <see cref="KeepAliveSchedule"/>, and reach this class as ordinary new versions.</para>
 /// </remarks>
 internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random)
 {
     /// <summary>The maximum number of catalog peers joined per round, in addition to the bootstrap peers.</summary>
-    public const int MaxJoins = 16;
+    public const int MaxJoinsPerRound = 16;
 
     /// <summary>
     /// The maximum number of joins between two rounds. The first catalog sync discovers all peers simultaneously. Joining all of them would
@@ -54,20 +54,20 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     private const double MaxBackoffSeconds = 60;
 
     private readonly SortedSet<PeerId> _neighbors = [];
-    private readonly HashSet<PeerId> _joined = [];
+    private readonly HashSet<PeerId> _selectedPeers = [];
     private readonly List<PeerId> _queuedJoins = []; // peers to join when the current attempt times out
     private readonly HashSet<PeerId> _pendingJoins = []; // joined while isolated, with no response yet
-    private readonly HashSet<PeerId> _unreachable = [];
-    private PeerVersion _published;
-    private PeerVersion? _announced;
+    private readonly HashSet<PeerId> _unreachableBootstrapPeers = [];
+    private PeerVersion _publishedVersion;
+    private PeerVersion? _announcedVersion;
     private TimeSpan? _announcedAt;
-    private int _uninformedPeers; // peers that were running at the last announcement but did not receive it
+    private int _uninformedPeerCount; // peers that were running at the last announcement but did not receive it
     private TimeSpan? _reannounceAt;
-    private TimeSpan _rejoinAt;
-    private TimeSpan _attemptEnds;
+    private TimeSpan _nextRoundAt;
+    private TimeSpan _attemptDeadline;
     private double _backoffSeconds = FirstBackoffSeconds;
     private bool _hasHadNeighbor;
-    private bool _started;
+    private bool _isSubscribed;
     private bool _isNewVersionRequested;
     private bool _hasLeft;
 
@@ -82,19 +82,19 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public bool IsOversized { get; private set; }
 
     /// <summary>The time at which <see cref="HandleTimeout"/> must be called next, or null if no timer is pending.</summary>
-    public TimeSpan? NextDue => _hasLeft ? null
-        : IsIsolated ? (_started ? NextJoin : null)
-        : _pendingJoins.Count > 0 && !(_reannounceAt < _attemptEnds) ? _attemptEnds
+    public TimeSpan? NextDueAt => _hasLeft ? null
+        : IsIsolated ? (_isSubscribed ? NextJoinAt : null)
+        : _pendingJoins.Count > 0 && !(_reannounceAt < _attemptDeadline) ? _attemptDeadline
         : _reannounceAt;
 
-    private TimeSpan NextJoin => _queuedJoins.Count > 0 ? Min(_rejoinAt, _attemptEnds) : _rejoinAt;
+    private TimeSpan NextJoinAt => _queuedJoins.Count > 0 ? Min(_nextRoundAt, _attemptDeadline) : _nextRoundAt;
 
     /// <summary>
     /// Starts joining peers after the gossip topic was subscribed or resubscribed. Gossip then reports any existing neighbors as new.
     /// </summary>
     public void OnSubscribed(DiscoveryTime now)
     {
-        _started = true;
+        _isSubscribed = true;
         _neighbors.Clear();
         _pendingJoins.Clear();
         RestartBackoff(now.Monotonic);
@@ -106,10 +106,10 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <param name="now">The current time.</param>
     public void OnPublished(PeerVersion version, bool isOversized, DiscoveryTime now)
     {
-        _published = version;
+        _publishedVersion = version;
         IsOversized = isOversized;
         _isNewVersionRequested = false;
-        if (!IsIsolated && (_announced is not { } announced || version.IsNewerThan(announced)))
+        if (!IsIsolated && (_announcedVersion is not { } announcedVersion || version.IsNewerThan(announcedVersion)))
             Announce(now);
     }
 
@@ -126,7 +126,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _hasHadNeighbor = true;
         _pendingJoins.Remove(id);
         _queuedJoins.Clear();
-        _reannounceAt ??= _announcedAt is { } last && now.Monotonic - last < ReannounceWindow ? last + ReannounceWindow : now.Monotonic;
+        _reannounceAt ??= _announcedAt is { } announcedAt && now.Monotonic - announcedAt < ReannounceWindow ? announcedAt + ReannounceWindow : now.Monotonic;
         if (IsOversized || wasIsolated)
             Effects.PeersToResync.Add(id);
         else if (!isKnown)
@@ -141,31 +141,31 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>Replaces the neighbor set after gossip events were dropped.</summary>
-    public void OnLagged(IReadOnlyCollection<PeerId> neighbors, Predicate<PeerId> isKnown, DiscoveryTime now)
+    public void OnGossipLagged(IReadOnlyCollection<PeerId> neighbors, Predicate<PeerId> isKnown, DiscoveryTime now)
     {
-        foreach (var gone in _neighbors.Except(neighbors).ToArray())
-            OnNeighborDown(gone, now);
+        foreach (var lostNeighbor in _neighbors.Except(neighbors).ToArray())
+            OnNeighborDown(lostNeighbor, now);
         foreach (var id in neighbors.Order())
             OnNeighborUp(id, isKnown(id), now);
         if (IsIsolated)
             RestartBackoff(now.Monotonic);
         else
-            Effects.PeersToResync.Add(AnyNeighbor());
+            Effects.PeersToResync.Add(PickRandomNeighbor());
     }
 
     /// <summary>
     /// Handles a newly discovered or reached peer. If this node is isolated, it joins the peer once the current join attempt has timed out.
     /// </summary>
-    public void OnObserved(PeerId id, DiscoveryTime now)
+    public void OnPeerObserved(PeerId id, DiscoveryTime now)
     {
-        if (!_started || _hasLeft || !IsIsolated)
+        if (!_isSubscribed || _hasLeft || !IsIsolated)
             return;
         // Peers over the limit remain candidates for the next round.
-        if (_joined.Count < MaxJoinsBetweenRounds && _joined.Add(id))
+        if (_selectedPeers.Count < MaxJoinsBetweenRounds && _selectedPeers.Add(id))
             _queuedJoins.Add(id);
-        JoinNext(now.Monotonic);
+        JoinQueuedPeers(now.Monotonic);
         // Reset the backoff, counting this join as the first round. The next round follows after the initial backoff delay.
-        _rejoinAt = Min(_rejoinAt, now.Monotonic + Jittered(FirstBackoffSeconds));
+        _nextRoundAt = Min(_nextRoundAt, now.Monotonic + AddJitter(FirstBackoffSeconds));
         _backoffSeconds = 2 * FirstBackoffSeconds;
     }
 
@@ -173,20 +173,20 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public void OnUnreachable(PeerId id)
     {
         if (options.BootstrapPeers.Any(p => p.Id == id))
-            _unreachable.Add(id);
+            _unreachableBootstrapPeers.Add(id);
     }
 
     /// <summary>
     /// Handles a successful inbound or outbound catalog sync. If the peer is a previously unreachable bootstrap peer, it is joined even if
     /// this node has neighbors, because the peer may be on the other side of a partition.
     /// </summary>
-    public void OnReached(PeerId id, DiscoveryTime now)
+    public void OnPeerSynced(PeerId id, DiscoveryTime now)
     {
-        var wasUnreachable = _unreachable.Remove(id);
+        var wasUnreachable = _unreachableBootstrapPeers.Remove(id);
         _pendingJoins.Remove(id); // the peer is reachable, so its join must not be canceled
         if (IsIsolated)
-            OnObserved(id, now);
-        else if (wasUnreachable && _started && !_hasLeft && !_neighbors.Contains(id))
+            OnPeerObserved(id, now);
+        else if (wasUnreachable && _isSubscribed && !_hasLeft && !_neighbors.Contains(id))
             Effects.Joins.Add(id);
     }
 
@@ -196,13 +196,13 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// </summary>
     public void OnRustPeerSynced(PeerId id, DiscoveryTime now)
     {
-        if (!_started || _hasLeft || IsIsolated || _neighbors.Contains(id) || Effects.Joins.Contains(id)
-            || _neighbors.Count >= options.Gossip.ActiveViewCapacity || now.Monotonic < _attemptEnds)
+        if (!_isSubscribed || _hasLeft || IsIsolated || _neighbors.Contains(id) || Effects.Joins.Contains(id)
+            || _neighbors.Count >= options.Gossip.ActiveViewCapacity || now.Monotonic < _attemptDeadline)
         {
             return;
         }
         Effects.Joins.Add(id);
-        _attemptEnds = now.Monotonic + AttemptTimeout;
+        _attemptDeadline = now.Monotonic + AttemptTimeout;
     }
 
     /// <summary>
@@ -210,25 +210,25 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// missed it. If more than a quarter of all peers missed the announcement, the local entry is announced again. Nodes on a much larger
     /// side of the partition stay below this threshold, and their entries spread through catalog syncs instead.
     /// </summary>
-    /// <param name="started">The peer's start time, in Unix milliseconds.</param>
+    /// <param name="peerStartMs">The peer's start time, in Unix milliseconds.</param>
     /// <param name="peers">How many peers are known now.</param>
     /// <param name="now">The current time.</param>
-    public void OnDiscovered(long started, int peers, DiscoveryTime now)
+    public void OnDiscovered(long peerStartMs, int peers, DiscoveryTime now)
     {
         if (_announcedAt is not { } at || now.Monotonic - at < PropagationTime)
             return; // the announcement may still be in flight
-        var sinceSpread = now.Monotonic - at - PropagationTime;
-        if (started > Saturating.Subtract(now.WallMs, (long)sinceSpread.TotalMilliseconds))
+        var timeSincePropagation = now.Monotonic - at - PropagationTime;
+        if (peerStartMs > Saturating.Subtract(now.WallMs, (long)timeSincePropagation.TotalMilliseconds))
             return;
-        _uninformedPeers++;
-        if (ReannounceDivisor * _uninformedPeers > peers && !IsIsolated && !IsOversized)
+        _uninformedPeerCount++;
+        if (ReannounceDivisor * _uninformedPeerCount > peers && !IsIsolated && !IsOversized)
             RequestNewVersion();
     }
 
     /// <summary>Records that a peer's announcement arrived, so the peer is in this partition and need not be joined.</summary>
-    public void OnAnnounced(PeerId id)
+    public void OnAnnouncementReceived(PeerId id)
     {
-        _unreachable.Remove(id);
+        _unreachableBootstrapPeers.Remove(id);
         _pendingJoins.Remove(id);
     }
 
@@ -238,14 +238,14 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// </summary>
     public void OnMissingPeerFound(PeerId id)
     {
-        if (_started && !_hasLeft && !IsIsolated && !_neighbors.Contains(id))
+        if (_isSubscribed && !_hasLeft && !IsIsolated && !_neighbors.Contains(id))
             Effects.Joins.Add(id);
     }
 
     /// <summary>Joins peers that the application has specified, regardless of the current neighbors.</summary>
-    public void OnDialled(IEnumerable<PeerId> peers)
+    public void OnDialRequested(IEnumerable<PeerId> peers)
     {
-        if (!_started || _hasLeft)
+        if (!_isSubscribed || _hasLeft)
             return;
         foreach (var id in peers)
         {
@@ -266,28 +266,28 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     {
         RetryIfIsolated(now);
         if (!IsIsolated && !_hasLeft)
-            Effects.PeersToResync.Add(AnyNeighbor());
+            Effects.PeersToResync.Add(PickRandomNeighbor());
     }
 
     public void Leave() => _hasLeft = true;
 
     /// <summary>Requests the announcements, joins and join cancellations that are due.</summary>
     /// <param name="now">The current time.</param>
-    /// <param name="freshPeers">Returns the peers that can be joined. Called only when a join round is due.</param>
-    public void HandleTimeout(DiscoveryTime now, Func<List<PeerId>> freshPeers)
+    /// <param name="getJoinablePeers">Returns the peers that can be joined. Called only when a join round is due.</param>
+    public void HandleTimeout(DiscoveryTime now, Func<List<PeerId>> getJoinablePeers)
     {
         if (!IsIsolated)
         {
             ReannounceIfDue(now);
-            WithdrawIfDue(now.Monotonic);
+            CancelTimedOutJoins(now.Monotonic);
         }
-        else if (_started && !_hasLeft && now.Monotonic >= _rejoinAt)
+        else if (_isSubscribed && !_hasLeft && now.Monotonic >= _nextRoundAt)
         {
-            Rejoin(now.Monotonic, freshPeers());
+            StartJoinRound(now.Monotonic, getJoinablePeers());
         }
         else if (!_hasLeft)
         {
-            JoinNext(now.Monotonic);
+            JoinQueuedPeers(now.Monotonic);
         }
     }
 
@@ -300,7 +300,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         {
             _reannounceAt = null; // the neighbors get the entry through syncs
         }
-        else if (Saturating.Subtract(now.WallMs, _published.Update) <= options.MaxAnnouncedAgeMs)
+        else if (Saturating.Subtract(now.WallMs, _publishedVersion.Update) <= options.MaxAnnouncedAgeMs)
         {
             Announce(now);
         }
@@ -318,13 +318,13 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>Cancels the joins that have timed out. Catalog sync retries will reach those peers later.</summary>
-    private void WithdrawIfDue(TimeSpan now)
+    private void CancelTimedOutJoins(TimeSpan now)
     {
-        if (_pendingJoins.Count == 0 || now < _attemptEnds)
+        if (_pendingJoins.Count == 0 || now < _attemptDeadline)
             return;
         foreach (var id in _pendingJoins.Order())
         {
-            Effects.WithdrawnJoins.Add(id);
+            Effects.CanceledJoins.Add(id);
             OnUnreachable(id);
         }
         _pendingJoins.Clear();
@@ -341,52 +341,52 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             return;
         }
         Effects.Announce = true;
-        _announced = _published;
+        _announcedVersion = _publishedVersion;
         _announcedAt = now.Monotonic;
-        _uninformedPeers = 0;
+        _uninformedPeerCount = 0;
     }
 
-    private PeerId AnyNeighbor() => _neighbors.ElementAt(random.NextBelow(_neighbors.Count));
+    private PeerId PickRandomNeighbor() => _neighbors.ElementAt(random.NextBelow(_neighbors.Count));
 
     private void RestartBackoff(TimeSpan at)
     {
         _reannounceAt = null;
         _backoffSeconds = FirstBackoffSeconds;
-        _rejoinAt = at;
-        _attemptEnds = at;
+        _nextRoundAt = at;
+        _attemptDeadline = at;
     }
 
-    private void JoinNext(TimeSpan now)
+    private void JoinQueuedPeers(TimeSpan now)
     {
-        if (_queuedJoins.Count == 0 || now < _attemptEnds)
+        if (_queuedJoins.Count == 0 || now < _attemptDeadline)
             return;
         Effects.Joins.AddRange(_queuedJoins);
         _pendingJoins.UnionWith(_queuedJoins);
         _queuedJoins.Clear();
-        _attemptEnds = now + AttemptTimeout;
+        _attemptDeadline = now + AttemptTimeout;
     }
 
-    private void Rejoin(TimeSpan now, List<PeerId> candidates)
+    private void StartJoinRound(TimeSpan now, List<PeerId> candidates)
     {
-        _joined.Clear();
+        _selectedPeers.Clear();
         foreach (var peer in options.BootstrapPeers)
-            _joined.Add(peer.Id);
-        for (var i = 0; i < MaxJoins && candidates.Count > 0; i++)
+            _selectedPeers.Add(peer.Id);
+        for (var i = 0; i < MaxJoinsPerRound && candidates.Count > 0; i++)
         {
             var at = random.NextBelow(candidates.Count);
-            _joined.Add(candidates[at]);
+            _selectedPeers.Add(candidates[at]);
             candidates[at] = candidates[^1];
             candidates.RemoveAt(candidates.Count - 1);
         }
-        Effects.Joins.AddRange(_joined.Order()); // sorted, so that the message order does not depend on hash order
-        _pendingJoins.UnionWith(_joined);
-        if (_joined.Count > 0)
-            _attemptEnds = now + AttemptTimeout;
-        _joined.Clear();
+        Effects.Joins.AddRange(_selectedPeers.Order()); // sorted, so that the message order does not depend on hash order
+        _pendingJoins.UnionWith(_selectedPeers);
+        if (_selectedPeers.Count > 0)
+            _attemptDeadline = now + AttemptTimeout;
+        _selectedPeers.Clear();
         _queuedJoins.Clear();
-        _rejoinAt = now + Jittered(_backoffSeconds);
+        _nextRoundAt = now + AddJitter(_backoffSeconds);
         _backoffSeconds = Math.Min(MaxBackoffSeconds, _backoffSeconds * 2);
     }
 
-    private TimeSpan Jittered(double seconds) => TimeSpan.FromSeconds(seconds * (0.8 + (0.4 * random.NextDouble())));
+    private TimeSpan AddJitter(double seconds) => TimeSpan.FromSeconds(seconds * (0.8 + (0.4 * random.NextDouble())));
 }

@@ -15,7 +15,7 @@ internal sealed class AnnounceEffects
     public List<PeerId> Joins { get; } = [];
 
     /// <summary>The peers whose pending join requests must be canceled.</summary>
-    public List<PeerId> WithdrawnJoins { get; } = [];
+    public List<PeerId> CanceledJoins { get; } = [];
 
     /// <summary>New gossip neighbors that are not in the catalog. Each needs a catalog sync, unless it has been synced before.</summary>
     public List<PeerId> UnknownNeighbors { get; } = [];
@@ -28,7 +28,7 @@ internal sealed class AnnounceEffects
         Announce = false;
         RenewVersion = false;
         Joins.Clear();
-        WithdrawnJoins.Clear();
+        CanceledJoins.Clear();
         UnknownNeighbors.Clear();
         PeersToResync.Clear();
     }

@@ -18,16 +18,16 @@ internal static class Announcement
     /// <summary>A warning is logged when the announcement is within this many bytes of the limit.</summary>
     public const int WarnMargin = DefaultMaxLength - 4000;
 
-    private const uint OwnEntryUpdate = 0;
-    private const uint GracefulDeparture = 1;
+    private const uint EntryVariant = 0;
+    private const uint DepartureVariant = 1;
 
-    public static int LengthOf(SignedPeerEntry entry) => 1 + entry.Bytes.Length;
+    public static int GetEncodedLength(SignedPeerEntry entry) => 1 + entry.Bytes.Length;
 
     /// <summary>Encodes an entry. The same entry always yields the same bytes.</summary>
     public static byte[] Encode(SignedPeerEntry entry)
     {
-        var content = new byte[LengthOf(entry)];
-        content[0] = (byte)OwnEntryUpdate;
+        var content = new byte[GetEncodedLength(entry)];
+        content[0] = (byte)EntryVariant;
         entry.Bytes.Span.CopyTo(content.AsSpan(1));
         return content;
     }
@@ -35,9 +35,9 @@ internal static class Announcement
     public static byte[] Encode(Departure departure)
     {
         var writer = new PostcardWriter(stackalloc byte[256]);
-        writer.WriteVariant(GracefulDeparture);
+        writer.WriteVariant(DepartureVariant);
         departure.Write(ref writer);
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
     /// <summary>Parses an entry or a departure. Returns false if the content is malformed.</summary>
@@ -47,47 +47,47 @@ internal static class Announcement
         var reader = new PostcardReader(content.Span);
         if (!reader.TryReadVariant(2, out var variant))
             return false;
-        if (variant == GracefulDeparture)
+        if (variant == DepartureVariant)
             return Departure.TryRead(ref reader, out departure);
-        if (!ParsedPeerEntry.TryRead(content[reader.Position..], out var parsed))
+        if (!ParsedPeerEntry.TryRead(content[reader.Position..], out var parsedEntry))
             return false;
-        entry = parsed;
+        entry = parsedEntry;
         return true;
     }
 
     /// <summary>Whether the content is byte-identical to the peer's stored entry. Parses only up to the peer id.</summary>
-    public static bool IsStored(ReadOnlyMemory<byte> content, CatalogState state)
+    public static bool MatchesStoredEntry(ReadOnlyMemory<byte> content, CatalogState state)
     {
-        if (content.IsEmpty || content.Span[0] != OwnEntryUpdate)
+        if (content.IsEmpty || content.Span[0] != EntryVariant)
             return false;
         var bytes = content.Span[1..];
         var reader = new PostcardReader(bytes);
         return PeerEntryLayout.TryReadHead(ref reader, out var layout)
-            && state.Signed.TryGetValue(
-                PeerId.FromRawUnchecked(bytes.Slice(layout.AddressStart, PeerId.Length)), out var stored)
-            && bytes.SequenceEqual(stored.Bytes.Span);
+            && state.SignedEntries.TryGetValue(
+                PeerId.FromRawUnchecked(bytes.Slice(layout.AddressStart, PeerId.Length)), out var storedEntry)
+            && bytes.SequenceEqual(storedEntry.Bytes.Span);
     }
 
     /// <summary>
     /// Runs the cheap checks that precede signature verification. Returns the reason for rejection, or null if the entry should be
     /// verified.
     /// </summary>
-    public static UpsertResult? Precheck(in ParsedPeerEntry entry, CatalogState state, Predicate<PeerVersion> isOwn, long nowMs)
+    public static UpsertResult? Precheck(in ParsedPeerEntry entry, CatalogState state, Predicate<PeerVersion> isOwnVersion, long nowMs)
     {
         if (entry.NetworkId != state.Network)
             return UpsertResult.DifferentNetwork;
-        if (!UpsertRules.IsWithinDrift(entry.Version.Update, state.TimesAt(nowMs)))
+        if (!UpsertRules.IsWithinDrift(entry.Version.Update, state.GetTimeLimits(nowMs)))
             return entry.Version.Update > nowMs ? UpsertResult.FromFuture : UpsertResult.Outdated;
-        var refused = state.Precheck(entry, nowMs);
-        return refused == UpsertResult.Self && !isOwn(entry.Version) ? null : refused;
+        var rejection = state.Precheck(entry, nowMs);
+        return rejection == UpsertResult.Self && !isOwnVersion(entry.Version) ? null : rejection;
     }
 
     /// <summary>Whether a departure would have an effect if its signature is valid.</summary>
     public static bool IsWorthVerifying(Departure departure, CatalogState state, long nowMs) =>
-        departure.PeerId != state.Self
-        && UpsertRules.Depart(
+        departure.PeerId != state.LocalId
+        && UpsertRules.EvaluateDeparture(
             departure.LastVersion,
             departure.TimestampMs,
-            state.Signed.TryGetValue(departure.PeerId, out var known) ? known.Version : null,
-            state.TimesAt(nowMs)) is DepartureDecision.Removed or DepartureDecision.TombstoneOnly;
+            state.SignedEntries.TryGetValue(departure.PeerId, out var storedEntry) ? storedEntry.Version : null,
+            state.GetTimeLimits(nowMs)) is DepartureDecision.Removed or DepartureDecision.TombstoneOnly;
 }

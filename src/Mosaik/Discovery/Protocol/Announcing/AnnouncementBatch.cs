@@ -18,7 +18,7 @@ internal sealed class AnnouncementBatch
     public int Count => _entries.Count;
 
     /// <summary>Returns the neighbor that delivered an entry.</summary>
-    public PeerId SenderOf(int index) => _senders[index];
+    public PeerId GetSender(int index) => _senders[index];
 
     public void Add(in ParsedPeerEntry entry, PeerId sender)
     {
@@ -41,17 +41,17 @@ internal sealed class AnnouncementBatch
     }
 
     /// <summary>
-    /// Moves on after <see cref="Entries"/> have been verified. For each peer in <paramref name="invalid"/>, the fallback entries become
+    /// Moves on after <see cref="Entries"/> have been verified. For each peer in <paramref name="invalidPeers"/>, the fallback entries become
     /// the next entries to verify. All other entries are discarded.
     /// </summary>
-    public void Advance(IReadOnlySet<PeerId>? invalid)
+    public void AdvanceToFallbacks(IReadOnlySet<PeerId>? invalidPeers)
     {
         _indexes.Clear();
         _entries.Clear();
         _senders.Clear();
         foreach (var (entry, sender) in _fallbacks)
         {
-            if (invalid?.Contains(entry.Id) != true)
+            if (invalidPeers?.Contains(entry.Id) != true)
                 continue;
             _entries.Add(entry);
             _senders.Add(sender);

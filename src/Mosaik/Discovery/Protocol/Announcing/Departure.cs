@@ -25,19 +25,19 @@ internal sealed record Departure(
     public static Departure Sign(SecretKey secretKey, PeerVersion lastVersion, DateTimeOffset now)
     {
         var milliseconds = now.ToUnixTimeMilliseconds();
-        var rounded = DateTimeOffset.FromUnixTimeMilliseconds(milliseconds);
+        var truncatedTime = DateTimeOffset.FromUnixTimeMilliseconds(milliseconds);
         var format = milliseconds % 1000 == 0 ? "yyyy-MM-dd'T'HH:mm:ss'Z'" : "yyyy-MM-dd'T'HH:mm:ss.fff'Z'";
-        return Sign(secretKey, lastVersion, rounded.ToString(format, CultureInfo.InvariantCulture), milliseconds);
+        return Sign(secretKey, lastVersion, truncatedTime.ToString(format, CultureInfo.InvariantCulture), milliseconds);
     }
 
     internal static Departure Sign(SecretKey secretKey, PeerVersion lastVersion, string timestamp, long timestampMs)
     {
         var id = secretKey.PeerId;
-        return new Departure(id, lastVersion, timestamp, timestampMs, secretKey.Sign(Hash(id, lastVersion, timestampMs).AsSpan()));
+        return new Departure(id, lastVersion, timestamp, timestampMs, secretKey.Sign(ComputeDigest(id, lastVersion, timestampMs).AsSpan()));
     }
 
     /// <summary>Computes the digest that the signature covers.</summary>
-    public static UniqueId Hash(PeerId peerId, PeerVersion lastVersion, long timestampMs)
+    public static UniqueId ComputeDigest(PeerId peerId, PeerVersion lastVersion, long timestampMs)
     {
         Span<byte> message = stackalloc byte[PeerId.Length + (3 * sizeof(long))];
         peerId.CopyTo(message);
@@ -48,7 +48,7 @@ internal sealed record Departure(
     }
 
     public bool Verify(SignatureVerifier verifier) =>
-        verifier.Verify(PeerId, Hash(PeerId, LastVersion, TimestampMs), Signature);
+        verifier.Verify(PeerId, ComputeDigest(PeerId, LastVersion, TimestampMs), Signature);
 
     public void Write(ref PostcardWriter writer)
     {
@@ -70,16 +70,16 @@ internal sealed record Departure(
         var start = reader.Position;
         if (!reader.TryReadTimestamp(out var timestamp))
             return false;
-        var text = new PostcardReader(reader.Slice(start, reader.Position));
-        text.TryReadBytes(out var written); // cannot fail: parsed above
-        if (written.Length > MaxTimestampLength)
+        var timestampReader = new PostcardReader(reader.Slice(start, reader.Position));
+        timestampReader.TryReadBytes(out var timestampBytes); // cannot fail: parsed above
+        if (timestampBytes.Length > MaxTimestampLength)
             return reader.Fail(PostcardError.TooLarge, start);
         if (!reader.TryReadRaw(Signature.Length, out var signature))
             return false;
         departure = new Departure(
             PeerId.FromRawUnchecked(id), // validated by the signature check, which precedes any use
             version,
-            Encoding.ASCII.GetString(written),
+            Encoding.ASCII.GetString(timestampBytes),
             FloorToMilliseconds(timestamp),
             Signature.FromRaw(signature));
         return true;

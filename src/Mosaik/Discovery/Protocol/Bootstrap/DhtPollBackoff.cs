@@ -8,18 +8,18 @@ internal sealed class DhtPollBackoff(TimeSpan minInterval, Func<double> random)
     private const int EmptyPollsBeforeBackoff = 24;
 
     private readonly TimeSpan _maxInterval = minInterval * 12;
-    private int _emptyPolls;
+    private int _emptyPollCount;
 
     /// <summary>Lengthens a delay randomly by up to a third, so that nodes that start together do not stay synchronized.</summary>
-    public static TimeSpan Jittered(TimeSpan time, Func<double> random) => time * (1 + (random() / 3));
+    public static TimeSpan AddJitter(TimeSpan time, Func<double> random) => time * (1 + (random() / 3));
 
     /// <summary>How long to wait after a poll.</summary>
     /// <param name="isIsolated">Whether the node has no neighbor.</param>
-    /// <param name="hasFound">Whether the poll found a new node.</param>
-    public TimeSpan Next(bool isIsolated, bool hasFound)
+    /// <param name="hasFoundPeer">Whether the poll found a new node.</param>
+    public TimeSpan GetNextDelay(bool isIsolated, bool hasFoundPeer)
     {
-        _emptyPolls = isIsolated && !hasFound ? _emptyPolls + 1 : 0;
-        var pause = minInterval * Math.Pow(2, Math.Clamp(_emptyPolls - EmptyPollsBeforeBackoff, 0, 4));
-        return Jittered(isIsolated && pause < _maxInterval ? pause : _maxInterval, random);
+        _emptyPollCount = isIsolated && !hasFoundPeer ? _emptyPollCount + 1 : 0;
+        var delay = minInterval * Math.Pow(2, Math.Clamp(_emptyPollCount - EmptyPollsBeforeBackoff, 0, 4));
+        return AddJitter(isIsolated && delay < _maxInterval ? delay : _maxInterval, random);
     }
 }

@@ -15,25 +15,25 @@ namespace Mosaik.Discovery.Protocol.Bootstrap;
 internal sealed record RecordEntry(PeerId Peer, uint TimeToLive, ReadOnlyMemory<byte> Data)
 {
     private const string PeersKey = "peers";
-    private const int MaxPeers = 99;
+    private const int MaxReportedPeerCount = 99;
 
     /// <summary>The decoded TXT strings, or an empty array if <see cref="Data"/> is malformed.</summary>
-    public ImmutableArray<string> Texts => DnsTxtStrings.TryRead(Data.Span, out var texts) ? texts : [];
+    public ImmutableArray<string> TxtStrings => DnsTxtStrings.TryRead(Data.Span, out var txtStrings) ? txtStrings : [];
 
     /// <summary>The number of peers that the node reported. Poorly connected nodes are evicted from the record first.</summary>
-    public int Peers => int.TryParse(Texts.ValueOf(PeersKey), NumberStyles.None, CultureInfo.InvariantCulture, out var peers) ? peers : 0;
+    public int PeerCount => int.TryParse(TxtStrings.FindValue(PeersKey), NumberStyles.None, CultureInfo.InvariantCulture, out var peerCount) ? peerCount : 0;
 
     /// <summary>The node's advertised addresses, best first.</summary>
-    public IEnumerable<TransportAddress> Addresses => AddressText.Read(Texts);
+    public IEnumerable<TransportAddress> Addresses => DhtAddressCodec.Read(TxtStrings);
 
     /// <summary>Creates the local node's entry.</summary>
-    public static RecordEntry Of(PeerId self, uint timeToLive, int peers, IEnumerable<TransportAddress> addresses)
+    public static RecordEntry Create(PeerId localId, uint timeToLive, int peerCount, IEnumerable<TransportAddress> addresses)
     {
-        string[] texts =
+        string[] txtStrings =
         [
-            string.Create(CultureInfo.InvariantCulture, $"{PeersKey}={Math.Min(peers, MaxPeers)}"), .. addresses.Select(AddressText.Write),
+            string.Create(CultureInfo.InvariantCulture, $"{PeersKey}={Math.Min(peerCount, MaxReportedPeerCount)}"), .. addresses.Select(DhtAddressCodec.Write),
         ];
-        byte[] data = [.. texts.SelectMany(static t => (byte[])[(byte)t.Length, .. Encoding.ASCII.GetBytes(t)])];
-        return new RecordEntry(self, timeToLive, data);
+        byte[] data = [.. txtStrings.SelectMany(static t => (byte[])[(byte)t.Length, .. Encoding.ASCII.GetBytes(t)])];
+        return new RecordEntry(localId, timeToLive, data);
     }
 }

@@ -19,14 +19,14 @@ internal sealed class SharedRecord
     /// <summary>The maximum record size, in bytes, that every DHT node accepts.</summary>
     public const int MaxLength = 996;
 
-    private const int MaxRead = 32;
-    private const int MaxOwnData = 200;
-    private const int MaxData = 255;
+    private const int MaxParsedEntries = 32;
+    private const int MaxLocalDataLength = 200;
+    private const int MaxDataLength = 255;
     private const uint MaxTimeToLive = 3600;
     private const uint MaxAgingSeconds = 600; // the maximum TTL reduction per write, which limits the effect of clock skew
     private const int AddressRecordLength = 16;
-    private const int OneAddressLength = 77; // the size in bytes of an entry with one IPv4 address
-    private const ushort Response = 0x8000;
+    private const int SingleAddressEntryLength = 77; // the size in bytes of an entry with one IPv4 address
+    private const ushort ResponseFlag = 0x8000;
 
     private readonly string _zone;
 
@@ -41,21 +41,21 @@ internal sealed class SharedRecord
 
     /// <summary>Whether the record has no space for another entry, even an entry with only one address.</summary>
     public bool IsFull(IReadOnlyList<RecordEntry> entries) =>
-        entries.Count >= MaxEntries || Write(entries, 0).Length + OneAddressLength > MaxLength;
+        entries.Count >= MaxEntries || Write(entries, 0).Length + SingleAddressEntryLength > MaxLength;
 
     /// <summary>Parses a record. Returns null if it is malformed.</summary>
     public IReadOnlyList<RecordEntry>? Read(ReadOnlySpan<byte> message)
     {
         var reader = new DnsReader(message);
-        if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questions) || questions != 0
-            || !reader.TryReadUInt16(out var answers) || !reader.TryReadUInt32(out _))
+        if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questionCount) || questionCount != 0
+            || !reader.TryReadUInt16(out var answerCount) || !reader.TryReadUInt32(out _))
             return null;
         var entries = new List<RecordEntry>();
-        for (var i = 0; i < answers; i++)
+        for (var i = 0; i < answerCount; i++)
         {
             if (!reader.TryReadRecord(out var record))
                 return null;
-            if (record.Type == DnsType.Txt && record.Class == DnsType.Internet && entries.Count < MaxRead && PeerOf(record.Name) is { } peer
+            if (record.Type == DnsType.Txt && record.Class == DnsType.Internet && entries.Count < MaxParsedEntries && ParsePeerId(record.Name) is { } peer
                 && !entries.Exists(e => e.Peer == peer))
                 entries.Add(new RecordEntry(peer, record.TimeToLive, message.Slice(record.DataStart, record.DataLength).ToArray()));
         }
@@ -66,61 +66,61 @@ internal sealed class SharedRecord
     /// <summary>Encodes a record. If space allows, each node's first IPv4 address is repeated as an A record for other software.</summary>
     public byte[] Write(IReadOnlyList<RecordEntry> entries)
     {
-        var available = (MaxLength - Write(entries, 0).Length) / AddressRecordLength;
-        return Write(entries, Math.Max(0, available));
+        var spareRecordCount = (MaxLength - Write(entries, 0).Length) / AddressRecordLength;
+        return Write(entries, Math.Max(0, spareRecordCount));
     }
 
     /// <summary>Returns the other nodes' unexpired entries, with their TTLs reduced by the time since the last write.</summary>
     /// <param name="entries">The entries.</param>
-    /// <param name="self">This node, whose entry is left out.</param>
-    /// <param name="now">The time in microseconds.</param>
-    /// <param name="written">The time of the last write in microseconds, by the writer's clock.</param>
-    public static List<RecordEntry> Age(IEnumerable<RecordEntry> entries, PeerId self, long now, long written)
+    /// <param name="localId">This node, whose entry is left out.</param>
+    /// <param name="nowMicroseconds">The time in microseconds.</param>
+    /// <param name="writtenAtMicroseconds">The time of the last write in microseconds, by the writer's clock.</param>
+    public static List<RecordEntry> ReduceTimeToLive(IEnumerable<RecordEntry> entries, PeerId localId, long nowMicroseconds, long writtenAtMicroseconds)
     {
-        var seconds = (uint)Math.Clamp((now / 1e6) - (written / 1e6), 0, MaxAgingSeconds); // the timestamp is untrusted
+        var elapsedSeconds = (uint)Math.Clamp((nowMicroseconds / 1e6) - (writtenAtMicroseconds / 1e6), 0, MaxAgingSeconds); // the timestamp is untrusted
         return
         [
             .. from entry in entries
-               let left = Math.Min(entry.TimeToLive, MaxTimeToLive)
-               where entry.Peer != self && entry.Data.Length <= MaxData && left > seconds
-               select entry with { TimeToLive = left - seconds },
+               let remainingSeconds = Math.Min(entry.TimeToLive, MaxTimeToLive)
+               where entry.Peer != localId && entry.Data.Length <= MaxDataLength && remainingSeconds > elapsedSeconds
+               select entry with { TimeToLive = remainingSeconds - elapsedSeconds },
         ];
     }
 
     /// <summary>Adds the local entry with as many addresses as fit.</summary>
-    /// <param name="others">The other nodes' entries. Evicted entries are removed from this list.</param>
+    /// <param name="otherEntries">The other nodes' entries. Evicted entries are removed from this list.</param>
     /// <param name="createEntry">Creates the local entry with the given number of addresses.</param>
     /// <param name="addresses">The number of local addresses; at least one.</param>
     /// <param name="random">Breaks ties between eviction candidates.</param>
-    /// <param name="evicted">The evicted entries.</param>
+    /// <param name="evictedEntries">The evicted entries.</param>
     /// <returns>All entries, sorted by peer id.</returns>
     public IReadOnlyList<RecordEntry> Add(
-        List<RecordEntry> others, Func<int, RecordEntry> createEntry, int addresses, RandomSource random, out List<RecordEntry> evicted)
+        List<RecordEntry> otherEntries, Func<int, RecordEntry> createEntry, int addresses, RandomSource random, out List<RecordEntry> evictedEntries)
     {
-        evicted = [];
+        evictedEntries = [];
         for (var count = addresses; count > 0; count--)
         {
-            if (createEntry(count) is { Data.Length: <= MaxOwnData } local && Fits(others, local))
-                return Join(others, local);
+            if (createEntry(count) is { Data.Length: <= MaxLocalDataLength } localEntry && Fits(otherEntries, localEntry))
+                return Merge(otherEntries, localEntry);
         }
 
-        var minimal = createEntry(1);
-        while (others.Count > 0 && !Fits(others, minimal))
+        var minimalEntry = createEntry(1);
+        while (otherEntries.Count > 0 && !Fits(otherEntries, minimalEntry))
         {
-            var fewest = others.Min(static e => e.Peers);
-            RecordEntry[] candidates = [.. others.Where(e => e.Peers == fewest)];
+            var minPeerCount = otherEntries.Min(static e => e.PeerCount);
+            RecordEntry[] candidates = [.. otherEntries.Where(e => e.PeerCount == minPeerCount)];
             var victim = candidates[random.NextBelow(candidates.Length)];
-            others.Remove(victim);
-            evicted.Add(victim);
+            otherEntries.Remove(victim);
+            evictedEntries.Add(victim);
         }
 
-        return Join(others, minimal);
+        return Merge(otherEntries, minimalEntry);
     }
 
-    private static RecordEntry[] Join(List<RecordEntry> others, RecordEntry local) => [.. others.Append(local).OrderBy(static e => e.Peer)];
+    private static RecordEntry[] Merge(List<RecordEntry> otherEntries, RecordEntry localEntry) => [.. otherEntries.Append(localEntry).OrderBy(static e => e.Peer)];
 
-    private bool Fits(List<RecordEntry> others, RecordEntry local) =>
-        others.Count < MaxEntries && Write(Join(others, local), 0).Length <= MaxLength;
+    private bool Fits(List<RecordEntry> otherEntries, RecordEntry localEntry) =>
+        otherEntries.Count < MaxEntries && Write(Merge(otherEntries, localEntry), 0).Length <= MaxLength;
 
     private byte[] Write(IReadOnlyList<RecordEntry> entries, int maxAddresses)
     {
@@ -129,17 +129,17 @@ internal sealed class SharedRecord
                 .FirstOrDefault(static a => a.Length == 4)))
             .Where(static a => a.First is not null).Take(maxAddresses).ToList();
         var writer = new DnsWriter();
-        writer.WriteHeader(Response, 0, entries.Count + addresses.Count, 0);
+        writer.WriteHeader(ResponseFlag, 0, entries.Count + addresses.Count, 0);
         foreach (var entry in entries)
-            writer.WriteRecord(NameOf(entry), DnsType.Txt, entry.TimeToLive, data => data.WriteBytes(entry.Data.Span));
-        foreach (var (entry, first) in addresses)
-            writer.WriteRecord(NameOf(entry), DnsType.A, entry.TimeToLive, data => data.WriteBytes(first));
+            writer.WriteRecord(FormatRecordName(entry), DnsType.Txt, entry.TimeToLive, data => data.WriteBytes(entry.Data.Span));
+        foreach (var (entry, firstAddress) in addresses)
+            writer.WriteRecord(FormatRecordName(entry), DnsType.A, entry.TimeToLive, data => data.WriteBytes(firstAddress));
         return writer.ToArray();
     }
 
-    private string NameOf(RecordEntry entry) => $"{Base58.Encode(entry.Peer.AsSpan())}.{_zone}";
+    private string FormatRecordName(RecordEntry entry) => $"{Base58.Encode(entry.Peer.AsSpan())}.{_zone}";
 
-    private PeerId? PeerOf(string name)
+    private PeerId? ParsePeerId(string name)
     {
         var dot = name.IndexOf('.', StringComparison.Ordinal);
         return dot > 0 && name.AsSpan(dot + 1).SequenceEqual(_zone) && Base58.Decode(name[..dot]) is { } bytes

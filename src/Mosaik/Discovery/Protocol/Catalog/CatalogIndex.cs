@@ -19,30 +19,30 @@ internal sealed class CatalogIndex<TKey>
     public ImmutableSortedDictionary<TKey, ImmutableSortedSet<PeerId>> ToImmutable() => _peers.ToImmutable();
 
     public void Update(
-        PeerId id, PeerEntry? old, PeerEntry? entry, Func<PeerEntryLayout, PeerEntryLayout.IdSpan> field, FromRaw fromRaw)
+        PeerId id, PeerEntry? oldEntry, PeerEntry? entry, Func<PeerEntryLayout, PeerEntryLayout.IdSpan> selectIds, FromRaw fromRaw)
     {
-        ReadOnlySpan<byte> before = IdsOf(old, field), after = IdsOf(entry, field);
-        if (before.SequenceEqual(after))
+        ReadOnlySpan<byte> oldIds = GetEncodedIds(oldEntry, selectIds), newIds = GetEncodedIds(entry, selectIds);
+        if (oldIds.SequenceEqual(newIds))
             return;
         // Walk both sorted lists in parallel to find the added and removed ids.
-        while (!before.IsEmpty || !after.IsEmpty)
+        while (!oldIds.IsEmpty || !newIds.IsEmpty)
         {
-            var order = before.IsEmpty ? 1 : after.IsEmpty ? -1
-                : before[..UniqueId.Length].SequenceCompareTo(after[..UniqueId.Length]);
+            var order = oldIds.IsEmpty ? 1 : newIds.IsEmpty ? -1
+                : oldIds[..UniqueId.Length].SequenceCompareTo(newIds[..UniqueId.Length]);
             if (order < 0)
-                Remove(fromRaw(before[..UniqueId.Length]), id);
+                Remove(fromRaw(oldIds[..UniqueId.Length]), id);
             else if (order > 0)
-                Add(fromRaw(after[..UniqueId.Length]), id);
-            before = order <= 0 ? before[UniqueId.Length..] : before;
-            after = order >= 0 ? after[UniqueId.Length..] : after;
+                Add(fromRaw(newIds[..UniqueId.Length]), id);
+            oldIds = order <= 0 ? oldIds[UniqueId.Length..] : oldIds;
+            newIds = order >= 0 ? newIds[UniqueId.Length..] : newIds;
         }
     }
 
-    private static ReadOnlySpan<byte> IdsOf(PeerEntry? entry, Func<PeerEntryLayout, PeerEntryLayout.IdSpan> field)
+    private static ReadOnlySpan<byte> GetEncodedIds(PeerEntry? entry, Func<PeerEntryLayout, PeerEntryLayout.IdSpan> selectIds)
     {
         if (entry is null)
             return default;
-        var ids = field(entry.Layout);
+        var ids = selectIds(entry.Layout);
         return entry.Bytes.Span.Slice(ids.Start, ids.Count * UniqueId.Length);
     }
 

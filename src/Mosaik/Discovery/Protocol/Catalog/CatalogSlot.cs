@@ -21,7 +21,7 @@ internal sealed class CatalogSlot(PeerId id) : IIntrusiveNode<CatalogSlot>
     /// </summary>
     public PeerEntry? Entry => Signed?.Entry ?? Unsigned?.Entry;
 
-    /// <summary>When the entry was last received. <see cref="ReceiptOrder"/> maintains this value and the list links.</summary>
+    /// <summary>When the entry was last received. <see cref="ReceiveOrderList"/> maintains this value and the list links.</summary>
     public long ReceivedMs { get; set; }
 
     /// <summary>
@@ -53,7 +53,7 @@ internal sealed class CatalogSlot(PeerId id) : IIntrusiveNode<CatalogSlot>
     /// <summary>
     /// Compares slots by peer id. It lets a HashSet of slots be searched by id, which avoids storing each id again as a dictionary key.
     /// </summary>
-    public sealed class ById : IEqualityComparer<CatalogSlot>, IAlternateEqualityComparer<PeerId, CatalogSlot>
+    public sealed class IdComparer : IEqualityComparer<CatalogSlot>, IAlternateEqualityComparer<PeerId, CatalogSlot>
     {
         public bool Equals(CatalogSlot? x, CatalogSlot? y) => x?.Id == y?.Id;
 

@@ -18,32 +18,32 @@ internal sealed class CatalogSnapshot
     public int Count => _entries.Count;
 
     /// <summary>Wraps entries that are already sorted by peer id.</summary>
-    public static CatalogSnapshot Of(IReadOnlyList<SignedPeerEntry> ascending) => new(ascending);
+    public static CatalogSnapshot FromSorted(IReadOnlyList<SignedPeerEntry> sortedEntries) => new(sortedEntries);
 
     /// <summary>Includes all entries if they fit the frame limit, otherwise the local entry and a random subset.</summary>
     public static CatalogSnapshot CreateWithinLimit(
-        IReadOnlyList<SignedPeerEntry> ascending, SignedPeerEntry own, long maxBytes, RandomSource random)
+        IReadOnlyList<SignedPeerEntry> sortedEntries, SignedPeerEntry localEntry, long maxBytes, RandomSource random)
     {
-        var size = MaxCountLength + ascending.Sum(static e => (long)e.Bytes.Length);
+        var size = MaxCountLength + sortedEntries.Sum(static e => (long)e.Bytes.Length);
         if (size <= maxBytes)
-            return new CatalogSnapshot(ascending);
-        SignedPeerEntry[] shuffled = [.. ascending.Where(e => e.Id != own.Id)];
-        for (var i = shuffled.Length - 1; i > 0; i--)
+            return new CatalogSnapshot(sortedEntries);
+        SignedPeerEntry[] candidates = [.. sortedEntries.Where(e => e.Id != localEntry.Id)];
+        for (var i = candidates.Length - 1; i > 0; i--)
         {
-            var other = random.NextBelow(i + 1);
-            (shuffled[i], shuffled[other]) = (shuffled[other], shuffled[i]);
+            var swapIndex = random.NextBelow(i + 1);
+            (candidates[i], candidates[swapIndex]) = (candidates[swapIndex], candidates[i]);
         }
-        var chosen = new List<SignedPeerEntry> { own };
-        var available = maxBytes - MaxCountLength - own.Bytes.Length;
-        foreach (var entry in shuffled)
+        var selectedEntries = new List<SignedPeerEntry> { localEntry };
+        var availableBytes = maxBytes - MaxCountLength - localEntry.Bytes.Length;
+        foreach (var entry in candidates)
         {
-            if (entry.Bytes.Length > available)
+            if (entry.Bytes.Length > availableBytes)
                 continue;
-            available -= entry.Bytes.Length;
-            chosen.Add(entry);
+            availableBytes -= entry.Bytes.Length;
+            selectedEntries.Add(entry);
         }
-        chosen.Sort(static (x, y) => x.Id.CompareTo(y.Id));
-        return new CatalogSnapshot(chosen);
+        selectedEntries.Sort(static (x, y) => x.Id.CompareTo(y.Id));
+        return new CatalogSnapshot(selectedEntries);
     }
 
     private const int MaxCountLength = 10;

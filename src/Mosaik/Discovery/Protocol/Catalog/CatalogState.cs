@@ -16,14 +16,14 @@ internal sealed record CatalogState
 {
     public required NetworkId Network { get; init; }
 
-    public required PeerId Self { get; init; }
+    public required PeerId LocalId { get; init; }
 
     public required DiscoveryOptions Options { get; init; }
 
-    public ImmutableSortedDictionary<PeerId, SignedPeerEntry> Signed { get; init; } =
+    public ImmutableSortedDictionary<PeerId, SignedPeerEntry> SignedEntries { get; init; } =
         ImmutableSortedDictionary<PeerId, SignedPeerEntry>.Empty;
 
-    public ImmutableSortedDictionary<PeerId, UnsignedPeer> Unsigned { get; init; } =
+    public ImmutableSortedDictionary<PeerId, UnsignedPeer> UnsignedEntries { get; init; } =
         ImmutableSortedDictionary<PeerId, UnsignedPeer>.Empty;
 
     public ImmutableSortedDictionary<PeerId, Tombstone> Tombstones { get; init; } =
@@ -32,17 +32,17 @@ internal sealed record CatalogState
     public ImmutableSortedDictionary<PeerId, RttEstimate> Rtts { get; init; } =
         ImmutableSortedDictionary<PeerId, RttEstimate>.Empty;
 
-    public ImmutableSortedDictionary<StreamId, ImmutableSortedSet<PeerId>> ByStream { get; init; } =
+    public ImmutableSortedDictionary<StreamId, ImmutableSortedSet<PeerId>> ProducersByStream { get; init; } =
         ImmutableSortedDictionary<StreamId, ImmutableSortedSet<PeerId>>.Empty;
 
-    public ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>> ByGroup { get; init; } =
+    public ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>> MembersByGroup { get; init; } =
         ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>>.Empty;
 
     /// <summary>Nonstandard expiry times. All entries that are not listed here expire <c>PurgeAfter</c> after their update time.</summary>
     public ImmutableSortedDictionary<PeerId, long> ExpiryOverrides { get; init; } = ImmutableSortedDictionary<PeerId, long>.Empty;
 
     /// <summary>The number of known peers whose round-trip time exceeds <see cref="DiscoveryOptions.MaxRtt"/>.</summary>
-    public int HiddenCount { get; init; }
+    public int SlowPeerCount { get; init; }
 
     /// <summary>A lower bound for the expiry times of all entries.</summary>
     public long EarliestExpiryMs { get; init; } = long.MaxValue;
@@ -51,44 +51,44 @@ internal sealed record CatalogState
     /// <param name="isRustPeer">
     /// Whether the limits are for a Rust peer's entry. Rust peers announce less often, so their maximum entry age may be higher.
     /// </param>
-    public CatalogTimes TimesAt(long nowMs, bool isRustPeer = false) =>
-        new(nowMs, Lifetimes.MaxAgeMs(Options, isRustPeer), Options.MaxTimeDriftMs);
+    public CatalogTimes GetTimeLimits(long nowMs, bool isRustPeer = false) =>
+        new(nowMs, PeerExpiryPolicy.GetMaxAgeMs(Options, isRustPeer), Options.MaxTimeDriftMs);
 
-    public long ExpiryOf(SignedPeerEntry entry) =>
+    public long GetExpiryMs(SignedPeerEntry entry) =>
         ExpiryOverrides.TryGetValue(entry.Id, out var expiry) ? expiry : Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
 
     /// <summary>
     /// Whether an entry's timestamp was in the future when it was received. Such an entry expires earlier than its timestamp implies.
     /// </summary>
-    public bool WasFutureDated(SignedPeerEntry entry) => ExpiryOf(entry) < Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
+    public bool WasFutureDated(SignedPeerEntry entry) => GetExpiryMs(entry) < Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
 
-    public long ExpiryOf(UnsignedPeer peer) => Saturating.Add(peer.InsertedMs, Options.PurgeAfterMs);
+    public long GetExpiryMs(UnsignedPeer peer) => Saturating.Add(peer.InsertedMs, Options.PurgeAfterMs);
 
-    public bool IsFresh(SignedPeerEntry entry, long nowMs) => nowMs <= ExpiryOf(entry);
+    public bool IsFresh(SignedPeerEntry entry, long nowMs) => nowMs <= GetExpiryMs(entry);
 
-    public bool IsFresh(UnsignedPeer peer, long nowMs) => nowMs <= ExpiryOf(peer);
+    public bool IsFresh(UnsignedPeer peer, long nowMs) => nowMs <= GetExpiryMs(peer);
 
     public SignedPeerEntry? GetSigned(PeerId id, long nowMs) =>
-        Signed.TryGetValue(id, out var entry) && IsFresh(entry, nowMs) ? entry : null;
+        SignedEntries.TryGetValue(id, out var entry) && IsFresh(entry, nowMs) ? entry : null;
 
     public PeerEntry? GetUnsigned(PeerId id, long nowMs) =>
-        Unsigned.TryGetValue(id, out var peer) && IsFresh(peer, nowMs) ? peer.Entry : null;
+        UnsignedEntries.TryGetValue(id, out var peer) && IsFresh(peer, nowMs) ? peer.Entry : null;
 
     /// <summary>The fresh entry of a peer, signed or not.</summary>
-    public PeerEntry? GetKnown(PeerId id, long nowMs) => GetSigned(id, nowMs)?.Entry ?? GetUnsigned(id, nowMs);
+    public PeerEntry? GetEntry(PeerId id, long nowMs) => GetSigned(id, nowMs)?.Entry ?? GetUnsigned(id, nowMs);
 
-    public TimeSpan? RttOf(PeerId id) => Rtts.TryGetValue(id, out var estimate) ? estimate.Smoothed : null;
+    public TimeSpan? GetRtt(PeerId id) => Rtts.TryGetValue(id, out var estimate) ? estimate.Smoothed : null;
 
     /// <summary>Whether the peer's round-trip time is unknown or within the limit.</summary>
-    public bool PassesMaxRtt(PeerId id) => Options.MaxRtt is not { } max || RttOf(id) is not { } rtt || rtt <= max;
+    public bool IsWithinMaxRtt(PeerId id) => Options.MaxRtt is not { } max || GetRtt(id) is not { } rtt || rtt <= max;
 
     /// <summary>Counts the fresh peers within the RTT limit. Takes constant time unless an entry may have expired.</summary>
-    public int PeersCountAt(long nowMs)
+    public int CountPeers(long nowMs)
     {
         if (nowMs <= EarliestExpiryMs)
-            return Signed.Count + Unsigned.Count - HiddenCount;
-        return Signed.Count(p => IsFresh(p.Value, nowMs) && PassesMaxRtt(p.Key))
-            + Unsigned.Count(p => IsFresh(p.Value, nowMs) && PassesMaxRtt(p.Key));
+            return SignedEntries.Count + UnsignedEntries.Count - SlowPeerCount;
+        return SignedEntries.Count(p => IsFresh(p.Value, nowMs) && IsWithinMaxRtt(p.Key))
+            + UnsignedEntries.Count(p => IsFresh(p.Value, nowMs) && IsWithinMaxRtt(p.Key));
     }
 
     /// <summary>
@@ -97,13 +97,13 @@ internal sealed record CatalogState
     public UpsertResult? Precheck(in ParsedPeerEntry entry, long nowMs) =>
         Precheck(entry.Id, entry.NetworkId, entry.Version, entry.IsRustPeer, nowMs);
 
-    private UpsertResult? Precheck(PeerId id, NetworkId network, PeerVersion offered, bool isRustPeer, long nowMs) => UpsertRules.Precheck(
+    private UpsertResult? Precheck(PeerId id, NetworkId network, PeerVersion newVersion, bool isRustPeer, long nowMs) => UpsertRules.Precheck(
         network == Network,
-        id == Self,
-        offered,
-        Signed.TryGetValue(id, out var known) ? known.Version : null,
-        Tombstones.TryGetValue(id, out var tombstone) && tombstone.IsAlive(nowMs) ? tombstone : null,
-        TimesAt(nowMs, isRustPeer));
+        id == LocalId,
+        newVersion,
+        SignedEntries.TryGetValue(id, out var storedEntry) ? storedEntry.Version : null,
+        Tombstones.TryGetValue(id, out var tombstone) && tombstone.IsUnexpired(nowMs) ? tombstone : null,
+        GetTimeLimits(nowMs, isRustPeer));
 }
 
 /// <summary>An unsigned entry that the local application inserted.</summary>

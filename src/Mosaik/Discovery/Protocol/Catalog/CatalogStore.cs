@@ -22,35 +22,35 @@ internal sealed class CatalogStore
     public const int MaxEntries = 10_000;
 
     /// <summary>An entry received within this time is never evicted for a new peer.</summary>
-    private const long EvictionAgeMs = 60_000;
+    private const long MinEvictionAgeMs = 60_000;
 
     private readonly DiscoveryOptions _options;
-    private readonly Lifetimes _lifetimes;
-    private readonly ImmutableSortedDictionary<PeerId, SignedPeerEntry>.Builder _signed;
-    private readonly ImmutableSortedDictionary<PeerId, UnsignedPeer>.Builder _unsigned;
+    private readonly PeerExpiryPolicy _expiryPolicy;
+    private readonly ImmutableSortedDictionary<PeerId, SignedPeerEntry>.Builder _signedEntries;
+    private readonly ImmutableSortedDictionary<PeerId, UnsignedPeer>.Builder _unsignedEntries;
     private readonly ImmutableSortedDictionary<PeerId, long>.Builder _expiryOverrides; // only entries with a nonstandard expiry
-    private readonly Tombstones _tombstones = new();
+    private readonly TombstoneTable _tombstones = new();
     private readonly ImmutableSortedDictionary<PeerId, RttEstimate>.Builder _rtts;
     private readonly CatalogIndex<StreamId> _streams = new();
     private readonly CatalogIndex<GroupId> _groups = new();
     private readonly ExpiryHeap _expiries = new();
-    private readonly ReceiptOrder _signedReceipts = new();
-    private readonly ReceiptOrder _unsignedReceipts = new();
-    private readonly HashSet<CatalogSlot> _slots = new(new CatalogSlot.ById()); // includes removed peers that are still in the expiry heap
+    private readonly ReceiveOrderList _signedByReceiveTime = new();
+    private readonly ReceiveOrderList _unsignedByReceiveTime = new();
+    private readonly HashSet<CatalogSlot> _slots = new(new CatalogSlot.IdComparer()); // includes removed peers that are still in the expiry heap
     private readonly HashSet<CatalogSlot>.AlternateLookup<PeerId> _slotById;
-    private readonly HashSet<PeerId> _hidden = [];
+    private readonly HashSet<PeerId> _slowPeers = [];
     private readonly int _maxEntries;
-    private bool _dirty;
+    private bool _isDirty;
 
-    public CatalogStore(NetworkId network, PeerId self, DiscoveryOptions options, int maxEntries = MaxEntries)
+    public CatalogStore(NetworkId network, PeerId localId, DiscoveryOptions options, int maxEntries = MaxEntries)
     {
         _options = options;
-        _lifetimes = new Lifetimes(options);
+        _expiryPolicy = new PeerExpiryPolicy(options);
         _maxEntries = maxEntries;
         _slotById = _slots.GetAlternateLookup<PeerId>();
-        State = new CatalogState { Network = network, Self = self, Options = options };
-        _signed = State.Signed.ToBuilder();
-        _unsigned = State.Unsigned.ToBuilder();
+        State = new CatalogState { Network = network, LocalId = localId, Options = options };
+        _signedEntries = State.SignedEntries.ToBuilder();
+        _unsignedEntries = State.UnsignedEntries.ToBuilder();
         _expiryOverrides = State.ExpiryOverrides.ToBuilder();
         _rtts = State.Rtts.ToBuilder();
     }
@@ -67,9 +67,9 @@ internal sealed class CatalogStore
     /// <summary>
     /// The total number of signed entries that were removed because the peer left, or because the entry expired or was evicted.
     /// </summary>
-    public long SignedDepartures { get; private set; }
+    public long RemovedSignedCount { get; private set; }
 
-    public int Count => _signed.Count;
+    public int SignedCount => _signedEntries.Count;
 
     public bool Contains(PeerId id) => Find(id) is not null;
 
@@ -79,45 +79,45 @@ internal sealed class CatalogStore
     /// <summary>Returns the signed entries whose keep-alives have become overdue since the last call.</summary>
     public List<SignedPeerEntry> TakeOverdue(long nowMs)
     {
-        var overdue = new List<SignedPeerEntry>();
-        foreach (var slot in _signedReceipts.Until(Saturating.Subtract(nowMs, _lifetimes.MinKeepAliveTimeoutMs)))
+        var overdueEntries = new List<SignedPeerEntry>();
+        foreach (var slot in _signedByReceiveTime.EnumerateReceivedUntil(Saturating.Subtract(nowMs, _expiryPolicy.MinKeepAliveTimeoutMs)))
         {
-            if (slot.IsOverdue || nowMs - slot.ReceivedMs < _lifetimes.KeepAliveTimeoutOf(slot))
+            if (slot.IsOverdue || nowMs - slot.ReceivedMs < _expiryPolicy.GetKeepAliveTimeoutMs(slot))
                 continue;
             slot.IsOverdue = true;
-            overdue.Add(slot.Signed!); // not null: this list contains only signed entries
+            overdueEntries.Add(slot.Signed!); // not null: this list contains only signed entries
         }
-        return overdue;
+        return overdueEntries;
     }
 
-    public bool IsFreshSigned(PeerId id, long nowMs) => Find(id) is { Signed: not null } slot && nowMs <= ExpiryOf(slot);
+    public bool IsFreshSigned(PeerId id, long nowMs) => Find(id) is { Signed: not null } slot && nowMs <= GetExpiryMs(slot);
 
-    public bool IsFresh(PeerId id, long nowMs) => Find(id) is { } slot && nowMs <= ExpiryOf(slot);
+    public bool IsFresh(PeerId id, long nowMs) => Find(id) is { } slot && nowMs <= GetExpiryMs(slot);
 
     /// <summary>Adds or updates a verified entry, if the catalog's rules accept it.</summary>
     public UpsertResult Upsert(SignedPeerEntry entry, long nowMs)
     {
         var id = entry.Id;
         var slot = Find(id);
-        if (Precheck(slot, entry, nowMs) is { } refused)
-            return refused;
+        if (Precheck(slot, entry, nowMs) is { } rejection)
+            return rejection;
         if (slot is not null && PurgeIfExpired(slot, nowMs))
             slot = null;
-        if (slot is { Signed: { } known })
+        if (slot is { Signed: { } existing })
         {
             slot.RecordRefresh(nowMs);
-            _signed[id] = slot.Signed = entry;
-            Reindex(known.Entry, entry.Entry);
-            Changes.Add(PeerChange.Updated(known.Entry, entry.Entry, entry));
-            OnStored(slot, _signedReceipts, nowMs);
+            _signedEntries[id] = slot.Signed = entry;
+            Reindex(existing.Entry, entry.Entry);
+            Changes.Add(PeerChange.Updated(existing.Entry, entry.Entry, entry));
+            OnStored(slot, _signedByReceiveTime, nowMs);
             return UpsertResult.Updated;
         }
-        if (_signed.Count >= _maxEntries && !TryEvict(_signedReceipts, nowMs))
+        if (_signedEntries.Count >= _maxEntries && !TryEvict(_signedByReceiveTime, nowMs))
             return UpsertResult.Full;
         if (slot is { Unsigned: { } unsigned })
         {
-            _unsigned.Remove(id);
-            _unsignedReceipts.Remove(slot);
+            _unsignedEntries.Remove(id);
+            _unsignedByReceiveTime.Remove(slot);
             slot.Unsigned = null;
             Reindex(unsigned.Entry, entry.Entry);
             Changes.Add(PeerChange.Updated(unsigned.Entry, entry.Entry, entry));
@@ -128,34 +128,34 @@ internal sealed class CatalogStore
             Changes.Add(PeerChange.Added(entry.Entry, entry));
         }
         slot ??= GetOrAddSlot(id);
-        _signed[id] = slot.Signed = entry;
+        _signedEntries[id] = slot.Signed = entry;
         _tombstones.Remove(id); // the entry was accepted, so any tombstone is obsolete
-        OnStored(slot, _signedReceipts, nowMs);
+        OnStored(slot, _signedByReceiveTime, nowMs);
         return UpsertResult.New;
     }
 
     /// <summary>Inserts an unsigned entry. Returns false if it is rejected.</summary>
-    public bool Insert(PeerEntry entry, long nowMs)
+    public bool InsertUnsigned(PeerEntry entry, long nowMs)
     {
         var id = entry.Id;
-        if (id == State.Self || entry.NetworkId != State.Network)
+        if (id == State.LocalId || entry.NetworkId != State.Network)
             return false;
         var slot = Find(id);
         if (slot is not null && PurgeIfExpired(slot, nowMs))
             slot = null;
         if (slot is { Signed: not null })
             return false;
-        var old = slot?.Unsigned?.Entry;
-        if (slot is null && _unsigned.Count >= _maxEntries && !TryEvict(_unsignedReceipts, nowMs))
+        var oldEntry = slot?.Unsigned?.Entry;
+        if (slot is null && _unsignedEntries.Count >= _maxEntries && !TryEvict(_unsignedByReceiveTime, nowMs))
             return false;
         slot ??= GetOrAddSlot(id);
-        _unsigned[id] = slot.Unsigned = new UnsignedPeer(entry, nowMs);
-        Reindex(old, entry);
-        if (old is null)
+        _unsignedEntries[id] = slot.Unsigned = new UnsignedPeer(entry, nowMs);
+        Reindex(oldEntry, entry);
+        if (oldEntry is null)
             Changes.Add(PeerChange.Added(entry, null));
-        else if (!old.Equals(entry))
-            Changes.Add(PeerChange.Updated(old, entry, null));
-        OnStored(slot, _unsignedReceipts, nowMs);
+        else if (!oldEntry.Equals(entry))
+            Changes.Add(PeerChange.Updated(oldEntry, entry, null));
+        OnStored(slot, _unsignedByReceiveTime, nowMs);
         return true;
     }
 
@@ -164,34 +164,34 @@ internal sealed class CatalogStore
     {
         if (Find(id) is not { Unsigned: not null } slot)
             return false;
-        Drop(slot);
+        RemoveEntry(slot);
         return true;
     }
 
     /// <summary>Removes all unsigned entries; false when there are none.</summary>
     public bool ClearUnsigned()
     {
-        PeerId[] ids = [.. _unsigned.Keys];
+        PeerId[] ids = [.. _unsignedEntries.Keys];
         foreach (var id in ids)
             RemoveUnsigned(id);
         return ids.Length > 0;
     }
 
     /// <summary>Applies a departure whose signature is valid.</summary>
-    public DepartureDecision Depart(PeerId id, PeerVersion last, long timestampMs, long nowMs)
+    public DepartureDecision ApplyDeparture(PeerId id, PeerVersion lastVersion, long timestampMs, long nowMs)
     {
-        if (id == State.Self)
+        if (id == State.LocalId)
             return DepartureDecision.Dropped;
         var slot = Find(id);
-        var known = slot?.Signed;
-        var decision = UpsertRules.Depart(last, timestampMs, known?.Version, State.TimesAt(nowMs));
+        var existing = slot?.Signed;
+        var decision = UpsertRules.EvaluateDeparture(lastVersion, timestampMs, existing?.Version, State.GetTimeLimits(nowMs));
         if (decision is DepartureDecision.Dropped or DepartureDecision.Ignored)
             return decision;
-        _dirty |= _tombstones.Add(id, Tombstone.OfDeparture(last, nowMs, Saturating.Add(nowMs, _options.PurgeAfterMs)), nowMs);
+        _isDirty |= _tombstones.Add(id, Tombstone.FromDeparture(lastVersion, nowMs, Saturating.Add(nowMs, _options.PurgeAfterMs)), nowMs);
         if (_rtts.Remove(id))
-            UpdateHidden(id);
-        if (known is not null)
-            Drop(slot!); // not null: it has a signed entry
+            UpdateSlowPeers(id);
+        if (existing is not null)
+            RemoveEntry(slot!); // not null: it has a signed entry
         return decision;
     }
 
@@ -203,57 +203,57 @@ internal sealed class CatalogStore
             if (slot.Entry is null)
                 _slots.Remove(slot);
             else if (!PurgeIfExpired(slot, nowMs))
-                _expiries.Schedule(slot, ExpiryOf(slot));
+                _expiries.Schedule(slot, GetExpiryMs(slot));
         }
-        _dirty |= _tombstones.Purge(nowMs);
+        _isDirty |= _tombstones.Purge(nowMs);
     }
 
     /// <summary>Shifts all locally recorded timestamps after a wall clock jump.</summary>
-    public void OnClockJump(long byMs, long nowMs)
+    public void OnClockJump(long jumpMs, long nowMs)
     {
-        _tombstones.OnClockJump(byMs);
+        _tombstones.OnClockJump(jumpMs);
         foreach (var slot in _slots.OrderBy(static p => p.Id))
         {
-            slot.ReceivedMs = Saturating.Add(slot.ReceivedMs, byMs);
+            slot.ReceivedMs = Saturating.Add(slot.ReceivedMs, jumpMs);
             if (slot.Unsigned is { } unsigned)
-                _unsigned[slot.Id] = slot.Unsigned = unsigned with { InsertedMs = Saturating.Add(unsigned.InsertedMs, byMs) };
+                _unsignedEntries[slot.Id] = slot.Unsigned = unsigned with { InsertedMs = Saturating.Add(unsigned.InsertedMs, jumpMs) };
             if (slot.Entry is not null)
                 ScheduleExpiry(slot);
         }
         Purge(nowMs);
-        _dirty = true;
+        _isDirty = true;
     }
 
     /// <summary>Records an RTT sample for a known peer. Returns true if the smoothed value changed.</summary>
-    public bool SampleRtt(PeerId id, TimeSpan rtt)
+    public bool RecordRttSample(PeerId id, TimeSpan rtt)
     {
         if (rtt <= TimeSpan.Zero || !Contains(id))
             return false;
         var sample = rtt.Ticks * TimeSpan.NanosecondsPerTick;
-        var known = _rtts.TryGetValue(id, out var before);
-        var after = known ? before.Next(sample) : RttEstimate.First(sample);
-        _rtts[id] = after;
-        UpdateHidden(id);
-        _dirty = true;
-        return !known || after.Smoothed != before.Smoothed;
+        var existing = _rtts.TryGetValue(id, out var oldEstimate);
+        var newEstimate = existing ? oldEstimate.WithSample(sample) : RttEstimate.FromFirstSample(sample);
+        _rtts[id] = newEstimate;
+        UpdateSlowPeers(id);
+        _isDirty = true;
+        return !existing || newEstimate.Smoothed != oldEstimate.Smoothed;
     }
 
     /// <summary>Updates <see cref="State"/> with a new snapshot. Returns false if nothing has changed since the last snapshot.</summary>
     public bool Publish()
     {
-        if (!_dirty && Changes.Count == 0)
+        if (!_isDirty && Changes.Count == 0)
             return false;
-        _dirty = false;
+        _isDirty = false;
         State = State with
         {
-            Signed = _signed.ToImmutable(),
-            Unsigned = _unsigned.ToImmutable(),
+            SignedEntries = _signedEntries.ToImmutable(),
+            UnsignedEntries = _unsignedEntries.ToImmutable(),
             Tombstones = _tombstones.ToImmutable(),
             ExpiryOverrides = _expiryOverrides.ToImmutable(),
             Rtts = _rtts.ToImmutable(),
-            ByStream = _streams.ToImmutable(),
-            ByGroup = _groups.ToImmutable(),
-            HiddenCount = _hidden.Count,
+            ProducersByStream = _streams.ToImmutable(),
+            MembersByGroup = _groups.ToImmutable(),
+            SlowPeerCount = _slowPeers.Count,
             EarliestExpiryMs = _expiries.EarliestMs,
         };
         return true;
@@ -261,14 +261,14 @@ internal sealed class CatalogStore
 
     /// <summary>Checks the invariants that must hold once all changes have been published.</summary>
     [Conditional("CHECKED")]
-    public void Check()
+    public void CheckInvariants()
     {
-        var entries = _signed.Count + _unsigned.Count;
-        Invariant.Holds(!_dirty && Changes.Count == 0 && State.Signed.Count == _signed.Count && State.Unsigned.Count == _unsigned.Count);
-        Invariant.Holds(_signed.Count <= _maxEntries && _unsigned.Count <= _maxEntries && entries <= _slots.Count);
-        Invariant.Holds(_hidden.Count <= _rtts.Count && _rtts.Count <= entries && _expiryOverrides.Count <= _signed.Count);
-        Invariant.Holds(entries == 0 || EarliestExpiryMs != long.MaxValue, "every entry is watched for its expiry");
-        Invariant.Holds(!Contains(State.Self));
+        var entryCount = _signedEntries.Count + _unsignedEntries.Count;
+        Invariant.Holds(!_isDirty && Changes.Count == 0 && State.SignedEntries.Count == _signedEntries.Count && State.UnsignedEntries.Count == _unsignedEntries.Count);
+        Invariant.Holds(_signedEntries.Count <= _maxEntries && _unsignedEntries.Count <= _maxEntries && entryCount <= _slots.Count);
+        Invariant.Holds(_slowPeers.Count <= _rtts.Count && _rtts.Count <= entryCount && _expiryOverrides.Count <= _signedEntries.Count);
+        Invariant.Holds(entryCount == 0 || EarliestExpiryMs != long.MaxValue, "every entry is watched for its expiry");
+        Invariant.Holds(!Contains(State.LocalId));
     }
 
     /// <summary>Returns a peer's slot if it contains an entry.</summary>
@@ -287,18 +287,18 @@ internal sealed class CatalogStore
 
     private UpsertResult? Precheck(CatalogSlot? slot, SignedPeerEntry entry, long nowMs) => UpsertRules.Precheck(
         entry.NetworkId == State.Network,
-        entry.Id == State.Self,
+        entry.Id == State.LocalId,
         entry.Version,
         slot?.Signed?.Version,
         _tombstones.Find(entry.Id, nowMs),
-        State.TimesAt(nowMs, entry.Entry.IsRustPeer));
+        State.GetTimeLimits(nowMs, entry.Entry.IsRustPeer));
 
-    private long ExpiryOf(CatalogSlot slot) =>
-        slot.Signed is { } signed ? _lifetimes.ExpiryOf(slot, signed) : State.ExpiryOf(slot.Unsigned!); // not null if Signed is null
+    private long GetExpiryMs(CatalogSlot slot) =>
+        slot.Signed is { } signed ? _expiryPolicy.GetExpiryMs(slot, signed) : State.GetExpiryMs(slot.Unsigned!); // not null if Signed is null
 
     private void ScheduleExpiry(CatalogSlot slot)
     {
-        var expiry = ExpiryOf(slot);
+        var expiry = GetExpiryMs(slot);
         if (slot.Signed is { } signed && expiry != Saturating.Add(signed.Version.Update, _options.PurgeAfterMs))
             _expiryOverrides[slot.Id] = expiry;
         else
@@ -308,74 +308,74 @@ internal sealed class CatalogStore
 
     private bool PurgeIfExpired(CatalogSlot slot, long nowMs)
     {
-        if (nowMs <= ExpiryOf(slot))
+        if (nowMs <= GetExpiryMs(slot))
             return false;
-        if (slot.Signed is { } signed && _lifetimes.IsFutureDated(slot, signed))
-            _tombstones.Add(slot.Id, Tombstone.OfExpiry(signed.Version, Saturating.Add(signed.Version.Update, _options.PurgeAfterMs)), nowMs);
-        Drop(slot, isPurge: slot.Signed is not null);
+        if (slot.Signed is { } signed && _expiryPolicy.IsFutureDated(slot, signed))
+            _tombstones.Add(slot.Id, Tombstone.FromExpiry(signed.Version, Saturating.Add(signed.Version.Update, _options.PurgeAfterMs)), nowMs);
+        RemoveEntry(slot, isExpired: slot.Signed is not null);
         return true;
     }
 
-    private void Drop(CatalogSlot slot, bool isPurge = false)
+    private void RemoveEntry(CatalogSlot slot, bool isExpired = false)
     {
         var id = slot.Id;
         var entry = slot.Entry!; // not null: a slot is dropped only once
-        if (_signed.Remove(id))
+        if (_signedEntries.Remove(id))
         {
-            _signedReceipts.Remove(slot);
+            _signedByReceiveTime.Remove(slot);
             _expiryOverrides.Remove(id);
-            SignedDepartures++;
+            RemovedSignedCount++;
         }
         else
         {
-            _unsigned.Remove(id);
-            _unsignedReceipts.Remove(slot);
+            _unsignedEntries.Remove(id);
+            _unsignedByReceiveTime.Remove(slot);
         }
         (slot.Signed, slot.Unsigned) = (null, null);
         if (slot.ExpiryCheckMs == long.MaxValue)
             _slots.Remove(slot);
         Reindex(entry, null);
         _rtts.Remove(id);
-        UpdateHidden(id);
-        Changes.Add(PeerChange.Removed(entry) with { IsPurge = isPurge });
+        UpdateSlowPeers(id);
+        Changes.Add(PeerChange.Removed(entry) with { IsExpiry = isExpired });
     }
 
-    private void OnStored(CatalogSlot slot, ReceiptOrder receipts, long nowMs)
+    private void OnStored(CatalogSlot slot, ReceiveOrderList receiveOrder, long nowMs)
     {
-        receipts.Touch(slot, nowMs);
+        receiveOrder.Touch(slot, nowMs);
         ScheduleExpiry(slot);
-        UpdateHidden(slot.Id);
-        _dirty = true;
+        UpdateSlowPeers(slot.Id);
+        _isDirty = true;
     }
 
     /// <summary>
     /// Evicts the least recently received entry if it is old enough. The age is measured from the local receive time, which a peer cannot
     /// forge.
     /// </summary>
-    private bool TryEvict(ReceiptOrder receipts, long nowMs)
+    private bool TryEvict(ReceiveOrderList receiveOrder, long nowMs)
     {
-        if (receipts.Oldest(Saturating.Subtract(nowMs, EvictionAgeMs)) is not { } victim)
+        if (receiveOrder.FindOldestBefore(Saturating.Subtract(nowMs, MinEvictionAgeMs)) is not { } victim)
             return false;
-        Drop(victim);
+        RemoveEntry(victim);
         return true;
     }
 
-    private void UpdateHidden(PeerId id)
+    private void UpdateSlowPeers(PeerId id)
     {
         if (_options.MaxRtt is not { } max)
             return;
-        var hidden = Contains(id)
+        var isSlow = Contains(id)
             && _rtts.TryGetValue(id, out var estimate) && estimate.Smoothed > max;
-        if (hidden)
-            _hidden.Add(id);
+        if (isSlow)
+            _slowPeers.Add(id);
         else
-            _hidden.Remove(id);
+            _slowPeers.Remove(id);
     }
 
-    private void Reindex(PeerEntry? old, PeerEntry? entry)
+    private void Reindex(PeerEntry? oldEntry, PeerEntry? entry)
     {
-        var id = (entry ?? old)!.Id; // at least one argument is not null
-        _streams.Update(id, old, entry, static l => l.Streams, static raw => StreamId.FromRaw(raw));
-        _groups.Update(id, old, entry, static l => l.Groups, static raw => GroupId.FromRaw(raw));
+        var id = (entry ?? oldEntry)!.Id; // at least one argument is not null
+        _streams.Update(id, oldEntry, entry, static l => l.Streams, static raw => StreamId.FromRaw(raw));
+        _groups.Update(id, oldEntry, entry, static l => l.Groups, static raw => GroupId.FromRaw(raw));
     }
 }

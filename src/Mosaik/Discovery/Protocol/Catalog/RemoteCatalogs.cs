@@ -7,9 +7,9 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// of participating in gossip.
 /// </summary>
 /// <param name="Owner">The node from which the catalog was downloaded.</param>
-/// <param name="Listed">The nodes in the catalog, including the owner.</param>
+/// <param name="ListedPeers">The nodes in the catalog, including the owner.</param>
 /// <param name="ReadAt">The observer's uptime when it read the catalog.</param>
-internal sealed record RemoteCatalog(PeerId Owner, IReadOnlySet<PeerId> Listed, TimeSpan ReadAt);
+internal sealed record RemoteCatalog(PeerId Owner, IReadOnlySet<PeerId> ListedPeers, TimeSpan ReadAt);
 
 /// <summary>The catalogs that an observer has read. They show which nodes know each other, and which nodes have left.</summary>
 internal sealed class RemoteCatalogs
@@ -28,15 +28,15 @@ internal sealed class RemoteCatalogs
     public IReadOnlyList<PeerId> Update(RemoteCatalog catalog)
     {
         // If there is no previous catalog from this node, compare with the most recent catalog that lists the node.
-        var before = _catalogs.GetValueOrDefault(catalog.Owner) ?? _catalogs.Values.Where(other => other.Listed.Contains(catalog.Owner)).MaxBy(static other => other.ReadAt);
+        var previousCatalog = _catalogs.GetValueOrDefault(catalog.Owner) ?? _catalogs.Values.Where(other => other.ListedPeers.Contains(catalog.Owner)).MaxBy(static other => other.ReadAt);
         if (_catalogs.Count == Capacity && !_catalogs.ContainsKey(catalog.Owner))
-            _catalogs.Remove(_catalogs.Values.MaxBy(static other => (other.Listed.Count, -other.ReadAt))!.Owner); // the table is not empty
+            _catalogs.Remove(_catalogs.Values.MaxBy(static other => (other.ListedPeers.Count, -other.ReadAt))!.Owner); // the table is not empty
         _catalogs[catalog.Owner] = catalog;
-        return [.. (before?.Listed ?? Enumerable.Empty<PeerId>()).Where(peer => !catalog.Listed.Contains(peer)).Order()];
+        return [.. (previousCatalog?.ListedPeers ?? Enumerable.Empty<PeerId>()).Where(peer => !catalog.ListedPeers.Contains(peer)).Order()];
     }
 
     /// <summary>Removes the catalogs of nodes that are no longer known.</summary>
-    public void Retain(Func<PeerId, bool> isKnown)
+    public void RemoveUnknownOwners(Func<PeerId, bool> isKnown)
     {
         foreach (var owner in _catalogs.Keys.Where(owner => !isKnown(owner)).ToList())
             _catalogs.Remove(owner);

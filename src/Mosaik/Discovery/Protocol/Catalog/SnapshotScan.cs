@@ -19,8 +19,8 @@ internal sealed class SnapshotScan
     private const int MinimumEntrySize = 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
     private readonly List<ParsedPeerEntry> _candidates = [];
-    private readonly List<(PeerId Id, UpsertResult Result)> _refused = [];
-    private readonly List<PeerId> _listed = [];
+    private readonly List<(PeerId Id, UpsertResult Result)> _rejections = [];
+    private readonly List<PeerId> _listedPeers = [];
 
     private SnapshotScan()
     {
@@ -30,17 +30,17 @@ internal sealed class SnapshotScan
     public IReadOnlyList<ParsedPeerEntry> Candidates => _candidates;
 
     /// <summary>The entries that were rejected without verification, with the reasons.</summary>
-    public IReadOnlyList<(PeerId Id, UpsertResult Result)> Refused => _refused;
+    public IReadOnlyList<(PeerId Id, UpsertResult Result)> Rejections => _rejections;
 
-    public IReadOnlyList<PeerId> Listed => _listed;
+    public IReadOnlyList<PeerId> ListedPeers => _listedPeers;
 
     /// <summary>
     /// Whether the sender is an observer (a read-only node). Observers identify themselves with a special, already expired version.
     /// </summary>
-    public bool IsFromObserver => SenderVersion == PeerVersion.OfObserver;
+    public bool IsFromObserver => SenderVersion == PeerVersion.ObserverVersion;
 
     /// <summary>The number of entries that are byte-identical to the stored ones.</summary>
-    public int Known { get; private set; }
+    public int UnchangedCount { get; private set; }
 
     /// <summary>The network id in the sender's own entry, or null if the snapshot does not include that entry.</summary>
     public NetworkId? SenderNetwork { get; private set; }
@@ -52,7 +52,7 @@ internal sealed class SnapshotScan
     public static bool TryScan(
         ReadOnlyMemory<byte> payload,
         CatalogState state,
-        Predicate<PeerVersion> isOwn,
+        Predicate<PeerVersion> isOwnVersion,
         PeerId sender,
         long nowMs,
         out SnapshotScan scan,
@@ -67,7 +67,7 @@ internal sealed class SnapshotScan
         }
         for (var i = 0; i < Math.Min(count, MaxEntries); i++)
         {
-            if (!scan.TryScanEntry(ref reader, payload, state, isOwn, sender, nowMs))
+            if (!scan.TryScanEntry(ref reader, payload, state, isOwnVersion, sender, nowMs))
             {
                 error = new DecodeError($"snapshot entry {i}: {reader.Error}", reader.ErrorOffset);
                 return false;
@@ -81,7 +81,7 @@ internal sealed class SnapshotScan
         ref PostcardReader reader,
         ReadOnlyMemory<byte> payload,
         CatalogState state,
-        Predicate<PeerVersion> isOwn,
+        Predicate<PeerVersion> isOwnVersion,
         PeerId sender,
         long nowMs)
     {
@@ -89,26 +89,26 @@ internal sealed class SnapshotScan
         if (!PeerEntryLayout.TryReadHead(ref reader, out var layout))
             return false;
         var id = PeerId.FromRawUnchecked(payload.Span.Slice(start + layout.AddressStart, PeerId.Length));
-        _listed.Add(id);
-        if (state.Signed.TryGetValue(id, out var stored) && payload.Span[start..].StartsWith(stored.Bytes.Span))
+        _listedPeers.Add(id);
+        if (state.SignedEntries.TryGetValue(id, out var storedEntry) && payload.Span[start..].StartsWith(storedEntry.Bytes.Span))
         {
-            Known++;
+            UnchangedCount++;
             if (id == sender)
-                (SenderNetwork, SenderVersion) = (SenderNetwork ?? stored.NetworkId, stored.Version);
-            return reader.TryReadRaw(stored.Bytes.Length - (reader.Position - start), out _);
+                (SenderNetwork, SenderVersion) = (SenderNetwork ?? storedEntry.NetworkId, storedEntry.Version);
+            return reader.TryReadRaw(storedEntry.Bytes.Length - (reader.Position - start), out _);
         }
         if (!PeerEntryLayout.TryReadRest(ref reader, ref layout) || !reader.TryReadRaw(Signature.Length, out _))
             return false;
         var entry = new ParsedPeerEntry(payload[start..reader.Position], layout);
         if (id == sender && (SenderNetwork is null || entry.NetworkId != state.Network))
             (SenderNetwork, SenderVersion) = (entry.NetworkId, entry.Version); // if the sender is listed twice, prefer a mismatching network id
-        var refused = entry.Bytes.Length > ParsedPeerEntry.MaxLength
+        var rejection = entry.Bytes.Length > ParsedPeerEntry.MaxLength
             ? UpsertResult.Invalid
             : state.Precheck(entry, nowMs);
-        if (refused is null || (refused == UpsertResult.Self && !isOwn(layout.Version)))
+        if (rejection is null || (rejection == UpsertResult.Self && !isOwnVersion(layout.Version)))
             _candidates.Add(entry);
         else
-            _refused.Add((id, refused.Value));
+            _rejections.Add((id, rejection.Value));
         return true;
     }
 }

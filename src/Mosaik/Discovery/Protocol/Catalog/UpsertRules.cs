@@ -9,17 +9,17 @@ internal static class UpsertRules
     /// Runs all checks except signature verification. Returns the first reason for rejection, or null if the entry would be stored.
     /// </summary>
     public static UpsertResult? Precheck(
-        bool sameNetwork, bool isSelf, PeerVersion offered, PeerVersion? known, Tombstone? tombstone, in CatalogTimes times)
+        bool isSameNetwork, bool isSelf, PeerVersion newVersion, PeerVersion? storedVersion, Tombstone? tombstone, in CatalogTimes times)
     {
-        if (!sameNetwork)
+        if (!isSameNetwork)
             return UpsertResult.DifferentNetwork;
         if (isSelf)
             return UpsertResult.Self;
-        if (offered.IsStale(times.NowMs, times.PurgeAfterMs))
+        if (newVersion.IsStale(times.NowMs, times.PurgeAfterMs))
             return UpsertResult.Outdated;
-        if (tombstone is { } gone && gone.Covers(offered))
+        if (tombstone is { } activeTombstone && activeTombstone.Covers(newVersion))
             return UpsertResult.Departed;
-        if (known is { } stored && !offered.IsNewerThan(stored))
+        if (storedVersion is { } currentVersion && !newVersion.IsNewerThan(currentVersion))
             return UpsertResult.Rejected;
         return null;
     }
@@ -29,20 +29,20 @@ internal static class UpsertRules
         Saturating.IsWithin(timeMs, times.NowMs, times.MaxTimeDriftMs);
 
     /// <summary>Decides how to handle another node's correctly signed departure.</summary>
-    public static DepartureDecision Depart(PeerVersion last, long timestampMs, PeerVersion? known, in CatalogTimes times)
+    public static DepartureDecision EvaluateDeparture(PeerVersion lastVersion, long timestampMs, PeerVersion? storedVersion, in CatalogTimes times)
     {
         if (!IsWithinDrift(timestampMs, times))
             return DepartureDecision.Dropped;
-        if (known is not { } k)
+        if (storedVersion is not { } currentVersion)
             return DepartureDecision.TombstoneOnly;
         // Ignore a departure from before the peer's last restart. The second condition covers a previous process whose clock was ahead: its
         // start time looks later, but it departed before the current process started.
-        if (last.Start < k.Start || (last.Start > k.Start && timestampMs < k.Start))
+        if (lastVersion.Start < currentVersion.Start || (lastVersion.Start > currentVersion.Start && timestampMs < currentVersion.Start))
             return DepartureDecision.Ignored;
         // A departure may be slightly older than the stored entry, because the entry may come from a later ping response. If the difference
         // exceeds the tolerated clock skew, the peer has since rejoined and the departure is a replay.
-        if (last.Start == k.Start && last.Update < k.Update
-            && timestampMs < Saturating.Subtract(k.Update, times.MaxTimeDriftMs))
+        if (lastVersion.Start == currentVersion.Start && lastVersion.Update < currentVersion.Update
+            && timestampMs < Saturating.Subtract(currentVersion.Update, times.MaxTimeDriftMs))
         {
             return DepartureDecision.Ignored;
         }

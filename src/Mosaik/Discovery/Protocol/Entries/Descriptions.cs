@@ -15,8 +15,8 @@ internal static class Descriptions
     /// </summary>
     public const int MaxBytes = 1024;
 
-    private static readonly UniqueId Root = UniqueId.Hash("mosaik.net/description/1"u8);
-    private static readonly UTF8Encoding Strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UniqueId RootClassId = UniqueId.Hash("mosaik.net/description/1"u8);
+    private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     /// <summary>
     /// The ticket class under which a node publishes the definitions of its groups. That ticket is exempt from the ticket limits.
@@ -26,22 +26,22 @@ internal static class Descriptions
     /// <summary>The ticket class under which a node publishes its quota usage. That ticket is exempt from the ticket limits.</summary>
     public static TicketClass QuotaUsage { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/quotas/1"u8);
 
-    public static TicketClass ClassOf(string name)
+    public static TicketClass GetTicketClass(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        return (TicketClass)Root.Derive(name);
+        return (TicketClass)RootClassId.Derive(name);
     }
 
     /// <exception cref="ArgumentException">The string is too long or contains an unpaired surrogate.</exception>
-    public static Ticket TicketOf(string name, string text) => Strict.GetBytes(text) is { Length: <= MaxBytes } bytes
-        ? new Ticket(ClassOf(name), bytes)
+    public static Ticket CreateTicket(string name, string text) => StrictUtf8.GetBytes(text) is { Length: <= MaxBytes } bytes
+        ? new Ticket(GetTicketClass(name), bytes)
         : throw new ArgumentException(
             $"A description must be at most {MaxBytes} bytes, because every node stores it. Put larger data into a "
             + "collection.", nameof(text));
 
     /// <summary>Returns a description, or null if it is missing, too long or not valid UTF-8.</summary>
     public static string? Find(PeerEntry entry, string name) =>
-        entry.TicketsOf(ClassOf(name)).FirstOrDefault() is { Data: { Length: <= MaxBytes } data } && Utf8.IsValid(data.Span)
-            ? Strict.GetString(data.Span)
+        entry.TicketsOf(GetTicketClass(name)).FirstOrDefault() is { Data: { Length: <= MaxBytes } data } && Utf8.IsValid(data.Span)
+            ? StrictUtf8.GetString(data.Span)
             : null;
 }

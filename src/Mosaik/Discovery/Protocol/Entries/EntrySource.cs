@@ -16,14 +16,14 @@ internal readonly record struct EntrySource(bool TriggersSync, PeerId? SyncingPe
     public bool IsSync => SyncId is not null || SyncingPeer is not null;
 
     /// <summary>The entries were supplied by the application or another subsystem. They do not trigger syncs.</summary>
-    public static EntrySource Feed => default;
+    public static EntrySource Application => default;
 
     /// <summary>The entries arrived in a sync that this node started.</summary>
-    public static EntrySource OutboundSync(long syncId) => new(TriggersSync: true, null, syncId);
+    public static EntrySource FromOutboundSync(long syncId) => new(TriggersSync: true, null, syncId);
 
     /// <summary>The entries arrived in gossip announcements.</summary>
     public static EntrySource Gossip => new(TriggersSync: true, null, null);
 
     /// <summary>The entries arrived in a sync that <paramref name="peer"/> started.</summary>
-    public static EntrySource InboundSync(PeerId peer) => new(TriggersSync: true, peer, null);
+    public static EntrySource FromInboundSync(PeerId peer) => new(TriggersSync: true, peer, null);
 }

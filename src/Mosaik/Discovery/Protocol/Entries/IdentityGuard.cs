@@ -4,15 +4,15 @@ namespace Mosaik.Discovery.Protocol.Entries;
 
 /// <summary>Another process that has responded with this node's identity.</summary>
 /// <param name="Address">Its address, for display.</param>
-/// <param name="WasFirst">Whether the other process started before this process.</param>
-internal sealed record DuplicateNode(string Address, bool WasFirst);
+/// <param name="StartedFirst">Whether the other process started before this process.</param>
+internal sealed record DuplicateNode(string Address, bool StartedFirst);
 
 /// <summary>The actions to take after a probe for a duplicate.</summary>
-/// <param name="Supersede">If not null, this node must publish its entry with a version greater than this version.</param>
-/// <param name="Report">Whether to log the conflict.</param>
+/// <param name="VersionToSupersede">If not null, this node must publish its entry with a version greater than this version.</param>
+/// <param name="ShouldReport">Whether to log the conflict.</param>
 /// <param name="IsResolved">Whether a previously detected duplicate has disappeared.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct IdentityDecision(PeerVersion? Supersede, bool Report, bool IsResolved);
+internal readonly record struct IdentityDecision(PeerVersion? VersionToSupersede, bool ShouldReport, bool IsResolved);
 
 /// <summary>
 /// Handles peer entries that have this node's id but were not signed by this process. Such an entry is either left over from before a
@@ -36,9 +36,9 @@ internal sealed class IdentityGuard(DiscoveryOptions options)
 
     private static readonly TimeSpan ReportInterval = TimeSpan.FromMinutes(1);
 
-    private PeerVersion _newestForeign = new(long.MinValue, long.MinValue);
+    private PeerVersion _newestForeignVersion = new(long.MinValue, long.MinValue);
     private bool _isProbing;
-    private bool _isDue;
+    private bool _isProbeDue;
     private TimeSpan? _probedAt;
     private TimeSpan? _supersededAt;
     private TimeSpan? _reportedAt;
@@ -48,47 +48,47 @@ internal sealed class IdentityGuard(DiscoveryOptions options)
     public DuplicateNode? DuplicateNode { get; private set; }
 
     /// <summary>The time of the next probe, or null if none is scheduled.</summary>
-    public TimeSpan? NextProbe => _isProbing || (DuplicateNode is null && !_isDue) ? null : _probedAt + ProbeInterval;
+    public TimeSpan? NextProbeAt => _isProbing || (DuplicateNode is null && !_isProbeDue) ? null : _probedAt + ProbeInterval;
 
     /// <summary>Called when an entry from another process is found or the next probe is due.</summary>
     /// <returns>True if the driver must probe now and then call <see cref="OnProbeFinished"/>.</returns>
-    public bool TryBeginProbe(PeerVersion? found, TimeSpan now)
+    public bool TryBeginProbe(PeerVersion? foreignVersion, TimeSpan now)
     {
-        if (found is { } version && version.IsNewerThan(_newestForeign))
-            (_newestForeign, _isDue) = (version, true);
-        if (_isProbing || (_probedAt is { } at && now - at < ProbeInterval))
+        if (foreignVersion is { } version && version.IsNewerThan(_newestForeignVersion))
+            (_newestForeignVersion, _isProbeDue) = (version, true);
+        if (_isProbing || (_probedAt is { } probedAt && now - probedAt < ProbeInterval))
             return false;
-        (_isProbing, _isDue) = (true, false);
+        (_isProbing, _isProbeDue) = (true, false);
         return true;
     }
 
     /// <summary>Evaluates the result of a probe.</summary>
     /// <param name="responder">The process that responded, or null if none did.</param>
-    /// <param name="highWater">The greatest version that this process has signed.</param>
+    /// <param name="highWaterMark">The greatest version that this process has signed.</param>
     /// <param name="now">Monotonic time.</param>
-    public IdentityDecision OnProbeFinished(DuplicateNode? responder, PeerVersion highWater, TimeSpan now)
+    public IdentityDecision OnProbeFinished(DuplicateNode? responder, PeerVersion highWaterMark, TimeSpan now)
     {
         _isProbing = false;
         _probedAt = now;
         var isResolved = DuplicateNode is not null && responder is null;
         DuplicateNode = responder;
-        PeerVersion? newer = _newestForeign.IsNewerThan(highWater) ? _newestForeign : null;
+        PeerVersion? versionToSupersede = _newestForeignVersion.IsNewerThan(highWaterMark) ? _newestForeignVersion : null;
         if (responder is not null)
-            return new IdentityDecision(responder.WasFirst ? null : newer, MayReport(now), IsResolved: false);
-        if (newer is null || isResolved)
-            return new IdentityDecision(newer, Report: false, isResolved);
+            return new IdentityDecision(responder.StartedFirst ? null : versionToSupersede, TryBeginReport(now), IsResolved: false);
+        if (versionToSupersede is null || isResolved)
+            return new IdentityDecision(versionToSupersede, ShouldReport: false, isResolved);
         if (_supersedeCount >= MaxSupersedes)
-            return new IdentityDecision(null, MayReport(now), IsResolved: false);
-        if (_supersededAt is { } last && now - last < options.AnnounceInterval)
+            return new IdentityDecision(null, TryBeginReport(now), IsResolved: false);
+        if (_supersededAt is { } lastTime && now - lastTime < options.AnnounceInterval)
             return default; // retried when the entry is received again
         _supersedeCount++;
         _supersededAt = now;
-        return new IdentityDecision(newer, Report: false, IsResolved: false);
+        return new IdentityDecision(versionToSupersede, ShouldReport: false, IsResolved: false);
     }
 
-    private bool MayReport(TimeSpan now)
+    private bool TryBeginReport(TimeSpan now)
     {
-        if (_reportedAt is { } last && now - last < ReportInterval)
+        if (_reportedAt is { } lastTime && now - lastTime < ReportInterval)
             return false;
         _reportedAt = now;
         return true;

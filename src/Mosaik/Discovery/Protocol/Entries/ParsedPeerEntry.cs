@@ -38,13 +38,13 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
     }
 
     /// <summary>Checks the canonical form, the key and the signature, in that order.</summary>
-    public EntryFault TryVerify(SignatureVerifier verifier, out SignedPeerEntry? verified)
+    public EntryFault TryVerify(SignatureVerifier verifier, out SignedPeerEntry? verifiedEntry)
     {
-        verified = null;
+        verifiedEntry = null;
         if (Bytes.Length > MaxLength)
             return EntryFault.TooLarge;
         var signature = Signature.FromRaw(Bytes.Span[Layout.Length..]);
-        if (verifier.TryGetVerified(signature, Bytes.Span, out verified))
+        if (verifier.TryGetVerified(signature, Bytes.Span, out verifiedEntry))
             return EntryFault.None; // identical bytes have already been verified
         var entry = Bytes.Span[..Layout.Length];
         var digest = UniqueId.Hash(entry);
@@ -54,8 +54,8 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
         if (!verifier.Verify(Id, digest, signature))
             return EntryFault.Signature;
         // Copy the bytes, because the entry outlives the receive buffer.
-        verified = new SignedPeerEntry(Bytes.ToArray(), Layout, digest, signature);
-        verifier.ShareEntry(verified);
+        verifiedEntry = new SignedPeerEntry(Bytes.ToArray(), Layout, digest, signature);
+        verifier.ShareEntry(verifiedEntry);
         return EntryFault.None;
     }
 }

@@ -18,21 +18,21 @@ internal enum PeerChangeKind
 /// <summary>A change to one peer in the catalog. All notifications to subscribers are derived from these records.</summary>
 /// <param name="Id">The peer.</param>
 /// <param name="Kind">What happened.</param>
-/// <param name="Old">The previous entry, or null if the peer was added.</param>
-/// <param name="New">The new entry, or null if the peer was removed.</param>
-/// <param name="Signed">The signed form of the new entry; null if it is unsigned.</param>
+/// <param name="OldEntry">The previous entry, or null if the peer was added.</param>
+/// <param name="NewEntry">The new entry, or null if the peer was removed.</param>
+/// <param name="SignedEntry">The signed form of the new entry; null if it is unsigned.</param>
 /// <param name="ContentChanged">Whether anything other than the version and the signature changed.</param>
 internal sealed record PeerChange(
-    PeerId Id, PeerChangeKind Kind, PeerEntry? Old, PeerEntry? New, SignedPeerEntry? Signed, bool ContentChanged)
+    PeerId Id, PeerChangeKind Kind, PeerEntry? OldEntry, PeerEntry? NewEntry, SignedPeerEntry? SignedEntry, bool ContentChanged)
 {
     /// <summary>Whether a signed entry was removed because it expired.</summary>
-    public bool IsPurge { get; init; }
+    public bool IsExpiry { get; init; }
 
-    public static PeerChange Added(PeerEntry entry, SignedPeerEntry? signed) =>
-        new(entry.Id, PeerChangeKind.Added, null, entry, signed, ContentChanged: true);
+    public static PeerChange Added(PeerEntry entry, SignedPeerEntry? signedEntry) =>
+        new(entry.Id, PeerChangeKind.Added, null, entry, signedEntry, ContentChanged: true);
 
-    public static PeerChange Updated(PeerEntry old, PeerEntry entry, SignedPeerEntry? signed) =>
-        new(entry.Id, PeerChangeKind.Updated, old, entry, signed, !old.ContentEquals(entry));
+    public static PeerChange Updated(PeerEntry oldEntry, PeerEntry entry, SignedPeerEntry? signedEntry) =>
+        new(entry.Id, PeerChangeKind.Updated, oldEntry, entry, signedEntry, !oldEntry.ContentEquals(entry));
 
-    public static PeerChange Removed(PeerEntry old) => new(old.Id, PeerChangeKind.Removed, old, null, null, ContentChanged: true);
+    public static PeerChange Removed(PeerEntry oldEntry) => new(oldEntry.Id, PeerChangeKind.Removed, oldEntry, null, null, ContentChanged: true);
 }

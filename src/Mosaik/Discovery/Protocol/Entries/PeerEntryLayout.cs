@@ -44,7 +44,7 @@ internal readonly record struct PeerEntryLayout
 
     /// <inheritdoc cref="PeerEntry.IsRustPeer"/>
     public bool IsRustPeer(ReadOnlySpan<byte> entry) =>
-        !entry[ProtocolStart..NetworkStart].EndsWith(PeerEntry.ImplementationMark);
+        !entry[ProtocolStart..NetworkStart].EndsWith(PeerEntry.DotNetSuffix);
 
     /// <summary>Parses up to and including the peer id, which is enough to find the stored entry for comparison.</summary>
     public static bool TryReadHead(ref PostcardReader reader, out PeerEntryLayout layout)
@@ -77,12 +77,12 @@ internal readonly record struct PeerEntryLayout
             || !TryReadIds(ref reader, start, out var tags)
             || !TryReadIds(ref reader, start, out var streams)
             || !TryReadIds(ref reader, start, out var groups)
-            || !reader.TryReadCount(MinimumTicketSize, out var tickets))
+            || !reader.TryReadCount(MinimumTicketSize, out var ticketCount))
         {
             return false;
         }
         var ticketsStart = reader.Position - start;
-        if (!TryWalkTickets(ref reader, tickets))
+        if (!TrySkipTickets(ref reader, ticketCount))
             return false;
         layout = layout with
         {
@@ -90,7 +90,7 @@ internal readonly record struct PeerEntryLayout
             Streams = streams,
             Groups = groups,
             TicketsStart = ticketsStart,
-            TicketCount = tickets,
+            TicketCount = ticketCount,
             Length = reader.Position - start,
         };
         return true;
@@ -116,7 +116,7 @@ internal readonly record struct PeerEntryLayout
         return true;
     }
 
-    private static bool TryWalkTickets(ref PostcardReader reader, int count)
+    private static bool TrySkipTickets(ref PostcardReader reader, int count)
     {
         ReadOnlySpan<byte> previous = default;
         for (var i = 0; i < count; i++)

@@ -13,24 +13,24 @@ internal static class SemanticVersion
         var plus = text.IndexOf((byte)'+');
         if (plus >= 0)
         {
-            if (!AreIdentifiers(text[(plus + 1)..], leadingZeros: true))
+            if (!AreIdentifiers(text[(plus + 1)..], allowLeadingZeros: true))
                 return false;
             text = text[..plus];
         }
         var minus = text.IndexOf((byte)'-');
         if (minus >= 0)
         {
-            if (!AreIdentifiers(text[(minus + 1)..], leadingZeros: false))
+            if (!AreIdentifiers(text[(minus + 1)..], allowLeadingZeros: false))
                 return false;
             text = text[..minus];
         }
-        var parts = 0;
+        var partCount = 0;
         foreach (var range in text.Split((byte)'.'))
         {
-            if (++parts > 3 || !IsNumber(text[range]))
+            if (++partCount > 3 || !IsNumber(text[range]))
                 return false;
         }
-        return parts == 3;
+        return partCount == 3;
     }
 
     /// <summary>
@@ -42,15 +42,15 @@ internal static class SemanticVersion
         && (digits.Length == 1 || digits[0] != '0')
         && ulong.TryParse(digits, null, out _);
 
-    private static bool AreIdentifiers(ReadOnlySpan<byte> text, bool leadingZeros)
+    private static bool AreIdentifiers(ReadOnlySpan<byte> text, bool allowLeadingZeros)
     {
         foreach (var range in text.Split((byte)'.'))
         {
             var identifier = text[range];
             if (identifier.IsEmpty || identifier.ContainsAnyExcept(IdentifierBytes))
                 return false;
-            var numeric = !identifier.ContainsAnyExceptInRange((byte)'0', (byte)'9');
-            if (numeric && !leadingZeros && identifier.Length > 1 && identifier[0] == '0')
+            var isNumeric = !identifier.ContainsAnyExceptInRange((byte)'0', (byte)'9');
+            if (isNumeric && !allowLeadingZeros && identifier.Length > 1 && identifier[0] == '0')
                 return false;
         }
         return true;

@@ -21,5 +21,5 @@ internal sealed record ComponentReadiness(ComponentState State, string Reason)
 
     public static ComponentReadiness NotReady(string reason) => new(ComponentState.NotReady, reason);
 
-    public static ComponentReadiness WithoutPeers(string reason) => new(ComponentState.NotReady, reason) { IsWaitingForPeers = true };
+    public static ComponentReadiness WaitingForPeers(string reason) => new(ComponentState.NotReady, reason) { IsWaitingForPeers = true };
 }

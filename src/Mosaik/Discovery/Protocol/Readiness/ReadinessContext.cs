@@ -18,10 +18,10 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     public static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>The time since this node first received a catalog from any peer, or null if that has not happened yet.</summary>
-    public TimeSpan? SinceFirstContact { get; init; }
+    public TimeSpan? TimeSinceFirstSync { get; init; }
 
     /// <summary>Whether a configured peer has a different network key or network name. Waiting does not fix that.</summary>
-    public bool IsRefused { get; init; }
+    public bool HasNetworkMismatch { get; init; }
 
     /// <summary>
     /// Whether a Raft group with more than one voter is online on this node, which proves that the node is connected to the cluster.
@@ -32,13 +32,13 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     public string? Problem { get; init; }
 
     /// <summary>Whether the node has not synced with any peer yet, and still waits for configured peers that may be running.</summary>
-    public bool AwaitsFirstContact => SinceFirstContact is null && PeerCoverage == PeerCoverage.Incomplete && (IsRefused || Uptime < IsolationTimeout);
+    public bool IsAwaitingFirstSync => TimeSinceFirstSync is null && PeerCoverage == PeerCoverage.Incomplete && (HasNetworkMismatch || Uptime < IsolationTimeout);
 
     /// <summary>
     /// Returns how long a component has been able to connect to its peers. This is the shorter of <paramref name="age"/> (the time since
-    /// the component was opened) and <see cref="SinceFirstContact"/>.
+    /// the component was opened) and <see cref="TimeSinceFirstSync"/>.
     /// </summary>
-    public TimeSpan TimeSpentJoining(TimeSpan age) => SinceFirstContact < age ? SinceFirstContact.Value : age;
+    public TimeSpan GetTimeSpentJoining(TimeSpan age) => TimeSinceFirstSync < age ? TimeSinceFirstSync.Value : age;
 
     /// <summary>
     /// Whether this node can assume that it has discovered all running replicas. The check includes a grace period, because replicas that
@@ -46,7 +46,7 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     /// </summary>
     /// <param name="age">How long the calling component has been open.</param>
     public bool HasFoundAllReplicas(TimeSpan age) =>
-        HasQuorum || (PeerCoverage == PeerCoverage.Complete && TimeSpentJoining(age) >= JoinTimeout) || (PeerCoverage == PeerCoverage.Searching && TimeSpentJoining(age) >= IsolationTimeout);
+        HasQuorum || (PeerCoverage == PeerCoverage.Complete && GetTimeSpentJoining(age) >= JoinTimeout) || (PeerCoverage == PeerCoverage.Searching && GetTimeSpentJoining(age) >= IsolationTimeout);
 
     /// <summary>
     /// Evaluates the initial readiness of a component that needs no quorum. Such a component still waits for the other replicas, because it
@@ -56,8 +56,8 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     /// <param name="isJoining">Whether the component is still connecting to its peers or copying their data.</param>
     public ComponentReadiness EvaluateJoining(TimeSpan age, bool isJoining)
     {
-        if (AwaitsFirstContact)
-            return ComponentReadiness.WithoutPeers("has not reached the other replicas");
-        return isJoining && TimeSpentJoining(age) < JoinTimeout ? ComponentReadiness.NotReady("is connecting to the other replicas") : ComponentReadiness.Ready;
+        if (IsAwaitingFirstSync)
+            return ComponentReadiness.WaitingForPeers("has not reached the other replicas");
+        return isJoining && GetTimeSpentJoining(age) < JoinTimeout ? ComponentReadiness.NotReady("is connecting to the other replicas") : ComponentReadiness.Ready;
     }
 }

@@ -16,32 +16,32 @@ internal sealed class RustPeerPings
     /// <summary>The maximum number of pings per round. If there are more peers, they are pinged in round-robin order.</summary>
     public const int MaxPerRound = 16;
 
-    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan RoundInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>How long pinging continues. This is twice the connection idle timeout.</summary>
     public static readonly TimeSpan Duration = TimeSpan.FromMinutes(1);
 
-    private TimeSpan _next;
-    private TimeSpan _end;
+    private TimeSpan _nextRoundAt;
+    private TimeSpan _endsAt;
     private int _roundRobinIndex;
 
     /// <summary>Starts or extends the ping period.</summary>
-    public void Begin(TimeSpan now)
+    public void Start(TimeSpan now)
     {
-        if (_next >= _end)
-            _next = now + Interval;
-        _end = now + Duration;
+        if (_nextRoundAt >= _endsAt)
+            _nextRoundAt = now + RoundInterval;
+        _endsAt = now + Duration;
     }
 
     /// <summary>Adds the peers to ping now.</summary>
     /// <param name="now">Monotonic time.</param>
     /// <param name="rustPeers">The Rust peers with fresh entries, sorted by id. Enumerated only if a round is due.</param>
     /// <param name="pings">Receives the peers.</param>
-    public void TakeDue(TimeSpan now, IEnumerable<PeerId> rustPeers, List<PeerId> pings)
+    public void CollectDue(TimeSpan now, IEnumerable<PeerId> rustPeers, List<PeerId> pings)
     {
-        if (_next >= _end || now < _next)
+        if (_nextRoundAt >= _endsAt || now < _nextRoundAt)
             return;
-        _next = now + Interval;
+        _nextRoundAt = now + RoundInterval;
         PeerId[] peers = [.. rustPeers];
         for (var i = 0; i < Math.Min(MaxPerRound, peers.Length); i++)
         {

@@ -15,9 +15,9 @@ internal static class BootstrapRedials
 {
     private const double MaxJitterSeconds = 0.2;
 
-    private static readonly double[] Seconds = [2, 4, 5, 6, 8, 9];
+    private static readonly double[] AttemptOffsetsSeconds = [2, 4, 5, 6, 8, 9];
 
     /// <summary>Returns the times of the extra attempts, relative to the start of the dial.</summary>
     public static TimeSpan[] CreateSchedule(RandomSource random) =>
-        [.. Seconds.Select(second => TimeSpan.FromSeconds(second - (MaxJitterSeconds * random.NextDouble())))];
+        [.. AttemptOffsetsSeconds.Select(offset => TimeSpan.FromSeconds(offset - (MaxJitterSeconds * random.NextDouble())))];
 }

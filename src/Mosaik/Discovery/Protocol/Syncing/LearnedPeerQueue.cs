@@ -23,7 +23,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
 
     public const int EmptySyncsBeforeDrain = 3;
 
-    private const int Burst = 16;
+    private const int MaxTokens = 16;
     private const double TokensPerSecond = 2;
 
     private const double MinLongDelaySeconds = 1;
@@ -34,19 +34,19 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     private static readonly TimeSpan OneTick = TimeSpan.FromTicks(1);
 
     private readonly List<PeerId> _queue = [];
-    private readonly HashSet<PeerId> _queued = [];
-    private double _tokens = Burst;
-    private TimeSpan _tokensAt;
-    private TimeSpan? _firstAt;
+    private readonly HashSet<PeerId> _queuedIds = [];
+    private double _tokens = MaxTokens;
+    private TimeSpan _refilledAt;
+    private TimeSpan? _firstQueuedAt;
     private TimeSpan _longDelay;
-    private int _emptySyncs;
+    private int _emptySyncCount;
     private bool _wasDrained;
 
     /// <summary>The approximate number of entries that a sync transfers.</summary>
     public int CatalogSize { get; set; }
 
     private TimeSpan DelayedUntil =>
-        _firstAt.GetValueOrDefault() + (_wasDrained ? FinalSyncDelay : CatalogSize > EntriesPerToken ? _longDelay : ShortDelay);
+        _firstQueuedAt.GetValueOrDefault() + (_wasDrained ? FinalSyncDelay : CatalogSize > EntriesPerToken ? _longDelay : ShortDelay);
 
     public bool IsEmpty => _queue.Count == 0;
 
@@ -56,40 +56,40 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <summary>Queues a peer unless it is already queued.</summary>
     public void Add(PeerId id)
     {
-        if (_queued.Add(id))
+        if (_queuedIds.Add(id))
             _queue.Add(id);
     }
 
     /// <summary>Dequeues a random peer if a token is available. Skipped peers cost no token.</summary>
-    /// <param name="isWaiting">Returns whether a queued peer still needs a sync.</param>
-    /// <param name="isAnnounced">
+    /// <param name="needsSync">Returns whether a queued peer still needs a sync.</param>
+    /// <param name="usesGossip">
     /// Whether this node's entry is distributed by gossip. If false, there is no initial delay and every sync costs one token.
     /// </param>
-    /// <param name="next">The peer.</param>
-    public bool TryTake(Predicate<PeerId> isWaiting, bool isAnnounced, out PeerId next)
+    /// <param name="peer">The peer.</param>
+    public bool TryTake(Predicate<PeerId> needsSync, bool usesGossip, out PeerId peer)
     {
-        while (_queue.Count > 0 && _tokens >= 1 && (!isAnnounced || _tokensAt >= DelayedUntil))
+        while (_queue.Count > 0 && _tokens >= 1 && (!usesGossip || _refilledAt >= DelayedUntil))
         {
-            var at = random.NextBelow(_queue.Count);
-            next = _queue[at];
-            _queue[at] = _queue[^1];
+            var index = random.NextBelow(_queue.Count);
+            peer = _queue[index];
+            _queue[index] = _queue[^1];
             _queue.RemoveAt(_queue.Count - 1);
-            _queued.Remove(next);
-            if (!isWaiting(next))
+            _queuedIds.Remove(peer);
+            if (!needsSync(peer))
                 continue;
             // The balance may go negative, which delays the next sync.
-            _tokens -= isAnnounced ? Math.Max(1, (double)CatalogSize / EntriesPerToken) : 1;
+            _tokens -= usesGossip ? Math.Max(1, (double)CatalogSize / EntriesPerToken) : 1;
             return true;
         }
-        next = default;
+        peer = default;
         return false;
     }
 
     /// <summary>Returns the time at which the next peer can be dequeued.</summary>
-    public TimeSpan NextToken(TimeSpan now, bool isAnnounced)
+    public TimeSpan GetNextDequeueTime(TimeSpan now, bool usesGossip)
     {
         Refill(now);
-        if (isAnnounced && now < DelayedUntil)
+        if (usesGossip && now < DelayedUntil)
             return DelayedUntil;
         // Round up by a tick. The remaining wait may be less than a tick, and waking early would cause a busy loop.
         return _tokens >= 1 ? now : now + TimeSpan.FromSeconds((1 - _tokens) / TokensPerSecond) + OneTick;
@@ -98,37 +98,37 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <summary>Refills the token bucket, and starts the initial delay when the first peer has been queued.</summary>
     public void Refill(TimeSpan now)
     {
-        if (_firstAt is null && !IsEmpty)
+        if (_firstQueuedAt is null && !IsEmpty)
         {
-            _firstAt = now;
+            _firstQueuedAt = now;
             _longDelay = TimeSpan.FromSeconds(
                 MinLongDelaySeconds + (random.NextDouble() * (MaxLongDelaySeconds - MinLongDelaySeconds)));
         }
 
-        if (now <= _tokensAt)
+        if (now <= _refilledAt)
             return;
-        _tokens = Math.Min(Burst, _tokens + ((now - _tokensAt).TotalSeconds * TokensPerSecond));
-        _tokensAt = now;
+        _tokens = Math.Min(MaxTokens, _tokens + ((now - _refilledAt).TotalSeconds * TokensPerSecond));
+        _refilledAt = now;
     }
 
     /// <summary>Resets the count of empty syncs, because more unknown peers may exist.</summary>
-    public void OnNewPeersFound() => _emptySyncs = 0;
+    public void OnNewPeersFound() => _emptySyncCount = 0;
 
     /// <summary>Counts a sync that found no new peer. Returns true if the queue should be drained.</summary>
-    public bool OnEmptySync() => ++_emptySyncs >= EmptySyncsBeforeDrain;
+    public bool RecordEmptySync() => ++_emptySyncCount >= EmptySyncsBeforeDrain;
 
     /// <summary>Empties the queue and returns the removed peers. With a small catalog, the first call keeps one peer for a final sync.</summary>
     public PeerId[] Drain()
     {
-        PeerId? last = !_wasDrained && CatalogSize <= EntriesPerToken && !IsEmpty ? _queue[random.NextBelow(_queue.Count)] : null;
-        if (last is not null)
-            _emptySyncs = 0; // keep the syncs in flight from triggering another drain, which would drop this peer
+        PeerId? finalPeer = !_wasDrained && CatalogSize <= EntriesPerToken && !IsEmpty ? _queue[random.NextBelow(_queue.Count)] : null;
+        if (finalPeer is not null)
+            _emptySyncCount = 0; // keep the syncs in flight from triggering another drain, which would drop this peer
         _wasDrained = true;
-        PeerId[] waiting = [.. _queue.Where(id => id != last)];
+        PeerId[] removedPeers = [.. _queue.Where(id => id != finalPeer)];
         _queue.Clear();
-        _queued.Clear();
-        if (last is { } kept)
-            Add(kept);
-        return waiting;
+        _queuedIds.Clear();
+        if (finalPeer is { } finalPeerId)
+            Add(finalPeerId);
+        return removedPeers;
     }
 }

@@ -16,7 +16,7 @@ internal sealed class MissingPeers
     public const int MaxPeers = 64;
 
     /// <summary>How long the node tries to reconnect to a missing peer.</summary>
-    public static readonly TimeSpan Lifetime = TimeSpan.FromHours(1);
+    public static readonly TimeSpan ReconnectPeriod = TimeSpan.FromHours(1);
 
     /// <summary>How often the catalog is scanned for overdue keep-alives.</summary>
     public static readonly TimeSpan ScanInterval = TimeSpan.FromSeconds(5);
@@ -24,7 +24,7 @@ internal sealed class MissingPeers
     // How long a peer's earlier announcements may keep arriving through gossip after the peer has disappeared.
     private static readonly TimeSpan PropagationTime = TimeSpan.FromSeconds(5);
 
-    private readonly SortedDictionary<PeerId, Missing> _peers = [];
+    private readonly SortedDictionary<PeerId, MissingPeer> _peers = [];
 
     /// <summary>The ids of the missing peers, sorted.</summary>
     public IReadOnlyCollection<PeerId> Ids => _peers.Keys;
@@ -32,23 +32,23 @@ internal sealed class MissingPeers
     public bool Contains(PeerId id) => _peers.ContainsKey(id);
 
     /// <summary>Returns a peer's last known address, or null if it is not missing.</summary>
-    public EndpointAddress? AddressOf(PeerId id) => _peers.GetValueOrDefault(id)?.Address;
+    public EndpointAddress? GetLastAddress(PeerId id) => _peers.GetValueOrDefault(id)?.Address;
 
     /// <summary>Marks a peer as missing. Returns false if the peer is already marked.</summary>
     /// <param name="entry">Its last entry.</param>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="evicted">The peer that was evicted because the table was full, if any.</param>
-    public bool TryAdd(PeerEntry entry, TimeSpan now, out PeerId? evicted)
+    /// <param name="evictedPeer">The peer that was evicted because the table was full, if any.</param>
+    public bool TryAdd(PeerEntry entry, TimeSpan now, out PeerId? evictedPeer)
     {
-        evicted = null;
+        evictedPeer = null;
         if (_peers.ContainsKey(entry.Id))
             return false;
         if (_peers.Count >= MaxPeers)
         {
-            evicted = _peers.MinBy(static peer => peer.Value.Since).Key;
-            _peers.Remove(evicted.Value);
+            evictedPeer = _peers.MinBy(static peer => peer.Value.MissingSince).Key;
+            _peers.Remove(evictedPeer.Value);
         }
-        _peers.Add(entry.Id, new Missing(entry.Version, entry.Address, now));
+        _peers.Add(entry.Id, new MissingPeer(entry.Version, entry.Address, now));
         return true;
     }
 
@@ -60,22 +60,22 @@ internal sealed class MissingPeers
     /// <param name="isDirect">Whether the entry came directly from the peer, as opposed to through another node.</param>
     /// <param name="now">Monotonic time.</param>
     public bool TryMarkReturned(PeerId id, PeerVersion version, bool isDirect, TimeSpan now) =>
-        _peers.TryGetValue(id, out var missing)
-        && version.IsNewerThan(missing.Version)
-        && (isDirect || now - missing.Since >= PropagationTime)
+        _peers.TryGetValue(id, out var missingPeer)
+        && version.IsNewerThan(missingPeer.Version)
+        && (isDirect || now - missingPeer.MissingSince >= PropagationTime)
         && _peers.Remove(id);
 
     /// <summary>Removes a peer that has announced its departure.</summary>
     public void Remove(PeerId id) => _peers.Remove(id);
 
-    /// <summary>Removes and returns the peers that have been missing for <see cref="Lifetime"/>.</summary>
+    /// <summary>Removes and returns the peers that have been missing for <see cref="ReconnectPeriod"/>.</summary>
     public List<PeerId> TakeExpired(TimeSpan now)
     {
-        List<PeerId> expired = [.. _peers.Where(peer => now - peer.Value.Since >= Lifetime).Select(static peer => peer.Key)];
-        foreach (var id in expired)
+        List<PeerId> expiredPeers = [.. _peers.Where(peer => now - peer.Value.MissingSince >= ReconnectPeriod).Select(static peer => peer.Key)];
+        foreach (var id in expiredPeers)
             _peers.Remove(id);
-        return expired;
+        return expiredPeers;
     }
 
-    private sealed record Missing(PeerVersion Version, EndpointAddress Address, TimeSpan Since);
+    private sealed record MissingPeer(PeerVersion Version, EndpointAddress Address, TimeSpan MissingSince);
 }

@@ -6,24 +6,24 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 internal sealed class PeerQueue
 {
     private readonly Queue<PeerId> _queue = new();
-    private readonly HashSet<PeerId> _queued = [];
+    private readonly HashSet<PeerId> _queuedIds = [];
 
     /// <summary>Appends a peer. An already queued peer keeps its position.</summary>
     public void Add(PeerId id)
     {
-        if (_queued.Add(id))
+        if (_queuedIds.Add(id))
             _queue.Enqueue(id);
     }
 
     /// <summary>
-    /// Dequeues peers until one satisfies <paramref name="isWaiting"/>, and returns that peer. The other dequeued peers are discarded.
+    /// Dequeues peers until one satisfies <paramref name="predicate"/>, and returns that peer. The other dequeued peers are discarded.
     /// </summary>
-    public bool TryTake(Predicate<PeerId> isWaiting, out PeerId next)
+    public bool TryTake(Predicate<PeerId> predicate, out PeerId peer)
     {
-        while (_queue.TryDequeue(out next))
+        while (_queue.TryDequeue(out peer))
         {
-            _queued.Remove(next);
-            if (isWaiting(next))
+            _queuedIds.Remove(peer);
+            if (predicate(peer))
                 return true;
         }
         return false;

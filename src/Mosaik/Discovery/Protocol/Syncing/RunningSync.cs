@@ -21,5 +21,5 @@ internal sealed class RunningSync(long id, PeerId peer, SyncKind kind)
     /// <summary>
     /// Whether the sync has already captured the catalog snapshot to send. Later catalog changes are not included in this sync.
     /// </summary>
-    public bool IsSent { get; set; }
+    public bool HasCapturedSnapshot { get; set; }
 }

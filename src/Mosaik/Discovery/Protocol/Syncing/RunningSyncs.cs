@@ -9,24 +9,24 @@ internal sealed class RunningSyncs
     private readonly Dictionary<long, RunningSync> _byId = [];
     private long _lastId;
 
-    public int Background { get; private set; }
+    public int BackgroundCount { get; private set; }
 
-    public int Refreshing { get; private set; }
+    public int RefreshCount { get; private set; }
 
-    public int Learning { get; private set; }
+    public int LearnedPeerCount { get; private set; }
 
-    public int Reconnecting { get; private set; }
+    public int ReconnectCount { get; private set; }
 
-    public int CountOf(PeerId peer) => Of(peer).Count;
+    public int GetCount(PeerId peer) => GetPeerSyncs(peer).Count;
 
     /// <summary>Returns the most recently started sync with a peer, or null.</summary>
-    public RunningSync? LatestOf(PeerId peer) => Of(peer) is [.., var latest] ? latest : null;
+    public RunningSync? FindLatest(PeerId peer) => GetPeerSyncs(peer) is [.., var latest] ? latest : null;
 
     /// <summary>
     /// Returns a sync with the peer that another caller can still share, because it has not sent its snapshot yet. Returns null if there is
     /// none.
     /// </summary>
-    public RunningSync? JoinableOf(PeerId peer) => Of(peer).FindLast(static sync => !sync.IsSent);
+    public RunningSync? FindShareable(PeerId peer) => GetPeerSyncs(peer).FindLast(static sync => !sync.HasCapturedSnapshot);
 
     /// <summary>Returns a sync by id, or null if it has finished.</summary>
     public RunningSync? Find(long id) => _byId.GetValueOrDefault(id);
@@ -34,10 +34,10 @@ internal sealed class RunningSyncs
     public SyncStart Start(PeerId peer, SyncKind kind, bool isBackground)
     {
         var sync = new RunningSync(++_lastId, peer, kind);
-        Count(kind, 1);
-        if (!_byPeer.TryGetValue(peer, out var running))
-            _byPeer[peer] = running = [];
-        running.Add(sync);
+        AdjustCount(kind, 1);
+        if (!_byPeer.TryGetValue(peer, out var peerSyncs))
+            _byPeer[peer] = peerSyncs = [];
+        peerSyncs.Add(sync);
         _byId[sync.Id] = sync;
         if (isBackground)
             MoveToBackground(sync);
@@ -48,40 +48,40 @@ internal sealed class RunningSyncs
     public void MoveToBackground(RunningSync sync)
     {
         if (!sync.IsBackground)
-            Background++;
+            BackgroundCount++;
         sync.IsBackground = true;
     }
 
     /// <summary>Removes and returns a sync, or returns null if it was not running.</summary>
-    public RunningSync? End(long id)
+    public RunningSync? Remove(long id)
     {
         if (!_byId.Remove(id, out var sync))
             return null;
-        var running = Of(sync.Peer);
-        running.Remove(sync);
-        if (running.Count == 0)
+        var peerSyncs = GetPeerSyncs(sync.Peer);
+        peerSyncs.Remove(sync);
+        if (peerSyncs.Count == 0)
             _byPeer.Remove(sync.Peer);
         if (sync.IsBackground)
-            Background--;
-        Count(sync.Kind, -1);
+            BackgroundCount--;
+        AdjustCount(sync.Kind, -1);
         return sync;
     }
 
-    private void Count(SyncKind kind, int change)
+    private void AdjustCount(SyncKind kind, int delta)
     {
         switch (kind)
         {
             case SyncKind.Refresh:
-                Refreshing += change;
+                RefreshCount += delta;
                 break;
             case SyncKind.Learned:
-                Learning += change;
+                LearnedPeerCount += delta;
                 break;
             case SyncKind.Reconnect:
-                Reconnecting += change;
+                ReconnectCount += delta;
                 break;
         }
     }
 
-    private List<RunningSync> Of(PeerId peer) => _byPeer.GetValueOrDefault(peer) ?? [];
+    private List<RunningSync> GetPeerSyncs(PeerId peer) => _byPeer.GetValueOrDefault(peer) ?? [];
 }

@@ -4,7 +4,7 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 internal enum SyncPhase
 {
     /// <summary>The sync is postponed, because the peer's entry is expected to arrive through gossip.</summary>
-    Expected,
+    AwaitingGossip,
 
     /// <summary>The sync is waiting until the concurrency and rate limits allow it to start.</summary>
     Queued,

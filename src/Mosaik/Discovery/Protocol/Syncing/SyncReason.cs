@@ -13,7 +13,7 @@ internal enum SyncReason
     /// The application asked to connect to the peer. No rate limit applies, and the sync is retried for a while even if the peer is not in
     /// the catalog.
     /// </summary>
-    Dialled,
+    ExplicitDial,
 
     /// <summary>The peer is a configured bootstrap peer. No rate limit applies, and the sync is retried indefinitely.</summary>
     Bootstrap,

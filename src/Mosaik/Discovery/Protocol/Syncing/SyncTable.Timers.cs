@@ -14,17 +14,17 @@ internal sealed partial class SyncTable
 
     private readonly PriorityQueue<(PeerId Id, int Generation), TimeSpan> _timers = new();
 
-    private TimeSpan? NextTimer => _timers.TryPeek(out _, out var at) ? at : null;
+    private TimeSpan? NextTimerAt => _timers.TryPeek(out _, out var dueAt) ? dueAt : null;
 
     /// <summary>Sets the interval for periodic syncs, or disables them (null). Peers last synced more than an interval ago become due.</summary>
     public void SetRefreshInterval(TimeSpan? interval, TimeSpan now)
     {
-        if (interval == _refreshAfter)
+        if (interval == _refreshInterval)
             return;
-        _refreshAfter = interval;
+        _refreshInterval = interval;
         if (interval is null)
             return; // pending refresh timers will do nothing
-        foreach (var id in _skipped.ToArray())
+        foreach (var id in _skippedPeers.ToArray())
             Find(id); // creates the state of each peer whose sync was skipped, because all peers now need syncs
         foreach ((var id, var peer) in _peers.OrderBy(static p => p.Key))
         {
@@ -42,7 +42,7 @@ internal sealed partial class SyncTable
         {
             if (peer.Phase != SyncPhase.Failed)
                 continue;
-            peer.Failures = 0;
+            peer.FailureCount = 0;
             Enqueue(id, peer);
         }
     }
@@ -55,22 +55,22 @@ internal sealed partial class SyncTable
     {
         if (!_peers.TryGetValue(id, out var peer) || !peer.IsPersistent(now))
             return;
-        if (peer.Phase == SyncPhase.Failed && now - peer.LastAttempt >= ObserveRetryAge)
+        if (peer.Phase == SyncPhase.Failed && now - peer.LastFailureAt >= MinRetryInterval)
             Enqueue(id, peer);
-        if (peer.Phase != SyncPhase.Synced || peer.IsLost)
+        if (peer.Phase != SyncPhase.Synced || peer.HasLostConnection)
             return; // a sync is already running or scheduled
-        peer.IsLost = true;
+        peer.HasLostConnection = true;
         Schedule(id, peer, Max(peer.SyncedAt + MinResyncInterval, now));
     }
 
-    private void SetSynced(PeerId id, TimeSpan now)
+    private void MarkSynced(PeerId id, TimeSpan now)
     {
         var peer = FindOrAdd(id);
-        peer.Enter(SyncPhase.Synced);
+        peer.SetPhase(SyncPhase.Synced);
         peer.SyncedAt = now;
-        peer.IsLost = false;
-        peer.Failures = 0;
-        if (_refreshAfter is { } interval)
+        peer.HasLostConnection = false;
+        peer.FailureCount = 0;
+        if (_refreshInterval is { } interval)
             ScheduleRefresh(id, peer, now + interval);
         else if (peer.IsBootstrap || peer.IsMissing)
             ScheduleRecheck(id, peer, now);
@@ -81,49 +81,49 @@ internal sealed partial class SyncTable
     {
         var peer = FindOrAdd(id);
         peer.WasDeferred = true;
-        Expect(id, peer, now);
+        WaitForGossip(id, peer, now);
     }
 
-    private void Expect(PeerId id, SyncPeer peer, TimeSpan now)
+    private void WaitForGossip(PeerId id, PeerSyncState peer, TimeSpan now)
     {
-        peer.Enter(SyncPhase.Expected);
+        peer.SetPhase(SyncPhase.AwaitingGossip);
         Schedule(id, peer, now + AnnouncementTimeout);
     }
 
-    private void Fail(PeerId id, SyncPeer peer, SyncOutcome outcome, TimeSpan now)
+    private void RecordFailure(PeerId id, PeerSyncState peer, SyncOutcome outcome, TimeSpan now)
     {
-        peer.Enter(SyncPhase.Failed);
-        peer.LastAttempt = now;
+        peer.SetPhase(SyncPhase.Failed);
+        peer.LastFailureAt = now;
         if (outcome == SyncOutcome.DifferentNetwork)
             return; // not retried automatically
         // This node depends on persistent peers to join the network, so their backoff matches that of gossip joins and starts at 2 s.
-        double first = peer.IsPersistent(now) ? 2 : 1;
-        var mean = Math.Min(60, first * Math.Pow(2, Math.Min(peer.Failures, 6)));
-        peer.Failures++;
-        Schedule(id, peer, now + TimeSpan.FromSeconds(mean * (0.8 + (0.4 * random.NextDouble()))));
+        double initialBackoffSeconds = peer.IsPersistent(now) ? 2 : 1;
+        var backoffSeconds = Math.Min(60, initialBackoffSeconds * Math.Pow(2, Math.Min(peer.FailureCount, 6)));
+        peer.FailureCount++;
+        Schedule(id, peer, now + TimeSpan.FromSeconds(backoffSeconds * (0.8 + (0.4 * random.NextDouble()))));
     }
 
     /// <summary>Schedules a check of whether a bootstrap peer is still in the catalog, or a missing peer is still missing.</summary>
-    private void ScheduleRecheck(PeerId id, SyncPeer peer, TimeSpan now) => Schedule(id, peer, now + RecheckInterval);
+    private void ScheduleRecheck(PeerId id, PeerSyncState peer, TimeSpan now) => Schedule(id, peer, now + RecheckInterval);
 
     /// <summary>Schedules a periodic sync. Jitter makes it unlikely that two peers sync with each other at the same time.</summary>
-    private void ScheduleRefresh(PeerId id, SyncPeer peer, TimeSpan at) =>
-        Schedule(id, peer, at + (_refreshAfter.GetValueOrDefault() * (0.2 * random.NextDouble())));
+    private void ScheduleRefresh(PeerId id, PeerSyncState peer, TimeSpan dueAt) =>
+        Schedule(id, peer, dueAt + (_refreshInterval.GetValueOrDefault() * (0.2 * random.NextDouble())));
 
     /// <summary>Sets a timer for a peer. The timer is ignored if the peer's generation has changed by the time it fires.</summary>
-    private void Schedule(PeerId id, SyncPeer peer, TimeSpan at) => _timers.Enqueue((id, peer.Generation), at);
+    private void Schedule(PeerId id, PeerSyncState peer, TimeSpan dueAt) => _timers.Enqueue((id, peer.TimerGeneration), dueAt);
 
     private void RunDueTimers(TimeSpan now, Predicate<PeerId> isFresh)
     {
-        while (_timers.TryPeek(out var timer, out var at) && at <= now)
+        while (_timers.TryPeek(out var timer, out var dueAt) && dueAt <= now)
         {
             _timers.Dequeue();
-            if (!_peers.TryGetValue(timer.Id, out var peer) || peer.Generation != timer.Generation)
+            if (!_peers.TryGetValue(timer.Id, out var peer) || peer.TimerGeneration != timer.Generation)
                 continue;
             if (peer.Phase == SyncPhase.Synced)
                 RecheckSynced(timer.Id, peer, now, isFresh);
-            else if (peer.Phase == SyncPhase.Expected)
-                Begin(timer.Id, peer, SyncReason.Neighbor, now, TimeSpan.Zero); // no acceptable entry arrived by gossip
+            else if (peer.Phase == SyncPhase.AwaitingGossip)
+                EnqueueOrSkip(timer.Id, peer, SyncReason.Neighbor, now, TimeSpan.Zero); // no acceptable entry arrived by gossip
             else if (isFresh(timer.Id) || peer.IsPersistent(now))
                 Enqueue(timer.Id, peer);
             else if (!peer.IsBootstrap)
@@ -131,18 +131,18 @@ internal sealed partial class SyncTable
         }
     }
 
-    private void RecheckSynced(PeerId id, SyncPeer peer, TimeSpan now, Predicate<PeerId> isFresh)
+    private void RecheckSynced(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> isFresh)
     {
-        if (peer.IsLost)
+        if (peer.HasLostConnection)
         {
-            peer.IsLost = false;
+            peer.HasLostConnection = false;
             Enqueue(id, peer);
         }
         else if (peer.IsMissing)
         {
             Enqueue(id, peer);
         }
-        else if (_refreshAfter is not null)
+        else if (_refreshInterval is not null)
         {
             RefreshSynced(id, peer, now, isFresh);
         }
@@ -156,11 +156,11 @@ internal sealed partial class SyncTable
         }
     }
 
-    private void RefreshSynced(PeerId id, SyncPeer peer, TimeSpan now, Predicate<PeerId> isFresh)
+    private void RefreshSynced(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> isFresh)
     {
         if (isFresh(id))
         {
-            peer.Enter(SyncPhase.Queued);
+            peer.SetPhase(SyncPhase.Queued);
             _refreshQueue.Add(id);
         }
         else if (peer.IsPersistent(now))

@@ -26,31 +26,31 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 /// missing because of clock skew is synced every 30 s.</para>
 /// <para>If gossip does not distribute this node's entry, periodic syncs keep the entry from expiring on the peers. Each peer needs one
 /// inbound or outbound sync per refresh interval. At most 4 of these syncs run at a time.</para>
-/// <para>The class does no I/O. The discovery driver runs the syncs and calls <see cref="OnSnapshotSent"/> and
+/// <para>The class does no I/O. The discovery driver runs the syncs and calls <see cref="OnSendingSnapshot"/> and
 /// <see cref="OnFinished"/>.</para>
 /// </remarks>
-internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAfter)
+internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshInterval)
 {
-    public const int MaxBackground = 8;
-    public const int MaxPerPeer = 2;
-    public const int MaxRefreshing = 4;
-    public const int MaxLearning = 2;
-    public const int MaxReconnecting = 4;
+    public const int MaxBackgroundSyncs = 8;
+    public const int MaxSyncsPerPeer = 2;
+    public const int MaxRefreshSyncs = 4;
+    public const int MaxLearnedPeerSyncs = 2;
+    public const int MaxReconnectSyncs = 4;
 
-    private static readonly TimeSpan ObserveRetryAge = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinRetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly Dictionary<PeerId, SyncPeer> _peers = [];
+    private readonly Dictionary<PeerId, PeerSyncState> _peers = [];
 
     // Learned peers that were not sampled for a sync. In a large network that is nearly all peers, so only their ids are stored.
-    private readonly HashSet<PeerId> _skipped = [];
-    private readonly RunningSyncs _running = new();
+    private readonly HashSet<PeerId> _skippedPeers = [];
+    private readonly RunningSyncs _runningSyncs = new();
     private readonly PeerQueue _priorityQueue = new();
     private readonly PeerQueue _refreshQueue = new();
     private readonly PeerQueue _reconnectQueue = new();
     private readonly LearnedPeerQueue _learnedQueue = new(random);
-    private TimeSpan? _refreshAfter = refreshAfter;
+    private TimeSpan? _refreshInterval = refreshInterval;
 
-    public int RunningBackground => _running.Background;
+    public int BackgroundSyncCount => _runningSyncs.BackgroundCount;
 
     /// <summary>The approximate number of entries in a snapshot.</summary>
     public int CatalogSize
@@ -60,31 +60,31 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     }
 
     /// <summary>Whether gossip distributes this node's entry. If so, syncs are needed only to recover entries that gossip has missed.</summary>
-    private bool IsAnnounced => _refreshAfter is null;
+    private bool UsesGossip => _refreshInterval is null;
 
-    private bool HasLearnedSlot => !IsAnnounced || _running.Learning < MaxLearning;
+    private bool CanStartLearnedPeerSync => !UsesGossip || _runningSyncs.LearnedPeerCount < MaxLearnedPeerSyncs;
 
-    public void Observe(PeerId id, SyncReason reason, TimeSpan now, TimeSpan persistFor)
+    public void AddCandidate(PeerId id, SyncReason reason, TimeSpan now, TimeSpan retryPeriod)
     {
-        if (reason == SyncReason.Learned && _skipped.Contains(id))
+        if (reason == SyncReason.Learned && _skippedPeers.Contains(id))
             return;
         if (Find(id) is not { } peer)
         {
-            if (reason == SyncReason.Neighbor && IsAnnounced)
-                Expect(id, FindOrAdd(id), now);
+            if (reason == SyncReason.Neighbor && UsesGossip)
+                WaitForGossip(id, FindOrAdd(id), now);
             else
-                BeginNew(id, reason, now, persistFor);
+                EnqueueOrSkipNewPeer(id, reason, now, retryPeriod);
             return;
         }
-        if (peer.Phase == SyncPhase.Expected)
+        if (peer.Phase == SyncPhase.AwaitingGossip)
         {
             if (reason != SyncReason.Neighbor)
-                Begin(id, peer, reason, now, persistFor);
+                EnqueueOrSkip(id, peer, reason, now, retryPeriod);
             return;
         }
         var hadPriority = peer.HasPriority;
-        peer.RecordReason(reason, now, persistFor);
-        if (peer.Phase == SyncPhase.Failed && now - peer.LastAttempt >= ObserveRetryAge)
+        peer.RecordReason(reason, now, retryPeriod);
+        if (peer.Phase == SyncPhase.Failed && now - peer.LastFailureAt >= MinRetryInterval)
             Enqueue(id, peer);
         else if (peer.Phase == SyncPhase.Queued && peer.HasPriority && !hadPriority)
             _priorityQueue.Add(id); // the peer has gained priority; its item in the previous queue will be skipped
@@ -94,17 +94,17 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     /// Queues another sync with priority. If a sync is already running, the new sync starts afterward, because the running sync may already
     /// have sent an older snapshot.
     /// </summary>
-    public void Refresh(PeerId id, TimeSpan now)
+    public void QueueResync(PeerId id, TimeSpan now)
     {
         var peer = FindOrAdd(id);
-        if (peer.Phase == SyncPhase.Failed && now - peer.LastAttempt < ObserveRetryAge)
+        if (peer.Phase == SyncPhase.Failed && now - peer.LastFailureAt < MinRetryInterval)
             return; // a retry is already scheduled
         if (peer.Phase == SyncPhase.Syncing)
         {
             peer.NeedsAnotherSync = true;
             return;
         }
-        peer.Enter(SyncPhase.Queued);
+        peer.SetPhase(SyncPhase.Queued);
         _priorityQueue.Add(id);
     }
 
@@ -115,7 +115,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     public bool IsRandomlySelected() => _learnedQueue.IsRandomlySelected();
 
     /// <summary>Whether the table tracks the peer. False for a peer that is known only because the application supplied its entry.</summary>
-    public bool Knows(PeerId id) => _peers.ContainsKey(id) || _skipped.Contains(id);
+    public bool Contains(PeerId id) => _peers.ContainsKey(id) || _skippedPeers.Contains(id);
 
     /// <summary>Retries a missing peer until <see cref="StopReconnecting"/> is called.</summary>
     public void StartReconnecting(PeerId id, TimeSpan now)
@@ -134,9 +134,9 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     }
 
     /// <summary>Discards the state of a peer that has left or expired.</summary>
-    public void Forget(PeerId id)
+    public void RemovePeer(PeerId id)
     {
-        if (_skipped.Remove(id))
+        if (_skippedPeers.Remove(id))
             return;
         if (_peers.TryGetValue(id, out var peer) && !peer.IsBootstrap)
             Remove(id, peer);
@@ -153,18 +153,18 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     public void OnNewPeersFound(long? syncId)
     {
         _learnedQueue.OnNewPeersFound();
-        if (syncId is { } own && _running.Find(own) is { } sync)
+        if (syncId is { } outboundSyncId && _runningSyncs.Find(outboundSyncId) is { } sync)
             sync.FoundNewPeers = true;
     }
 
     /// <summary>Marks a peer as synced when it starts an inbound sync, since that merges both catalogs.</summary>
-    public void OnInbound(PeerId id, TimeSpan now) => SetSynced(id, now);
+    public void OnInboundSync(PeerId id, TimeSpan now) => MarkSynced(id, now);
 
     /// <summary>
-    /// Queues a sync after an inbound sync has failed. <see cref="OnInbound"/> marked the peer as synced, but the peer did not receive this
+    /// Queues a sync after an inbound sync has failed. <see cref="OnInboundSync"/> marked the peer as synced, but the peer did not receive this
     /// node's snapshot.
     /// </summary>
-    public void OnInboundFailed(PeerId id)
+    public void OnInboundSyncFailed(PeerId id)
     {
         if (Find(id) is { Phase: SyncPhase.Synced } peer)
             Enqueue(id, peer);
@@ -174,25 +174,25 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     /// <param name="now">Monotonic time.</param>
     /// <param name="isFresh">Returns true if the catalog has an unexpired entry for a peer.</param>
     /// <param name="starts">Receives the syncs.</param>
-    public void TakeDue(TimeSpan now, Predicate<PeerId> isFresh, List<SyncStart> starts)
+    public void CollectDue(TimeSpan now, Predicate<PeerId> isFresh, List<SyncStart> starts)
     {
         RunDueTimers(now, isFresh);
         _learnedQueue.Refill(now);
-        while (_running.Background < MaxBackground && TryTakeQueued(out var kind) is { } next)
+        while (_runningSyncs.BackgroundCount < MaxBackgroundSyncs && DequeueNext(out var kind) is { } nextPeer)
         {
-            if (TryStartBackground(next, kind) is { } start)
+            if (TryStartBackground(nextPeer, kind) is { } start)
                 starts.Add(start);
         }
     }
 
-    /// <summary>Returns the time at which <see cref="TakeDue"/> must be called next, or null if no timer is pending.</summary>
-    public TimeSpan? NextDue(TimeSpan now)
+    /// <summary>Returns the time at which <see cref="CollectDue"/> must be called next, or null if no timer is pending.</summary>
+    public TimeSpan? GetNextDueTime(TimeSpan now)
     {
-        var due = NextTimer;
-        if (_running.Background >= MaxBackground || _learnedQueue.IsEmpty || !HasLearnedSlot)
-            return due;
-        var token = _learnedQueue.NextToken(now, IsAnnounced);
-        return due < token ? due : token;
+        var timerDueAt = NextTimerAt;
+        if (_runningSyncs.BackgroundCount >= MaxBackgroundSyncs || _learnedQueue.IsEmpty || !CanStartLearnedPeerSync)
+            return timerDueAt;
+        var dequeueAt = _learnedQueue.GetNextDequeueTime(now, UsesGossip);
+        return timerDueAt < dequeueAt ? timerDueAt : dequeueAt;
     }
 
     /// <summary>
@@ -201,73 +201,73 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     /// </summary>
     public SyncStart? Request(PeerId id)
     {
-        if (_running.JoinableOf(id) is { } join)
-            return new SyncStart(join.Id, id, IsNew: false);
-        return _running.CountOf(id) < MaxPerPeer ? _running.Start(id, SyncKind.Priority, isBackground: false) : null;
+        if (_runningSyncs.FindShareable(id) is { } sharedSync)
+            return new SyncStart(sharedSync.Id, id, IsNew: false);
+        return _runningSyncs.GetCount(id) < MaxSyncsPerPeer ? _runningSyncs.Start(id, SyncKind.Priority, isBackground: false) : null;
     }
 
     /// <summary>Called just before a sync sends its snapshot. From then on, new requests cannot share the sync.</summary>
-    public void OnSnapshotSent(long syncId)
+    public void OnSendingSnapshot(long syncId)
     {
-        if (_running.Find(syncId) is { } sync)
-            sync.IsSent = true;
+        if (_runningSyncs.Find(syncId) is { } sync)
+            sync.HasCapturedSnapshot = true;
     }
 
     /// <summary>
     /// Whether the sync is a background sync with a bootstrap peer that has never been synced and whose sync has never been postponed.
     /// </summary>
     public bool IsFirstBootstrapSync(long syncId) =>
-        _running.Find(syncId) is { IsBackground: true } sync
+        _runningSyncs.Find(syncId) is { IsBackground: true } sync
         && _peers.TryGetValue(sync.Peer, out var peer)
         && peer is { IsBootstrap: true, WasDeferred: false } && peer.SyncedAt == default;
 
     public void OnFinished(long syncId, SyncOutcome outcome, TimeSpan now)
     {
-        if (_running.End(syncId) is not { } sync)
+        if (_runningSyncs.Remove(syncId) is not { } sync)
             return;
         if (outcome == SyncOutcome.Succeeded)
-            SetSynced(sync.Peer, now);
+            MarkSynced(sync.Peer, now);
         else if (outcome == SyncOutcome.Deferred)
             Defer(sync.Peer, now);
         else if (sync.IsBackground && _peers.TryGetValue(sync.Peer, out var peer)
             && peer.Phase == SyncPhase.Syncing)
         {
-            Fail(sync.Peer, peer, outcome, now);
+            RecordFailure(sync.Peer, peer, outcome, now);
         }
         if (outcome == SyncOutcome.Succeeded && sync is { Kind: SyncKind.Learned, FoundNewPeers: false })
             OnEmptySync();
-        if (!sync.IsBackground || !_peers.TryGetValue(sync.Peer, out var known) || !known.NeedsAnotherSync)
+        if (!sync.IsBackground || !_peers.TryGetValue(sync.Peer, out var peerState) || !peerState.NeedsAnotherSync)
             return;
-        known.NeedsAnotherSync = false;
+        peerState.NeedsAnotherSync = false;
         if (outcome == SyncOutcome.Succeeded)
-            Refresh(sync.Peer, now);
+            QueueResync(sync.Peer, now);
     }
 
-    private void BeginNew(PeerId id, SyncReason reason, TimeSpan now, TimeSpan persistFor)
+    private void EnqueueOrSkipNewPeer(PeerId id, SyncReason reason, TimeSpan now, TimeSpan retryPeriod)
     {
         if (ShouldSkip(reason))
         {
-            _skipped.GrowIfFull();
-            _skipped.Add(id);
+            _skippedPeers.GrowIfFull();
+            _skippedPeers.Add(id);
             return;
         }
         var peer = FindOrAdd(id);
-        peer.RecordReason(reason, now, persistFor);
+        peer.RecordReason(reason, now, retryPeriod);
         Enqueue(id, peer);
     }
 
-    private void Begin(PeerId id, SyncPeer peer, SyncReason reason, TimeSpan now, TimeSpan persistFor)
+    private void EnqueueOrSkip(PeerId id, PeerSyncState peer, SyncReason reason, TimeSpan now, TimeSpan retryPeriod)
     {
-        peer.RecordReason(reason, now, persistFor);
+        peer.RecordReason(reason, now, retryPeriod);
         if (ShouldSkip(reason) || (reason == SyncReason.Learned && peer.WasDeferred))
             Skip(peer);
         else
             Enqueue(id, peer);
     }
 
-    private void Enqueue(PeerId id, SyncPeer peer)
+    private void Enqueue(PeerId id, PeerSyncState peer)
     {
-        peer.Enter(SyncPhase.Queued);
+        peer.SetPhase(SyncPhase.Queued);
         if (peer is { IsMissing: true, IsBootstrap: false })
             _reconnectQueue.Add(id);
         else if (peer.HasPriority)
@@ -277,21 +277,21 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     }
 
     /// <summary>Whether to skip the sync because the peer is a learned peer that was not selected for the random sample.</summary>
-    private bool ShouldSkip(SyncReason reason) => reason == SyncReason.Learned && IsAnnounced && !_learnedQueue.IsRandomlySelected();
+    private bool ShouldSkip(SyncReason reason) => reason == SyncReason.Learned && UsesGossip && !_learnedQueue.IsRandomlySelected();
 
     /// <summary>Returns a peer's state, or null if it is unknown. Creates the state of a skipped peer on demand.</summary>
-    private SyncPeer? Find(PeerId id)
+    private PeerSyncState? Find(PeerId id)
     {
-        if (_peers.TryGetValue(id, out var peer) || !_skipped.Remove(id))
+        if (_peers.TryGetValue(id, out var peer) || !_skippedPeers.Remove(id))
             return peer;
-        _peers[id] = peer = new SyncPeer();
+        _peers[id] = peer = new PeerSyncState();
         Skip(peer);
         return peer;
     }
 
-    private SyncPeer FindOrAdd(PeerId id) => Find(id) ?? (_peers[id] = new SyncPeer());
+    private PeerSyncState FindOrAdd(PeerId id) => Find(id) ?? (_peers[id] = new PeerSyncState());
 
-    private void Remove(PeerId id, SyncPeer peer)
+    private void Remove(PeerId id, PeerSyncState peer)
     {
         peer.InvalidateTimers();
         _peers.Remove(id);
@@ -301,12 +301,12 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     /// Marks the peer as synced without running a sync. The last sync time is not updated, so the peer is due immediately if periodic syncs
     /// are enabled later.
     /// </summary>
-    private static void Skip(SyncPeer peer) => peer.Enter(SyncPhase.Synced);
+    private static void Skip(PeerSyncState peer) => peer.SetPhase(SyncPhase.Synced);
 
     /// <summary>Skips the remaining learned peers after several consecutive syncs have found no new peer.</summary>
     private void OnEmptySync()
     {
-        if (!IsAnnounced || !_learnedQueue.OnEmptySync())
+        if (!UsesGossip || !_learnedQueue.RecordEmptySync())
             return;
         foreach (var id in _learnedQueue.Drain())
         {
@@ -317,29 +317,29 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
 
     private bool IsQueued(PeerId id) => _peers.TryGetValue(id, out var peer) && peer.Phase == SyncPhase.Queued;
 
-    private PeerId? TryTakeQueued(out SyncKind kind)
+    private PeerId? DequeueNext(out SyncKind kind)
     {
         kind = SyncKind.Priority;
-        if (_priorityQueue.TryTake(IsQueued, out var next))
-            return next;
+        if (_priorityQueue.TryTake(IsQueued, out var nextPeer))
+            return nextPeer;
         kind = SyncKind.Refresh;
-        if (_running.Refreshing < MaxRefreshing && _refreshQueue.TryTake(IsQueued, out next))
-            return next;
+        if (_runningSyncs.RefreshCount < MaxRefreshSyncs && _refreshQueue.TryTake(IsQueued, out nextPeer))
+            return nextPeer;
         kind = SyncKind.Reconnect;
-        if (_running.Reconnecting < MaxReconnecting && _reconnectQueue.TryTake(IsQueued, out next))
-            return next;
+        if (_runningSyncs.ReconnectCount < MaxReconnectSyncs && _reconnectQueue.TryTake(IsQueued, out nextPeer))
+            return nextPeer;
         kind = SyncKind.Learned;
-        return HasLearnedSlot && _learnedQueue.TryTake(IsQueued, IsAnnounced, out next) ? next : null;
+        return CanStartLearnedPeerSync && _learnedQueue.TryTake(IsQueued, UsesGossip, out nextPeer) ? nextPeer : null;
     }
 
     private SyncStart? TryStartBackground(PeerId id, SyncKind kind)
     {
-        _peers[id].Begin();
-        if (_running.LatestOf(id) is not { } running)
-            return _running.Start(id, kind, isBackground: true);
+        _peers[id].MarkSyncing();
+        if (_runningSyncs.FindLatest(id) is not { } runningSync)
+            return _runningSyncs.Start(id, kind, isBackground: true);
         // An explicitly requested sync with this peer is already running. Treat it as the background sync, so that it is retried if it
         // fails.
-        _running.MoveToBackground(running);
+        _runningSyncs.MoveToBackground(runningSync);
         return null;
     }
 }

@@ -9,17 +9,17 @@ namespace Mosaik.Groups.Backups.Driver;
 /// </summary>
 internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 {
-    private static readonly TimeSpan Delay = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan CheckDelay = TimeSpan.FromSeconds(60);
 
-    private volatile Sample? _overdue;
-    private Sample? _next;
+    private volatile Sample? _overdueSample;
+    private Sample? _nextSample;
     private bool _isRunning, _hasProbed;
 
     /// <summary>The commit time of the sampled write that is missing from the store, or null if none is missing. Thread-safe.</summary>
-    public TimeSpan? BehindSince => _overdue?.CommittedAt;
+    public TimeSpan? BehindSince => _overdueSample?.CommittedAt;
 
-    /// <summary>Whether <see cref="Expect"/> should be called for the next write.</summary>
-    public bool NeedsSample => _next is null;
+    /// <summary>Whether <see cref="ScheduleCheck"/> should be called for the next write.</summary>
+    public bool NeedsSample => _nextSample is null;
 
     /// <summary>The last probe's error, or null once the store has been read successfully. Thread-safe.</summary>
     public BackupException? ProbeError { get; private set; }
@@ -31,23 +31,23 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     public void StartProbe()
     {
         if (!_hasProbed)
-            group.Start(ProbeAsync);
+            group.StartBackgroundTask(ProbeAsync);
         _hasProbed = true;
     }
 
     /// <summary>Schedules a check that the backup includes the entry at <paramref name="index"/>. Called on the event loop.</summary>
-    public void Expect(GroupHistory history, ulong index)
+    public void ScheduleCheck(GroupHistory history, ulong index)
     {
-        _next = new Sample(history, index, group.Context.Now);
-        StartNext();
+        _nextSample = new Sample(history, index, group.Context.Now);
+        StartNextCheck();
     }
 
-    private void StartNext()
+    private void StartNextCheck()
     {
-        if (_isRunning || _next is not { } sample)
+        if (_isRunning || _nextSample is not { } sample)
             return;
-        (_isRunning, _next) = (true, null);
-        group.Start(() => CheckAsync(sample));
+        (_isRunning, _nextSample) = (true, null);
+        group.StartBackgroundTask(() => CheckAsync(sample));
     }
 
     private async Task ProbeAsync()
@@ -56,13 +56,13 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
         {
             try
             {
-                await reader.ReadOwnerAsync(group.Stopped).ConfigureAwait(false);
+                await reader.ReadOwnerAsync(group.StopToken).ConfigureAwait(false);
                 ProbeError = null;
             }
             catch (BackupException error)
             {
                 group.LogFailure(ProbeError = error);
-                await reader.Client.DelayAsync(Delay / 6, group.Stopped).ConfigureAwait(false);
+                await reader.Client.DelayAsync(CheckDelay / 6, group.StopToken).ConfigureAwait(false);
             }
         }
         while (ProbeError is not null);
@@ -72,14 +72,14 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         do
         {
-            await reader.Client.DelayAsync(_overdue is null ? Delay : Delay / 6, group.Stopped).ConfigureAwait(false);
-            _overdue = group.History?.Id != sample.History.Id || await IsBackedUpAsync(sample).ConfigureAwait(false) ? null : sample;
+            await reader.Client.DelayAsync(_overdueSample is null ? CheckDelay : CheckDelay / 6, group.StopToken).ConfigureAwait(false);
+            _overdueSample = group.History?.Id != sample.History.Id || await IsBackedUpAsync(sample).ConfigureAwait(false) ? null : sample;
         }
-        while (_overdue is not null);
+        while (_overdueSample is not null);
         await group.Context.Loop.PostAsync(() =>
         {
             _isRunning = false;
-            StartNext();
+            StartNextCheck();
         }).ConfigureAwait(false);
     }
 
@@ -87,9 +87,9 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         try
         {
-            var index = await reader.ReadIndexAsync(group.Folder, group.Stopped).ConfigureAwait(false);
+            var index = await reader.ReadIndexAsync(group.Folder, group.StopToken).ConfigureAwait(false);
             return index.FindEpoch(sample.History) is { } epoch
-                && (await reader.FindEndAsync(index, epoch.Name, group.Stopped).ConfigureAwait(false))?.Chain.End >= sample.Index;
+                && (await reader.FindEpochEndAsync(index, epoch.Name, group.StopToken).ConfigureAwait(false))?.Chain.EndIndex >= sample.Index;
         }
         catch (BackupException error)
         {

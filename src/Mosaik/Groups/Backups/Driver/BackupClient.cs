@@ -13,15 +13,15 @@ namespace Mosaik.Groups.Backups.Driver;
 /// </summary>
 internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimeProvider Time, TaskScheduler Scheduler, RandomSource Random) : IDisposable
 {
-    private const int DefaultAttempts = 3, SlowestBytesPerSecond = 128 * 1024;
+    private const int DefaultMaxAttempts = 3, MinBytesPerSecond = 128 * 1024;
 
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(15), ReadTimeout = TimeSpan.FromMinutes(2), ListingTimeout = TimeSpan.FromHours(1);
     private static readonly TimeSpan FirstRetryDelay = TimeSpan.FromMilliseconds(50), MaxRetryDelay = TimeSpan.FromSeconds(2);
 
     /// <summary>Decides whether to retry a request that has failed three times or more. If null, the third failure is thrown.</summary>
-    public Func<BackupException, bool>? KeepsTrying { get; init; }
+    public Func<BackupException, bool>? ShouldRetry { get; init; }
 
-    public BackupClient Plain => this with { Codec = ObjectCodec.Plain };
+    public BackupClient UnencryptedClient => this with { Codec = ObjectCodec.Plaintext };
 
     /// <summary>Opens a store for a tool that runs no node.</summary>
     /// <inheritdoc cref="BackupStores.Open" path="/exception"/>
@@ -40,8 +40,8 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
 
     /// <summary>Reads an object. The body is null if the object is missing or damaged.</summary>
     public async Task<(bool Exists, ObjectBody? Body)> ReadAsync(string name, CancellationToken cancellationToken) =>
-        await RunAsync(deadline => Store.ReadAsync(name, deadline.Token), ReadTimeout, null, cancellationToken).ConfigureAwait(false) is { } stored
-            ? (true, Codec.Decode(name, stored))
+        await RunWithRetriesAsync(deadline => Store.ReadAsync(name, deadline.Token), ReadTimeout, null, cancellationToken).ConfigureAwait(false) is { } storedObject
+            ? (true, Codec.Decode(name, storedObject))
             : (false, null);
 
     public Task<List<string>> ListAsync(string prefix, CancellationToken cancellationToken) =>
@@ -52,16 +52,16 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     /// returns true.
     /// </summary>
     public Task<List<T>> ListAsync<T>(string prefix, Func<StoredObject, T?> parse, Func<T, int, bool> isLast, CancellationToken cancellationToken)
-        where T : class => RunAsync(
+        where T : class => RunWithRetriesAsync(
         async deadline =>
         {
             List<T> items = [];
             deadline.StartStep();
-            await foreach (var stored in Store.ListAsync(prefix, deadline.Token).ConfigureAwait(false))
+            await foreach (var storedObject in Store.ListAsync(prefix, deadline.Token).ConfigureAwait(false))
             {
                 deadline.Token.ThrowIfCancellationRequested();
                 deadline.StartStep();
-                if (parse(stored) is not { } item)
+                if (parse(storedObject) is not { } item)
                     continue;
                 items.Add(item);
                 if (isLast(item, items.Count))
@@ -73,7 +73,7 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
         ListingTimeout, RequestTimeout, cancellationToken);
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken) =>
-        RunAsync(deadline => ReturnTrueAfterAsync(Store.DeleteAsync(name, deadline.Token)), RequestTimeout, null, cancellationToken);
+        RunWithRetriesAsync(deadline => ReturnTrueAfterAsync(Store.DeleteAsync(name, deadline.Token)), RequestTimeout, null, cancellationToken);
 
     public async Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         await new Signal(Scheduler, Time).WaitAsync(delay, cancellationToken).ConfigureAwait(false);
@@ -90,21 +90,21 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     {
         var buffer = ArrayPool<byte>.Shared.Rent(body.Length + ObjectCodec.MaxOverhead);
         var content = buffer.AsMemory(0, Codec.Encode(name, body.Span, buffer, Random));
-        var attempts = 0;
-        await RunAsync(
+        var attemptCount = 0;
+        await RunWithRetriesAsync(
             deadline =>
             {
-                attempts++;
+                attemptCount++;
                 return ReturnTrueAfterAsync(send(name, content, deadline.Token));
             },
-            RequestTimeout + TimeSpan.FromSeconds(content.Length / SlowestBytesPerSecond), null, cancellationToken).ConfigureAwait(false);
+            RequestTimeout + TimeSpan.FromSeconds(content.Length / MinBytesPerSecond), null, cancellationToken).ConfigureAwait(false);
 
         // An attempt that has timed out may still be reading the buffer.
-        if (attempts == 1)
+        if (attemptCount == 1)
             ArrayPool<byte>.Shared.Return(buffer);
     }
 
-    private async Task<T> RunAsync<T>(Func<Deadline, Task<T>> request, TimeSpan timeout, TimeSpan? stallTimeout, CancellationToken cancellationToken)
+    private async Task<T> RunWithRetriesAsync<T>(Func<Deadline, Task<T>> request, TimeSpan timeout, TimeSpan? stallTimeout, CancellationToken cancellationToken)
     {
         for (var (attempt, delay) = (1, FirstRetryDelay); ; (attempt, delay) = (attempt + 1, TimeMath.Min(2 * delay, MaxRetryDelay)))
         {
@@ -122,7 +122,7 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
                     // The store's own message may contain a signed URL, so only the inner exception carries that message.
                     var failure = new BackupException(
                         BackupProblem.Unreachable, deadline.IsExpired ? "the backup store does not respond" : $"the backup store fails with {error.GetType().Name}", error);
-                    if (attempt >= DefaultAttempts && KeepsTrying?.Invoke(failure) != true)
+                    if (attempt >= DefaultMaxAttempts && ShouldRetry?.Invoke(failure) != true)
                         throw failure;
                 }
             }

@@ -6,32 +6,32 @@ namespace Mosaik.Groups.Backups.Driver;
 internal sealed partial class BackupReader
 {
     /// <summary>Lists the restore points of all groups. The method reads only names and metadata, so it does not detect damaged data.</summary>
-    public Task<List<BackedUpGroup>> ListAsync(CancellationToken cancellationToken) => DescribeAllAsync(readsData: false, cancellationToken);
+    public Task<List<BackedUpGroup>> ListAsync(CancellationToken cancellationToken) => DescribeAllAsync(verifyData: false, cancellationToken);
 
     /// <summary>Reads and checks every object that a restore point needs, and lists the points that are intact.</summary>
-    public Task<List<BackedUpGroup>> VerifyAsync(CancellationToken cancellationToken) => DescribeAllAsync(readsData: true, cancellationToken);
+    public Task<List<BackedUpGroup>> VerifyAsync(CancellationToken cancellationToken) => DescribeAllAsync(verifyData: true, cancellationToken);
 
-    private async Task<List<BackedUpGroup>> DescribeAllAsync(bool readsData, CancellationToken cancellationToken)
+    private async Task<List<BackedUpGroup>> DescribeAllAsync(bool verifyData, CancellationToken cancellationToken)
     {
         List<BackedUpGroup> groups = [];
         var names = await client.ListAsync(BackupNames.Index, cancellationToken).ConfigureAwait(false);
         if (await ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is null && names.Count > 0)
-            throw BackupException.Damaged(DescribeDamage(BackupNames.Owner, exists: false), null);
+            throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists: false), null);
         foreach (var folder in names.Select(static name => name.Split('/')).Where(static parts => parts.Length > 3).Select(static parts => parts[1]).Distinct(StringComparer.Ordinal))
         {
             // Retry once, because a concurrent upload or deletion can look like corruption.
-            var group = await DescribeAsync(folder, readsData, cancellationToken).ConfigureAwait(false);
-            groups.Add(group.Problems.Count == 0 ? group : await DescribeAsync(folder, readsData, cancellationToken).ConfigureAwait(false));
+            var group = await DescribeAsync(folder, verifyData, cancellationToken).ConfigureAwait(false);
+            groups.Add(group.Problems.Count == 0 ? group : await DescribeAsync(folder, verifyData, cancellationToken).ConfigureAwait(false));
         }
 
         return [.. groups.OrderBy(static group => group.Name, StringComparer.Ordinal)];
     }
 
-    private async Task<BackedUpGroup> DescribeAsync(string folder, bool readsData, CancellationToken cancellationToken)
+    private async Task<BackedUpGroup> DescribeAsync(string folder, bool verifyData, CancellationToken cancellationToken)
     {
-        var index = await ReadIndexAsync(folder, limit: -1, cancellationToken).ConfigureAwait(false);
-        var group = index.Epochs is [.., var head] ? new BackedUpGroup(folder, head.Record.Name, head.Record.Label) : new BackedUpGroup(folder, folder, "");
-        await TryAsync(() => PlanAsync(folder, long.MaxValue, cancellationToken)).ConfigureAwait(false);
+        var index = await ReadIndexAsync(folder, maxTime: -1, cancellationToken).ConfigureAwait(false);
+        var group = index.Epochs is [.., var latestEpoch] ? new BackedUpGroup(folder, latestEpoch.Record.Name, latestEpoch.Record.Label) : new BackedUpGroup(folder, folder, "");
+        await RunCheckAsync(() => PlanAsync(folder, long.MaxValue, cancellationToken)).ConfigureAwait(false);
         foreach (var epoch in index.Snapshots.GroupBy(static snapshot => snapshot.Epoch))
         {
             var logs = await ListLogsAsync(epoch.Key, 0, cancellationToken).ConfigureAwait(false);
@@ -42,13 +42,13 @@ internal sealed partial class BackupReader
                 var (continuesRange, start) = (previousEnd >= snapshot.Index, DateTimeOffset.FromUnixTimeMilliseconds(snapshot.Time));
                 DateTimeOffset? end = null;
                 previousEnd = 0;
-                var problem = await TryAsync(async () =>
+                var problem = await RunCheckAsync(async () =>
                 {
-                    var (point, last, hole) = await PlanFromAsync(index, snapshot, logs, cancellationToken).ConfigureAwait(false);
-                    group.Bytes += point.Snapshot?.Manifest.Bytes ?? 0;
-                    if (readsData)
+                    var (point, last, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, logs, cancellationToken).ConfigureAwait(false);
+                    group.Bytes += point.Snapshot?.Manifest.TotalBytes ?? 0;
+                    if (verifyData)
                         await ReadAllAsync(point, cancellationToken).ConfigureAwait(false);
-                    (previousEnd, end) = hole is null ? (last, DateTimeOffset.FromUnixTimeMilliseconds(point.Time)) : throw hole;
+                    (previousEnd, end) = missingLogError is null ? (last, DateTimeOffset.FromUnixTimeMilliseconds(point.Time)) : throw missingLogError;
                 }).ConfigureAwait(false);
                 AddRange(group.Ranges, start, end ?? problem?.LastUsableTime, continuesRange);
             }
@@ -56,7 +56,7 @@ internal sealed partial class BackupReader
 
         return group;
 
-        async Task<BackupException?> TryAsync(Func<Task> check)
+        async Task<BackupException?> RunCheckAsync(Func<Task> check)
         {
             try
             {
@@ -65,7 +65,7 @@ internal sealed partial class BackupReader
             }
             catch (BackupException error) when (!error.IsTransient)
             {
-                if (!group.Problems.Exists(known => known.Message == error.Message))
+                if (!group.Problems.Exists(knownProblem => knownProblem.Message == error.Message))
                     group.Problems.Add(error);
                 return error;
             }
@@ -87,7 +87,7 @@ internal sealed partial class BackupReader
 
     public async Task ReadAllAsync(RestorePoint point, CancellationToken cancellationToken)
     {
-        await ReadPiecesAsync(point, cancellationToken).CountAsync(cancellationToken).ConfigureAwait(false);
+        await ReadStateChunksAsync(point, cancellationToken).CountAsync(cancellationToken).ConfigureAwait(false);
         await ReadEntriesAsync(point, cancellationToken).CountAsync(cancellationToken).ConfigureAwait(false);
     }
 }

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Backups.Driver;
 /// <summary>Finds and reads restore points (docs/protocol/continuous-backup.md#restoring). The reader never writes to the store. Thread-safe.</summary>
 internal sealed partial class BackupReader(BackupClient client)
 {
-    private const int ParallelReads = 4;
+    private const int MaxParallelReads = 4;
 
     // A restore may lack the writes of the last 2 s, so a group whose first write is that recent may be restored empty.
     private const long MaxLagMs = 2000;
@@ -22,74 +22,74 @@ internal sealed partial class BackupReader(BackupClient client)
     public async Task<BackupOwner?> ReadOwnerAsync(CancellationToken cancellationToken)
     {
         // List the cluster markers first. They are written after the owner object, so any marker proves that the owner object must exist.
-        var markers = await client.ListAsync(BackupNames.Clusters, cancellationToken).ConfigureAwait(false);
-        var (exists, body) = await client.ReadAsync(BackupNames.Owner, cancellationToken).ConfigureAwait(false);
+        var markers = await client.ListAsync(BackupNames.ClustersPrefix, cancellationToken).ConfigureAwait(false);
+        var (exists, body) = await client.ReadAsync(BackupNames.OwnerObject, cancellationToken).ConfigureAwait(false);
         if (!exists && markers.Count == 0)
             return null;
-        var ids = markers.Select(static name => Guid.TryParse(name.AsSpan(BackupNames.Clusters.Length), out var id) ? id : default(Guid?)).OfType<Guid>();
+        var ids = markers.Select(static name => Guid.TryParse(name.AsSpan(BackupNames.ClustersPrefix.Length), out var id) ? id : default(Guid?)).OfType<Guid>();
         return (body is null ? null : BackupOwner.Decode(body.Bytes.Span)) is { } owner
-            ? owner with { Clusters = [.. owner.Clusters.Union(ids)] }
-            : throw BackupException.Damaged(DescribeDamage(BackupNames.Owner, exists), null);
+            ? owner with { ClusterIds = [.. owner.ClusterIds.Union(ids)] }
+            : throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists), null);
     }
 
     public async Task<BackupIndex> ReadIndexAsync(string folder, CancellationToken cancellationToken) =>
         await ReadIndexAsync(folder, long.MaxValue, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Lists the log objects back to the one that ends at or before <paramref name="after"/>, and orders them by their last index.</summary>
-    public async Task<List<LogName>> ListLogsAsync(EpochName epoch, ulong after, CancellationToken cancellationToken)
+    /// <summary>Lists the log objects back to the one that ends at or before <paramref name="afterIndex"/>, and orders them by their last index.</summary>
+    public async Task<List<LogObjectName>> ListLogsAsync(EpochName epoch, ulong afterIndex, CancellationToken cancellationToken)
     {
-        var logs = await client.ListAsync(epoch.LogPrefix, static item => LogName.Parse(item.Name, item.Bytes), (log, _) => log.Last <= after, cancellationToken)
+        var logs = await client.ListAsync(epoch.LogPrefix, static item => LogObjectName.Parse(item.Name, item.Bytes), (log, _) => log.LastIndex <= afterIndex, cancellationToken)
             .ConfigureAwait(false);
         logs.Reverse();
         return logs;
     }
 
     /// <summary>Returns the latest snapshot of an epoch and the log after it, or null if the epoch has no snapshot.</summary>
-    public async Task<(SnapshotName Snapshot, LogChain Chain)?> FindEndAsync(BackupIndex index, EpochName epoch, CancellationToken cancellationToken) =>
+    public async Task<(SnapshotName Snapshot, LogChain Chain)?> FindEpochEndAsync(BackupIndex index, EpochName epoch, CancellationToken cancellationToken) =>
         index.FindLatestSnapshot(epoch) is { } snapshot
             ? (snapshot, new LogChain(snapshot, await ListLogsAsync(epoch, snapshot.Index, cancellationToken).ConfigureAwait(false)))
             : null;
 
     /// <summary>Returns the latest restore point at or before a time, or null if the backup does not contain the group.</summary>
     /// <exception cref="BackupException">The time cannot be restored.</exception>
-    public async Task<RestorePoint?> FindAsync(string folder, DateTimeOffset? time, CancellationToken cancellationToken)
+    public async Task<RestorePoint?> FindRestorePointAsync(string folder, DateTimeOffset? time, CancellationToken cancellationToken)
     {
-        var limit = time?.ToUnixTimeMilliseconds() ?? long.MaxValue;
+        var maxTime = time?.ToUnixTimeMilliseconds() ?? long.MaxValue;
         try
         {
-            return await PlanAsync(folder, limit, cancellationToken).ConfigureAwait(false);
+            return await PlanAsync(folder, maxTime, cancellationToken).ConfigureAwait(false);
         }
         catch (BackupException error) when (error.Problem == BackupProblem.Damaged)
         {
             // Retry once. Planning needs several requests, so a concurrent upload or deletion can look like corruption.
-            return await PlanAsync(folder, limit, cancellationToken).ConfigureAwait(false);
+            return await PlanAsync(folder, maxTime, cancellationToken).ConfigureAwait(false);
         }
     }
 
     /// <summary>Reads the state machine's snapshot, one chunk at a time. The result is empty if the point consists only of entries.</summary>
-    public IAsyncEnumerable<List<byte[]>> ReadPiecesAsync(RestorePoint point, CancellationToken cancellationToken) =>
-        ReadChunksAsync(point, isEntries: false, BodyBuffer.ReadPieces, cancellationToken);
+    public IAsyncEnumerable<List<byte[]>> ReadStateChunksAsync(RestorePoint point, CancellationToken cancellationToken) =>
+        ReadChunksAsync(point, containsLogEntries: false, ObjectBodyBuffer.ReadStateChunks, cancellationToken);
 
-    /// <summary>Reads the entries that follow <see cref="ReadPiecesAsync"/>, in order and without duplicates.</summary>
+    /// <summary>Reads the entries that follow <see cref="ReadStateChunksAsync"/>, in order and without duplicates.</summary>
     public async IAsyncEnumerable<List<LogEntry>> ReadEntriesAsync(RestorePoint point, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await foreach (var chunk in ReadChunksAsync(point, isEntries: true, BodyBuffer.ReadEntries, cancellationToken).ConfigureAwait(false))
+        await foreach (var chunk in ReadChunksAsync(point, containsLogEntries: true, ObjectBodyBuffer.ReadEntries, cancellationToken).ConfigureAwait(false))
             yield return chunk.ConvertAll(static item => item.Entry);
         var (next, term) = ((point.Snapshot?.Name.Index ?? 0) + 1, point.Snapshot?.Manifest.Term);
         var objects = point.Logs.Select(log => (log, log.Format(point.Epoch.Name)));
         await foreach (var (log, exists, body) in ReadAheadAsync(objects, cancellationToken).ConfigureAwait(false))
         {
-            if (body is null || BodyBuffer.ReadEntries(body.Bytes.Span) is not { } stored || (ulong)stored.Count != log.Last - log.First + 1)
+            if (body is null || ObjectBodyBuffer.ReadEntries(body.Bytes.Span) is not { } storedItems || (ulong)storedItems.Count != log.LastIndex - log.FirstIndex + 1)
                 throw BackupException.Damaged(DescribeDamage(log.Format(point.Epoch.Name), exists), point.Index.GetUsableTimeBefore(log.FirstTime));
 
             // Clusters that run on copies of the same volumes share a history id, so only Raft's log matching distinguishes their entries.
-            var overlap = (int)(next - log.First);
-            if (term != (overlap == 0 ? BodyBuffer.ReadPreviousTerm(body.Bytes.Span) : stored[overlap - 1].Entry.Term))
+            var overlap = (int)(next - log.FirstIndex);
+            if (term != (overlap == 0 ? ObjectBodyBuffer.ReadPreviousTerm(body.Bytes.Span) : storedItems[overlap - 1].Entry.Term))
                 throw BackupException.Damaged($"the backup object {log.Format(point.Epoch.Name)} continues another log", point.Index.GetUsableTimeBefore(log.FirstTime));
-            List<LogEntry> entries = [.. stored.Skip(overlap).TakeWhile(item => item.Time <= point.Time).Select(static item => item.Entry)];
-            (next, term) = (next + (ulong)entries.Count, stored[^1].Entry.Term);
+            List<LogEntry> entries = [.. storedItems.Skip(overlap).TakeWhile(item => item.Time <= point.Time).Select(static item => item.Entry)];
+            (next, term) = (next + (ulong)entries.Count, storedItems[^1].Entry.Term);
             yield return entries;
-            if (next <= log.Last)
+            if (next <= log.LastIndex)
                 yield break;
         }
     }
@@ -97,13 +97,13 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>Whether a snapshot has an intact manifest and all of its chunks. The method does not read the chunks.</summary>
     public async Task<bool> HasAllChunksAsync(SnapshotName snapshot, CancellationToken cancellationToken)
     {
-        var (_, body) = await client.ReadAsync(snapshot.Manifest, cancellationToken).ConfigureAwait(false);
+        var (_, body) = await client.ReadAsync(snapshot.ManifestName, cancellationToken).ConfigureAwait(false);
         if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
             return false;
-        var expected = Enumerable.Range(0, manifest.Chunks).Select(snapshot.GetChunk).ToHashSet(StringComparer.Ordinal);
-        var found = await client.ListAsync(
-            snapshot.Epoch.ChunkPrefix, item => expected.Contains(item.Name) ? item.Name : null, (_, count) => count == expected.Count, cancellationToken).ConfigureAwait(false);
-        return found.Count == expected.Count;
+        var expectedNames = Enumerable.Range(0, manifest.ChunkCount).Select(snapshot.GetChunkName).ToHashSet(StringComparer.Ordinal);
+        var foundNames = await client.ListAsync(
+            snapshot.Epoch.ChunkPrefix, item => expectedNames.Contains(item.Name) ? item.Name : null, (_, count) => count == expectedNames.Count, cancellationToken).ConfigureAwait(false);
+        return foundNames.Count == expectedNames.Count;
     }
 
     /// <summary>Throws if the cluster from which an epoch was restored has kept writing, so that the backup has two current histories.</summary>
@@ -111,72 +111,72 @@ internal sealed partial class BackupReader(BackupClient client)
     {
         // The restored cluster may have started more epochs since, so any epoch before the last restore can belong to the original cluster.
         var lastRestore = index.Epochs.FindLastIndex(other => other.Name.Number <= epoch.Name.Number && other.Record.History.IsUnconfirmedRestore);
-        foreach (var replaced in index.Epochs.Take(lastRestore))
+        foreach (var replacedEpoch in index.Epochs.Take(lastRestore))
         {
-            if (await FindLastWriteAsync(index, replaced, cancellationToken).ConfigureAwait(false) <= Math.Max(epoch.Record.Time, epoch.Record.History.StartedAt) + MaxOverlapMs)
+            if (await FindLastWriteTimeAsync(index, replacedEpoch, cancellationToken).ConfigureAwait(false) <= Math.Max(epoch.Record.CreatedAt, epoch.Record.History.StartedAt) + MaxOverlapMs)
                 continue;
             throw new BackupException(
                 BackupProblem.Conflict,
-                $"two clusters have written to the backup since {BackupLocation.FormatTime(epoch.Record.Time)}; give one of them another Mosaik:Backup, and "
-                + $"delete its objects below {replaced.Name.IndexPrefix} (the original) or {epoch.Name.IndexPrefix} (the restored copy)");
+                $"two clusters have written to the backup since {BackupLocation.FormatTime(epoch.Record.CreatedAt)}; give one of them another Mosaik:Backup, and "
+                + $"delete its objects below {replacedEpoch.Name.IndexPrefix} (the original) or {epoch.Name.IndexPrefix} (the restored copy)");
         }
     }
 
     private static string DescribeDamage(string name, bool exists) => $"the backup object {name} is {(exists ? "damaged" : "missing")}";
 
-    private async Task<long> FindLastWriteAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
+    private async Task<long> FindLastWriteTimeAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
     {
-        var newest = await ListLogsAsync(epoch.Name, ulong.MaxValue, cancellationToken).ConfigureAwait(false);
-        return Math.Max(newest is [var log] ? log.LastTime : 0, index.FindLatestSnapshot(epoch.Name)?.Time ?? 0);
+        var newestLogs = await ListLogsAsync(epoch.Name, ulong.MaxValue, cancellationToken).ConfigureAwait(false);
+        return Math.Max(newestLogs is [var log] ? log.LastTime : 0, index.FindLatestSnapshot(epoch.Name)?.Time ?? 0);
     }
 
-    /// <summary>Reads a group's index. A damaged epoch record is an error only if the restore point at <paramref name="limit"/> needs it.</summary>
-    private async Task<BackupIndex> ReadIndexAsync(string folder, long limit, CancellationToken cancellationToken)
+    /// <summary>Reads a group's index. A damaged epoch record is an error only if the restore point at <paramref name="maxTime"/> needs it.</summary>
+    private async Task<BackupIndex> ReadIndexAsync(string folder, long maxTime, CancellationToken cancellationToken)
     {
         var index = new BackupIndex(folder, await client.ListAsync(BackupNames.GetIndexPrefix(folder), cancellationToken).ConfigureAwait(false));
-        var records = index.EpochNumbers.Select(number => (number, BackupNames.GetRecord(folder, number)));
+        var records = index.EpochNumbers.Select(number => (number, BackupNames.GetEpochRecordName(folder, number)));
         await foreach (var (number, exists, body) in ReadAheadAsync(records, cancellationToken).ConfigureAwait(false))
         {
             if (body is not null && EpochRecord.Decode(body.Bytes.Span) is { } record)
                 index.AddEpoch(number, record);
-            else if (index.FindSnapshotAt(limit)?.Epoch.Number == number)
-                throw BackupException.Damaged(DescribeDamage(BackupNames.GetRecord(folder, number), exists), index.GetUsableTimeBefore(index.Snapshots.First(s => s.Epoch.Number == number).Time));
+            else if (index.FindBaseSnapshot(maxTime)?.Epoch.Number == number)
+                throw BackupException.Damaged(DescribeDamage(BackupNames.GetEpochRecordName(folder, number), exists), index.GetUsableTimeBefore(index.Snapshots.First(s => s.Epoch.Number == number).Time));
         }
 
         return index;
     }
 
-    private async Task<RestorePoint?> PlanAsync(string folder, long limit, CancellationToken cancellationToken)
+    private async Task<RestorePoint?> PlanAsync(string folder, long maxTime, CancellationToken cancellationToken)
     {
-        var index = await ReadIndexAsync(folder, limit, cancellationToken).ConfigureAwait(false);
+        var index = await ReadIndexAsync(folder, maxTime, cancellationToken).ConfigureAwait(false);
         if (index.EpochNumbers.Count == 0)
             return null;
-        var lastWrite = index.Epochs is [.., var head] ? await FindLastWriteAsync(index, head, cancellationToken).ConfigureAwait(false) : 0;
-        if (index.FindSnapshotAt(limit) is not { } snapshot)
-            return PlanEmptyStart(index, limit) with { LastWrite = lastWrite };
-        foreach (var later in index.Epochs.Where(epoch => epoch.Name.Number > snapshot.Epoch.Number && epoch.Record.Time <= limit))
+        var lastWriteTime = index.Epochs is [.., var latestEpoch] ? await FindLastWriteTimeAsync(index, latestEpoch, cancellationToken).ConfigureAwait(false) : 0;
+        if (index.FindBaseSnapshot(maxTime) is not { } snapshot)
+            return PlanEmptyStart(index, maxTime) with { LastWriteTime = lastWriteTime };
+        foreach (var laterEpoch in index.Epochs.Where(epoch => epoch.Name.Number > snapshot.Epoch.Number && epoch.Record.CreatedAt <= maxTime))
         {
-            var logs = await ListLogsAsync(later.Name, 0, cancellationToken).ConfigureAwait(false);
-            if (logs.Exists(log => log.IsLinked && log.FirstTime <= limit && !index.Snapshots.Any(s => s.Epoch == later.Name && s.Index < log.First)))
-                throw BackupException.Damaged($"a snapshot below {later.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(later.Record.Time));
+            var logs = await ListLogsAsync(laterEpoch.Name, 0, cancellationToken).ConfigureAwait(false);
+            if (logs.Exists(log => log.IsLinked && log.FirstTime <= maxTime && !index.Snapshots.Any(s => s.Epoch == laterEpoch.Name && s.Index < log.FirstIndex)))
+                throw BackupException.Damaged($"a snapshot below {laterEpoch.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(laterEpoch.Record.CreatedAt));
         }
 
-        var stored = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
-        var (point, end, hole) = await PlanFromAsync(index, snapshot, stored, cancellationToken).ConfigureAwait(false);
+        var storedItems = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
+        var (point, end, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedItems, cancellationToken).ConfigureAwait(false);
         await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
-        if (hole is not null && limit > point.Time)
-            throw hole;
-        LogName[] needed = [.. point.Logs.TakeWhile(log => log.FirstTime <= limit)];
-        var isInGap = limit > point.Time && end < (index.FindNextInEpoch(snapshot)?.Index ?? stored.LastOrDefault()?.Last);
-        var time = Math.Min(limit, needed.Select(static log => log.LastTime).Append(snapshot.Time).Max());
-        return point with { Time = time, Logs = needed, PrecedesGap = isInGap, LastWrite = lastWrite };
+        if (missingLogError is not null && maxTime > point.Time)
+            throw missingLogError;
+        LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => log.FirstTime <= maxTime)];
+        var isInGap = maxTime > point.Time && end < (index.FindNextInEpoch(snapshot)?.Index ?? storedItems.LastOrDefault()?.LastIndex);
+        var time = Math.Min(maxTime, requiredLogs.Select(static log => log.LastTime).Append(snapshot.Time).Max());
+        return point with { Time = time, Logs = requiredLogs, PrecedesGap = isInGap, LastWriteTime = lastWriteTime };
     }
 
-    private static RestorePoint PlanEmptyStart(BackupIndex index, long limit)
+    private static RestorePoint PlanEmptyStart(BackupIndex index, long maxTime)
     {
-        if (index is { HasFloor: false, Epochs: [{ Name.Number: 1, Record.History: { CreatedAt: > 0 } history } first, ..] }
-            && (history.AwaitsFirstWrite || limit < history.WrittenAt + MaxLagMs))
-            return new RestorePoint(index, first, Math.Min(limit, first.Record.Time));
+        if (index is { HasRetentionFloor: false, Epochs: [{ Name.Number: 1, Record.History: { CreatedAt: > 0 } history } first, ..] }
+            && (history.AwaitsFirstWrite || maxTime < history.FirstWriteAt + MaxLagMs))
+            return new RestorePoint(index, first, Math.Min(maxTime, first.Record.CreatedAt));
         throw index.Snapshots is [var oldest, ..]
             ? new BackupException(BackupProblem.Mismatch, $"the oldest restore point is {BackupLocation.FormatTime(oldest.Time)}; choose a later time")
             : BackupException.Damaged($"the first snapshot is missing or was never completed (to start empty, delete the objects below {BackupNames.GetIndexPrefix(index.Folder)})", null);
@@ -185,29 +185,29 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>
     /// Returns the latest restore point that is based on a snapshot, its log index, and an error if later entries are missing.
     /// </summary>
-    private async Task<(RestorePoint Point, ulong End, BackupException? Hole)> PlanFromAsync(
-        BackupIndex index, SnapshotName snapshot, List<LogName> logs, CancellationToken cancellationToken)
+    private async Task<(RestorePoint Point, ulong End, BackupException? Hole)> PlanFromSnapshotAsync(
+        BackupIndex index, SnapshotName snapshot, List<LogObjectName> logs, CancellationToken cancellationToken)
     {
-        var (exists, body) = await client.ReadAsync(snapshot.Manifest, cancellationToken).ConfigureAwait(false);
+        var (exists, body) = await client.ReadAsync(snapshot.ManifestName, cancellationToken).ConfigureAwait(false);
         if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
-            throw BackupException.Damaged(DescribeDamage(snapshot.Manifest, exists), index.GetUsableTimeBefore(snapshot.Time));
+            throw BackupException.Damaged(DescribeDamage(snapshot.ManifestName, exists), index.GetUsableTimeBefore(snapshot.Time));
         var epoch = index.Epochs.Find(epoch => epoch.Name == snapshot.Epoch)
-            ?? throw BackupException.Damaged($"the backup object {BackupNames.GetRecord(index.Folder, snapshot.Epoch.Number)} is missing or damaged", null);
+            ?? throw BackupException.Damaged($"the backup object {BackupNames.GetEpochRecordName(index.Folder, snapshot.Epoch.Number)} is missing or damaged", null);
         var next = index.FindNextInEpoch(snapshot);
         var chain = new LogChain(snapshot, logs, next);
-        var hasHole = chain.HasHole || (chain.End < next?.Index
-            && (await client.ReadAsync(next.Manifest, cancellationToken).ConfigureAwait(false)).Body is { } following
-            && chain.End < SnapshotManifest.Decode(following.Bytes.Span)?.PreviousEnd);
-        var hole = hasHole ? BackupException.Damaged($"the backup object after entry {new LogIndex(chain.End)} below {snapshot.Epoch.LogPrefix} is missing", chain.EndTime) : null;
-        return (new RestorePoint(index, epoch, chain.EndTime) { Snapshot = (snapshot, manifest), Logs = chain.Logs }, chain.End, hole);
+        var hasMissingLog = chain.HasMissingObject || (chain.EndIndex < next?.Index
+            && (await client.ReadAsync(next.ManifestName, cancellationToken).ConfigureAwait(false)).Body is { } nextManifestBody
+            && chain.EndIndex < SnapshotManifest.Decode(nextManifestBody.Bytes.Span)?.PreviousEndIndex);
+        var missingLogError = hasMissingLog ? BackupException.Damaged($"the backup object after entry {new LogIndex(chain.EndIndex)} below {snapshot.Epoch.LogPrefix} is missing", chain.EndTime) : null;
+        return (new RestorePoint(index, epoch, chain.EndTime) { Snapshot = (snapshot, manifest), Logs = chain.Logs }, chain.EndIndex, missingLogError);
     }
 
-    private async IAsyncEnumerable<T> ReadChunksAsync<T>(RestorePoint point, bool isEntries, Parser<T> parse, [EnumeratorCancellation] CancellationToken cancellationToken)
+    private async IAsyncEnumerable<T> ReadChunksAsync<T>(RestorePoint point, bool containsLogEntries, Parser<T> parse, [EnumeratorCancellation] CancellationToken cancellationToken)
         where T : class
     {
-        if (point.Snapshot is not var (snapshot, manifest) || manifest.IsEntries != isEntries)
+        if (point.Snapshot is not var (snapshot, manifest) || manifest.ContainsLogEntries != containsLogEntries)
             yield break;
-        var chunks = Enumerable.Range(0, manifest.Chunks).Select(snapshot.GetChunk).Select(static name => (name, name));
+        var chunks = Enumerable.Range(0, manifest.ChunkCount).Select(snapshot.GetChunkName).Select(static name => (name, name));
         await foreach (var (name, exists, body) in ReadAheadAsync(chunks, cancellationToken).ConfigureAwait(false))
         {
             yield return (body is null ? null : parse(body.Bytes.Span))
@@ -218,7 +218,7 @@ internal sealed partial class BackupReader(BackupClient client)
     private async IAsyncEnumerable<(T Item, bool Exists, ObjectBody? Body)> ReadAheadAsync<T>(
         IEnumerable<(T Item, string Name)> objects, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        foreach (var batch in objects.Chunk(ParallelReads))
+        foreach (var batch in objects.Chunk(MaxParallelReads))
         {
             var results = await Task.WhenAll(batch.Select(item => client.ReadAsync(item.Name, cancellationToken))).ConfigureAwait(false);
             for (var i = 0; i < batch.Length; i++)

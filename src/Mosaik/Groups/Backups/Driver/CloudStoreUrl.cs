@@ -6,17 +6,17 @@ internal sealed class CloudStoreUrl
     private readonly Dictionary<string, string> _options = new(StringComparer.Ordinal);
 
     /// <param name="url">The URL.</param>
-    /// <param name="form">The expected form, for error messages.</param>
-    /// <param name="options">The names that the query may contain.</param>
+    /// <param name="expectedFormat">The expected form, for error messages.</param>
+    /// <param name="allowedOptions">The names that the query may contain.</param>
     /// <exception cref="FormatException">The URL does not have the expected form.</exception>
-    public CloudStoreUrl(Uri url, string form, params string[] options)
+    public CloudStoreUrl(Uri url, string expectedFormat, params string[] allowedOptions)
     {
         if (url.Host.Length == 0 || !url.IsDefaultPort || url.UserInfo.Length > 0 || url.Fragment.Length > 0)
-            throw new FormatException($"The URL must have the form {form}, without credentials or a port.");
+            throw new FormatException($"The URL must have the form {expectedFormat}, without credentials or a port.");
         foreach (var option in url.Query.TrimStart('?').Split('&', StringSplitOptions.RemoveEmptyEntries))
         {
-            if (option.Split('=', 2) is not [var name, [_, ..] value] || !options.Contains(name) || !_options.TryAdd(name, Uri.UnescapeDataString(value)))
-                throw new FormatException($"The query of the URL may only set {string.Join(" and ", options)}, and must not repeat an option.");
+            if (option.Split('=', 2) is not [var name, [_, ..] value] || !allowedOptions.Contains(name) || !_options.TryAdd(name, Uri.UnescapeDataString(value)))
+                throw new FormatException($"The query of the URL may only set {string.Join(" and ", allowedOptions)}, and must not repeat an option.");
         }
 
         if (GetOption("endpoint") is { } text)

@@ -12,23 +12,23 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
 {
     private const int MaxPendingRequests = 1024;
 
-    private static readonly TimeSpan AbandonedAfter = TimeSpan.FromDays(1);
+    private static readonly TimeSpan MaxTemporaryFileAge = TimeSpan.FromDays(1);
 
     private readonly string _root = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
 
     // The store has its own threads, so that a hung backup volume cannot delay the write-ahead logs.
     private readonly DiskWorkers _workers = new(scheduler, null);
-    private readonly Lock _creating = new();
-    private int _pending;
+    private readonly Lock _createLock = new();
+    private int _pendingRequestCount;
     private bool _hasRemovedAbandonedFiles;
 
     public override Task<bool> TryCreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken) => RunAsync(
         () =>
         {
             // File.Move checks for an existing file in a separate step on Unix, so only a lock makes the creation exclusive.
-            lock (_creating)
+            lock (_createLock)
             {
-                using var held = new SystemDisk(_root).TryLock() ?? throw new IOException($"Another process is creating an object in '{_root}'.");
+                using var directoryLock = new SystemDisk(_root).TryLock() ?? throw new IOException($"Another process is creating an object in '{_root}'.");
                 return !File.Exists(GetPath(name)) && Write(name, content.Span);
             }
         },
@@ -57,8 +57,8 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
                 continue;
             }
 
-            await foreach (var nested in ListAsync(entry.Name, cancellationToken).ConfigureAwait(false))
-                yield return nested;
+            await foreach (var nestedEntry in ListAsync(entry.Name, cancellationToken).ConfigureAwait(false))
+                yield return nestedEntry;
         }
     }
 
@@ -101,10 +101,10 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
 
     private bool Write(string name, ReadOnlySpan<byte> content)
     {
-        var (staging, temporary) = (new SystemDisk(GetPath("tmp")), Path.GetRandomFileName());
+        var (staging, temporaryName) = (new SystemDisk(GetPath("tmp")), Path.GetRandomFileName());
         try
         {
-            using (var file = staging.CreateFile(temporary))
+            using (var file = staging.CreateFile(temporaryName))
             {
                 file.Write(0, content);
                 file.Flush();
@@ -112,13 +112,13 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
 
             RemoveAbandonedFiles(staging.Path);
             var folder = new SystemDisk(GetPath(name + "/.."));
-            SystemFiles.Calls.Rename(Path.Combine(staging.Path, temporary), GetPath(name));
+            SystemFiles.Calls.Rename(Path.Combine(staging.Path, temporaryName), GetPath(name));
             folder.FlushDirectory();
             return true;
         }
         finally
         {
-            staging.Delete(temporary);
+            staging.Delete(temporaryName);
         }
     }
 
@@ -128,7 +128,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
         if (Interlocked.Exchange(ref _hasRemovedAbandonedFiles, true))
             return;
         var folder = new DirectoryInfo(staging);
-        foreach (var file in folder.EnumerateFiles().Where(file => folder.LastWriteTimeUtc - file.LastWriteTimeUtc > AbandonedAfter))
+        foreach (var file in folder.EnumerateFiles().Where(file => folder.LastWriteTimeUtc - file.LastWriteTimeUtc > MaxTemporaryFileAge))
             file.Delete();
     }
 
@@ -136,7 +136,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     {
         try
         {
-            if (Interlocked.Increment(ref _pending) > MaxPendingRequests)
+            if (Interlocked.Increment(ref _pendingRequestCount) > MaxPendingRequests)
                 throw new IOException($"Too many requests are waiting for '{_root}'.");
             T result = default!; // the job assigns the result or throws
             await _workers.RunAsync(() =>
@@ -150,7 +150,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
         }
         finally
         {
-            Interlocked.Decrement(ref _pending);
+            Interlocked.Decrement(ref _pendingRequestCount);
         }
     }
 }

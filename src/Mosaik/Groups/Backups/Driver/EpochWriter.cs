@@ -12,20 +12,20 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 {
     private const int MaxDeletionsPerListing = 50_000;
 
-    private readonly BackupClient _client = reader.Client.Plain;
+    private readonly BackupClient _client = reader.Client.UnencryptedClient;
 
     /// <summary>Returns the epoch of a history, and starts the epoch if the history is new.</summary>
     /// <exception cref="BackupException">The destination belongs to another cluster, or to another history of the group.</exception>
-    public async Task<(BackupIndex Index, BackupEpoch Epoch)> ClaimAsync(GroupHistory history, CancellationToken stop)
+    public async Task<(BackupIndex Index, BackupEpoch Epoch)> ClaimAsync(GroupHistory history, CancellationToken stopToken)
     {
-        await ClaimDestinationAsync(stop).ConfigureAwait(false);
-        var index = await reader.ReadIndexAsync(group.Folder, stop).ConfigureAwait(false);
-        if (index.MayClaim(history, group.IsStateless))
+        await ClaimDestinationAsync(stopToken).ConfigureAwait(false);
+        var index = await reader.ReadIndexAsync(group.Folder, stopToken).ConfigureAwait(false);
+        if (index.CanStartEpoch(history, group.IsStateless))
         {
-            var record = new EpochRecord(history, group.Node.Time, group.Name, group.Context.Definition.Description, group.Node.Settings.RestoreFrom?.Digest ?? UniqueId.Zero);
-            await _client.WriteAsync(group.NamePrefix + group.Folder, default, stop).ConfigureAwait(false);
-            await _client.CreateIfAbsentAsync(BackupNames.GetRecord(group.Folder, index.EpochNumbers.LastOrDefault(0UL) + 1), record.Encode(), stop).ConfigureAwait(false);
-            index = await reader.ReadIndexAsync(group.Folder, stop).ConfigureAwait(false);
+            var record = new EpochRecord(history, group.Node.UnixTimeMs, group.Name, group.Context.Definition.Description, group.Node.Settings.RestoreFrom?.Digest ?? UniqueId.Zero);
+            await _client.WriteAsync(group.NamePrefix + group.Folder, default, stopToken).ConfigureAwait(false);
+            await _client.CreateIfAbsentAsync(BackupNames.GetEpochRecordName(group.Folder, index.EpochNumbers.LastOrDefault(0UL) + 1), record.Encode(), stopToken).ConfigureAwait(false);
+            index = await reader.ReadIndexAsync(group.Folder, stopToken).ConfigureAwait(false);
         }
 
         return (index, index.FindEpoch(history) ?? throw new BackupException(
@@ -33,44 +33,44 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
     }
 
     /// <summary>Deletes the objects that no restore point within the retention period needs.</summary>
-    public async Task ApplyRetentionAsync(BackupIndex index, CancellationToken stop)
+    public async Task ApplyRetentionAsync(BackupIndex index, CancellationToken stopToken)
     {
-        var floor = index.FindSnapshotAt(group.Node.Time - (long)group.Node.Settings.Retention.TotalMilliseconds);
-        if (floor is not null && (floor.Epoch, floor.Index) != (index.Snapshots[0].Epoch, index.Snapshots[0].Index))
+        var oldestRequiredSnapshot = index.FindBaseSnapshot(group.Node.UnixTimeMs - (long)group.Node.Settings.Retention.TotalMilliseconds);
+        if (oldestRequiredSnapshot is not null && (oldestRequiredSnapshot.Epoch, oldestRequiredSnapshot.Index) != (index.Snapshots[0].Epoch, index.Snapshots[0].Index))
         {
-            await _client.WriteAsync(floor.FloorMarker, default, stop).ConfigureAwait(false);
-            index = await reader.ReadIndexAsync(group.Folder, stop).ConfigureAwait(false);
+            await _client.WriteAsync(oldestRequiredSnapshot.FloorMarkerName, default, stopToken).ConfigureAwait(false);
+            index = await reader.ReadIndexAsync(group.Folder, stopToken).ConfigureAwait(false);
         }
 
-        if (index is not { Expired.Count: > 0, Snapshots: [var oldest, ..] })
+        if (index is not { ExpiredObjects.Count: > 0, Snapshots: [var oldestSnapshot, ..] })
             return;
-        var expired = await _client.ListAsync(
-            BackupNames.GetDataPrefix(group.Folder), item => BackupNames.IsDataBefore(item.Name, oldest) ? item.Name : null,
-            static (_, count) => count == MaxDeletionsPerListing, stop).ConfigureAwait(false);
+        var expiredNames = await _client.ListAsync(
+            BackupNames.GetDataPrefix(group.Folder), item => BackupNames.IsDataBefore(item.Name, oldestSnapshot) ? item.Name : null,
+            static (_, count) => count == MaxDeletionsPerListing, stopToken).ConfigureAwait(false);
 
         // Delete the index objects last, so that the next run resumes an incomplete deletion.
-        foreach (var name in expired.Count < MaxDeletionsPerListing ? expired.Concat(index.Expired) : expired)
-            await _client.DeleteAsync(name, stop).ConfigureAwait(false);
+        foreach (var name in expiredNames.Count < MaxDeletionsPerListing ? expiredNames.Concat(index.ExpiredObjects) : expiredNames)
+            await _client.DeleteAsync(name, stopToken).ConfigureAwait(false);
     }
 
-    private async Task ClaimDestinationAsync(CancellationToken stop)
+    private async Task ClaimDestinationAsync(CancellationToken stopToken)
     {
         var (node, network) = (group.Context.Node, (UniqueId)group.Context.NetworkId);
-        var owner = await reader.ReadOwnerAsync(stop).ConfigureAwait(false);
-        var ids = node.Cluster.GetOwnIds();
+        var owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
+        var ids = node.Cluster.GetLocalIds();
         if (ids.Count == 0)
             throw new BackupException(BackupProblem.Unreachable, "this node does not know its cluster id yet");
         if (owner is null)
         {
-            await _client.CreateIfAbsentAsync(BackupNames.Owner, new BackupOwner(UniqueId.Random(node.Random), network, group.Node.Time, ids).Encode(), stop).ConfigureAwait(false);
-            owner = await reader.ReadOwnerAsync(stop).ConfigureAwait(false);
+            await _client.CreateIfAbsentAsync(BackupNames.OwnerObject, new BackupOwner(UniqueId.Random(node.Random), network, group.Node.UnixTimeMs, ids).Encode(), stopToken).ConfigureAwait(false);
+            owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         }
 
         if (owner?.Matches(network, ids) != true)
             throw new BackupException(BackupProblem.Conflict, "the destination holds the backup of another cluster; set Mosaik:Backup to an empty destination");
 
         // A cluster can gain ids, and a restore must accept each of them as the ClusterId setting.
-        foreach (var id in ids.Except(owner.Clusters))
-            await _client.WriteAsync($"{BackupNames.Clusters}{id}", default, stop).ConfigureAwait(false);
+        foreach (var id in ids.Except(owner.ClusterIds))
+            await _client.WriteAsync($"{BackupNames.ClustersPrefix}{id}", default, stopToken).ConfigureAwait(false);
     }
 }

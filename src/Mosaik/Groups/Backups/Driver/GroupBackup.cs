@@ -12,16 +12,16 @@ namespace Mosaik.Groups.Backups.Driver;
 /// </summary>
 internal sealed class GroupBackup : IAsyncDisposable
 {
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly TaskSet _tasks;
     private readonly BackupAudit? _audit;
-    private volatile Uploader? _uploader, _previous;
+    private volatile Uploader? _uploader, _previousUploader;
     private long _lastUploadTime;
     private bool _isLeaving;
 
-    public GroupBackup(NodeBackup node, GroupContext context, CoreParts parts)
+    public GroupBackup(NodeBackup node, GroupContext context, RaftCoreComponents parts)
     {
-        (Node, Context, Parts, Stopped) = (node, context, parts, _stop.Token);
+        (Node, Context, Parts, StopToken) = (node, context, parts, _stopSource.Token);
         _tasks = new TaskSet(context.Scheduler);
         _audit = node.Destination is { } destination ? new BackupAudit(this, destination) : null;
         Restore = new GroupRestore(this, new RestorePlanner(this));
@@ -32,14 +32,14 @@ internal sealed class GroupBackup : IAsyncDisposable
 
     public GroupContext Context { get; }
 
-    public CoreParts Parts { get; }
+    public RaftCoreComponents Parts { get; }
 
     public GroupRestore Restore { get; }
 
     public GroupRollback Rollback { get; }
 
     /// <summary>Canceled when the group has stopped on this node.</summary>
-    public CancellationToken Stopped { get; }
+    public CancellationToken StopToken { get; }
 
     public RaftCore? Raft { get; private set; }
 
@@ -55,7 +55,7 @@ internal sealed class GroupBackup : IAsyncDisposable
     public SnapshotName? DamagedSnapshot { get; set; }
 
     /// <summary>Whether a migration is still filling the group. The backup waits, so that no restore point has only some of the items.</summary>
-    public Func<bool> IsIncomplete { get; set; } = static () => false;
+    public Func<bool> IsMigrationPending { get; set; } = static () => false;
 
     /// <summary>When the last upload succeeded, in Unix milliseconds, or 0. Thread-safe.</summary>
     public long LastUploadTime { get => Volatile.Read(ref _lastUploadTime); set => Volatile.Write(ref _lastUploadTime, value); }
@@ -69,12 +69,12 @@ internal sealed class GroupBackup : IAsyncDisposable
     public string Layout => Context.Layouts?.Record.Text ?? "";
 
     /// <summary>Whether the group only elects a leader. Its backup keeps the terms, which applications use as fencing tokens.</summary>
-    public bool IsStateless => Context.ApplyWatchdog.Machine == typeof(NoOp);
+    public bool IsStateless => Context.ApplyWatchdog.StateMachineType == typeof(NoOp);
 
     /// <summary>Returns the reason why a group is never backed up, or null if the group is backed up.</summary>
-    public static string? FindExclusion(GroupContext context) =>
+    public static string? GetExclusionReason(GroupContext context) =>
         !context.RequiresQuorum ? "it has no quorum (Safety.Available)"
-        : context.Options.DescribesProcesses ? "it only lists running processes, and needs no backup"
+        : context.Options.ListsRunningProcesses ? "it only lists running processes, and needs no backup"
         : context.Options.IsStored == false && context.Node.Data is not null ? "its option IsStored is false"
         : null;
 
@@ -85,7 +85,7 @@ internal sealed class GroupBackup : IAsyncDisposable
         (Raft, History) = (raft, null);
         Restore.Reset();
         if (_audit is not null)
-            raft.ObserveCommits((first, last) => OnCommitting(raft, _audit, first, last));
+            raft.ObserveCommits((firstIndex, lastIndex) => OnCommitting(raft, _audit, firstIndex, lastIndex));
     }
 
     /// <summary>Starts or closes the uploader. Runs in each event loop iteration, after the history has been updated.</summary>
@@ -96,36 +96,36 @@ internal sealed class GroupBackup : IAsyncDisposable
         HasLeader = raft.Leader is not null;
         if (HasLeader && raft.Role != RaftRole.Leader)
             _audit?.StartProbe();
-        if (raft.Online)
+        if (raft.IsOnline)
             Rollback.OnOnline();
 
         // A history without writes may still lose a race to bootstrap, so it must not claim the destination yet.
-        var history = gate.Claim.History is { } known && (gate.Claim.HasWrites || !known.RecoveryTerm.IsZero || IsStateless) && !IsIncomplete() ? known : null;
+        var history = gate.Claim.History is { } claimedHistory && (gate.Claim.HasWrites || !claimedHistory.RecoveryTerm.IsZero || IsStateless) && !IsMigrationPending() ? claimedHistory : null;
         if (history is not null && History?.Id != history.Id)
-            _audit?.Expect(history, 1);
+            _audit?.ScheduleCheck(history, 1);
         History = history;
 
         // When an operator resolves a split brain, the superseded ids change. Restart the uploader, which may now claim the next epoch.
         var isLeader = raft.Role == RaftRole.Leader;
-        if (_uploader is { IsClosed: false } current && !(isLeader && current.Term == raft.Term && current.History.Superseded == history?.Superseded))
-            current.Close();
-        if (history is null || !isLeader || _uploader is { IsClosed: false } || !raft.Online || raft.Committed.Term != raft.Term || _isLeaving)
+        if (_uploader is { IsClosed: false } currentUploader && !(isLeader && currentUploader.Term == raft.Term && currentUploader.History.SupersededIds == history?.SupersededIds))
+            currentUploader.Close();
+        if (history is null || !isLeader || _uploader is { IsClosed: false } || !raft.IsOnline || raft.Committed.Term != raft.Term || _isLeaving)
             return;
-        _previous?.Cancel();
-        var next = new Uploader(this, destination.Client, raft, gate, history);
-        _previous = _uploader;
-        _uploader = next;
-        _tasks.Start(() => next.Completion);
+        _previousUploader?.Cancel();
+        var newUploader = new Uploader(this, destination.Client, raft, gate, history);
+        _previousUploader = _uploader;
+        _uploader = newUploader;
+        _tasks.Start(() => newUploader.Completion);
     }
 
-    public void OnExited(Uploader uploader)
+    public void OnUploaderExited(Uploader uploader)
     {
         _uploader = _uploader == uploader ? null : _uploader;
-        _previous = _previous == uploader ? null : _previous;
+        _previousUploader = _previousUploader == uploader ? null : _previousUploader;
     }
 
     /// <summary>Adds the lag and the last error to a status. Thread-safe.</summary>
-    public GroupBackupStatus Describe(GroupBackupStatus status)
+    public GroupBackupStatus PopulateStatus(GroupBackupStatus status)
     {
         if (_uploader is { } uploader)
         {
@@ -133,7 +133,7 @@ internal sealed class GroupBackup : IAsyncDisposable
             return status with
             {
                 Lag = Context.Now - uploader.BehindSince ?? TimeSpan.Zero,
-                LastUpload = LastUploadTime is > 0 and var time ? DateTimeOffset.FromUnixTimeMilliseconds(time) : null,
+                LastUploadAt = LastUploadTime is > 0 and var time ? DateTimeOffset.FromUnixTimeMilliseconds(time) : null,
                 Error = error?.Message,
                 CheckError = uploader.CheckError?.Message,
                 SnapshotError = uploader.SnapshotError?.Message,
@@ -141,9 +141,9 @@ internal sealed class GroupBackup : IAsyncDisposable
             };
         }
 
-        return _audit?.BehindSince is { } since
-            ? status with { Lag = Context.Now - since, Error = "a follower cannot find the group's writes in its own destination" }
-            : status with { Exclusion = IsIncomplete() ? "its migration is not complete" : null, CheckError = _audit?.ProbeError?.Message };
+        return _audit?.BehindSince is { } behindSince
+            ? status with { Lag = Context.Now - behindSince, Error = "a follower cannot find the group's writes in its own destination" }
+            : status with { ExclusionReason = IsMigrationPending() ? "its migration is not complete" : null, CheckError = _audit?.ProbeError?.Message };
     }
 
     /// <summary>Waits until the store has all writes that this member committed as a leader. The member must no longer accept writes.</summary>
@@ -152,18 +152,18 @@ internal sealed class GroupBackup : IAsyncDisposable
         Uploader[] uploaders = [];
         await Context.Loop.InvokeAsync(() =>
         {
-            uploaders = [.. new[] { _previous, _uploader }.OfType<Uploader>()];
+            uploaders = [.. new[] { _previousUploader, _uploader }.OfType<Uploader>()];
             _uploader?.Close();
             return _isLeaving = true;
         }).ConfigureAwait(false);
-        using var deadline = new Deadline(Context.TimeProvider, Context.Node.VoteHandoverTime, "Completing a backup", null, null, Context.Node.Termination);
+        using var deadline = new Deadline(Context.TimeProvider, Context.Node.VoteHandoverTimeout, "Completing a backup", null, null, Context.Node.Termination);
         await Task.WhenAll(uploaders.Select(static uploader => uploader.Completion)).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (uploaders is [.., { BehindSince: { } since } and ({ Error: not null } or { Completion.IsCompleted: false })])
-            BackupLog.Incomplete(Context.Logger, Context.GroupId, Context.Now - since);
+        if (uploaders is [.., { BehindSince: { } behindSince } and ({ Error: not null } or { Completion.IsCompleted: false })])
+            BackupLog.Incomplete(Context.Logger, Context.GroupId, Context.Now - behindSince);
     }
 
     /// <summary>Runs background work until the group stops. Thread-safe.</summary>
-    public void Start(Func<Task> work) => _tasks.Start(() => RunUntilStoppedAsync(work));
+    public void StartBackgroundTask(Func<Task> work) => _tasks.Start(() => RunUntilStoppedAsync(work));
 
     public async Task RunUntilStoppedAsync(Func<Task> work)
     {
@@ -184,31 +184,31 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>Logs a failure. All groups share one rate limit, because an outage of the store affects all of them. Thread-safe.</summary>
     public void LogFailure(BackupException error)
     {
-        if (Node.Warnings.TryPass($"{error.Problem}", out _))
+        if (Node.WarningLimiter.ShouldLog($"{error.Problem}", out _))
             BackupLog.Failed(Context.Logger, error.InnerException, Context.GroupId, error.Message);
     }
 
     /// <summary>Abandons all requests. Called once, after the loop has stopped.</summary>
     public async ValueTask DisposeAsync()
     {
-        _stop.Cancel();
+        _stopSource.Cancel();
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
-        _stop.Dispose();
+        _stopSource.Dispose();
     }
 
-    private void OnCommitting(RaftCore raft, BackupAudit audit, ulong first, ulong last)
+    private void OnCommitting(RaftCore raft, BackupAudit audit, ulong firstIndex, ulong lastIndex)
     {
         // A recovery starts another history in a new term, and commits entries before EndStep can close the uploader.
         if (_uploader is { IsClosed: false } uploader && uploader.Term == raft.Term)
         {
-            uploader.Capture(first, last);
+            uploader.Capture(firstIndex, lastIndex);
             return;
         }
 
-        for (var index = last; index >= first && audit.NeedsSample && History is { } history && Parts.Log.TryGet(new LogIndex(index), out var entry); index--)
+        for (var index = lastIndex; index >= firstIndex && audit.NeedsSample && History is { } history && Parts.Log.TryGet(new LogIndex(index), out var entry); index--)
         {
             if (UploadCore.IsWrite(Parts.Machine, entry.Bytes.Span))
-                audit.Expect(history, index);
+                audit.ScheduleCheck(history, index);
         }
     }
 }

@@ -44,17 +44,17 @@ internal sealed partial class GroupRollback(GroupBackup group)
             return new RollbackPlan(null, "a migration has made it read-only");
         if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true })
             return new RollbackPlan(null, "it has never been written");
-        var (reader, upload, age) = (GetReader(), group.Describe(new GroupBackupStatus(default, "")), group.Context.TimeProvider.GetUtcNow() - time);
+        var (reader, uploadStatus, age) = (GetReader(), group.PopulateStatus(new GroupBackupStatus(default, "")), group.Context.TimeProvider.GetUtcNow() - time);
         Require(age >= TimeSpan.Zero, "the time is in the future; check its time zone");
         Require(group.Parts.Machine.CanReset, "its state machine needs a factory or IResettable to be restored while it runs");
-        Require(upload.Error is null && upload.Lag <= age, upload.Exclusion ?? upload.Error ?? "the backup has not reached that time yet; try again");
-        var point = await reader.FindAsync(group.Folder, time, cancellationToken).ConfigureAwait(false);
+        Require(uploadStatus.Error is null && uploadStatus.Lag <= age, uploadStatus.ExclusionReason ?? uploadStatus.Error ?? "the backup has not reached that time yet; try again");
+        var point = await reader.FindRestorePointAsync(group.Folder, time, cancellationToken).ConfigureAwait(false);
         Require(status.History is { } history && point?.Index.FindEpoch(history) is not null, "the backup does not contain its current history yet; try again");
         Require(point?.Snapshot is not null || !IsMigrationTarget, "the time precedes its migration; choose a later time, or use Mosaik:RestoreFrom");
 
         // A mistyped year must not restore every group to the empty state before its first write.
         if (point?.Snapshot is null && await reader.ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is { } owner)
-            Require(time.ToUnixTimeMilliseconds() >= owner.Time, $"the time precedes the start of the backup at {BackupLocation.FormatTime(owner.Time)}; choose a later time");
+            Require(time.ToUnixTimeMilliseconds() >= owner.CreatedAt, $"the time precedes the start of the backup at {BackupLocation.FormatTime(owner.CreatedAt)}; choose a later time");
         var conflict = group.Context.Layouts?.FindBackupConflict(point?.Snapshot?.Manifest.Layout);
         return conflict is null ? new RollbackPlan(point, null) : throw new BackupException(BackupProblem.Mismatch, conflict);
     }
@@ -73,26 +73,26 @@ internal sealed partial class GroupRollback(GroupBackup group)
     }
 
     /// <summary>Starts the download after the member has restarted without its data.</summary>
-    /// <param name="obstacle">Why the member cannot load the point, or null.</param>
-    public void BeginDownload(string? obstacle)
+    /// <param name="blocker">Why the member cannot load the point, or null.</param>
+    public void StartDownload(string? blocker)
     {
-        if (obstacle is not null)
-            Abandon(new BackupException(BackupProblem.Mismatch, obstacle));
+        if (blocker is not null)
+            Abandon(new BackupException(BackupProblem.Mismatch, blocker));
         else if (_request is { } request)
-            group.Restore.Begin(GetReader(), request.Point);
+            group.Restore.Start(GetReader(), request.Point);
     }
 
     /// <summary>Ends the rollback, if one is active, and adjusts the restored history so that it replaces a history that is still serving.</summary>
-    public GroupHistory Complete(GroupHistory restored)
+    public GroupHistory Complete(GroupHistory restoredHistory)
     {
         if (_request is not { } request)
-            return restored;
+            return restoredHistory;
         (_request, _awaitsQuorum, UndoTime) = (null, true, 0);
         request.Result.TrySetResult(null);
 
         // The new log starts at the index StartedAt, converted to microseconds. That index must exceed the current one, which an earlier
         // restore on a node with a faster clock may have advanced.
-        return restored with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restored.StartedAt, (long)(request.Last.Index.Value / 1000) + 1000) };
+        return restoredHistory with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restoredHistory.StartedAt, (long)(request.LastLogPosition.Index.Value / 1000) + 1000) };
     }
 
     /// <summary>
@@ -102,7 +102,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     public void OnOnline()
     {
         if (_awaitsQuorum)
-            (_awaitsQuorum, UndoTime) = (false, group.Node.Time - 1);
+            (_awaitsQuorum, UndoTime) = (false, group.Node.UnixTimeMs - 1);
     }
 
     public void Abandon(Exception cause)
@@ -124,13 +124,13 @@ internal sealed partial class GroupRollback(GroupBackup group)
     [LoggerMessage(9241, LogLevel.Warning, "Group {Group:N}: the restore has failed, so this node copies the current data from the other members again.")]
     private static partial void LogAbandoned(ILogger logger, Exception cause, GroupId group);
 
-    private BackupReader GetReader() => group.Node.Destination ?? throw new BackupException(BackupProblem.Mismatch, RollbackPlan.NotConfigured);
+    private BackupReader GetReader() => group.Node.Destination ?? throw new BackupException(BackupProblem.Mismatch, RollbackPlan.NotConfiguredMessage);
 
-    private sealed record Request(RestorePoint Point, LogCursor Last, bool OthersHaveQuorum, Completion<string?> Result);
+    private sealed record Request(RestorePoint Point, LogCursor LastLogPosition, bool OthersHaveQuorum, Completion<string?> Result);
 }
 
 /// <summary>Either the point to restore, or the reason why the group is skipped.</summary>
-internal sealed record RollbackPlan(RestorePoint? Point, string? Exclusion)
+internal sealed record RollbackPlan(RestorePoint? Point, string? ExclusionReason)
 {
-    public const string NotConfigured = "Mosaik:Backup is not set on its leader";
+    public const string NotConfiguredMessage = "Mosaik:Backup is not set on its leader";
 }

@@ -19,7 +19,7 @@ internal sealed class NodeBackup : IDisposable
     public NodeBackup(NetworkGroups groups, BackupSettings settings)
     {
         (_groups, Settings) = (groups, settings);
-        Warnings = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
+        WarningLimiter = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
         Destination = Open(settings.Backup, nameof(settings.Backup));
         Source = Open(settings.RestoreFrom, nameof(settings.RestoreFrom));
     }
@@ -32,12 +32,12 @@ internal sealed class NodeBackup : IDisposable
     /// <summary>The store that <c>RestoreFrom</c> names, or null. Nothing is ever written through this reader's client.</summary>
     public BackupReader? Source { get; }
 
-    public LogLimiter Warnings { get; }
+    public LogLimiter WarningLimiter { get; }
 
-    public long Time => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
+    public long UnixTimeMs => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <inheritdoc cref="BackupLimits.BufferBytes"/>
-    public long MaxBufferedBytes => Settings.Limits.BufferBytes ?? Math.Clamp(Context.Memory.HeapLimit / 16, 12 << 20, 64 << 20);
+    /// <inheritdoc cref="BackupLimits.MaxBufferedBytes"/>
+    public long MaxBufferedBytes => Settings.Limits.MaxBufferedBytes ?? Math.Clamp(Context.Memory.HeapLimit / 16, 12 << 20, 64 << 20);
 
     private GroupsContext Context => _groups.Context;
 
@@ -49,20 +49,20 @@ internal sealed class NodeBackup : IDisposable
 
     /// <summary>Describes the groups in which this node can vote. The other groups are backed up by the services that own them.</summary>
     public BackupStatus GetStatus(IEnumerable<GroupDriver> drivers) => new(
-        Settings.Backup?.ToString(), Settings.Retention, Settings.Codec.Encrypts,
-        [.. drivers.Where(driver => Destination is not null && driver.Status.Current.Core.CanVote).Select(Describe).OrderBy(static group => group.Name, StringComparer.Ordinal)]);
+        Settings.Backup?.ToString(), Settings.Retention, Settings.Codec.IsEncrypting,
+        [.. drivers.Where(driver => Destination is not null && driver.Status.Current.Core.CanVote).Select(GetGroupStatus).OrderBy(static group => group.Name, StringComparer.Ordinal)]);
 
     /// <summary>Reports findings, and records the lag of each group, until the node stops.</summary>
-    public async Task MonitorAsync(FindingSources findings, CancellationToken stop)
+    public async Task MonitorAsync(FindingSources findings, CancellationToken stopToken)
     {
         using var registration = findings.Register(GetFindings);
-        GuardedGauge lag = Context.Meter.CreateGauge<long>("mosaik.groups.backup.lag", "ms", "Age of the oldest committed write that the backup lacks.");
+        GuardedGauge lagGauge = Context.Meter.CreateGauge<long>("mosaik.groups.backup.lag", "ms", "Age of the oldest committed write that the backup lacks.");
         var timer = new Signal(Context.Scheduler, Context.TimeProvider);
-        using var stopping = stop.Register(timer.Set);
+        using var stopRegistration = stopToken.Register(timer.Set);
         while (!await timer.WaitAsync(Destination is null ? Timeout.InfiniteTimeSpan : MetricInterval, CancellationToken.None).ConfigureAwait(false))
         {
-            foreach (var driver in lag.Enabled ? _groups.Drivers.Where(static driver => driver.Backup is not null) : [])
-                lag.Record((long)(Describe(driver).Lag?.TotalMilliseconds ?? 0), driver.Context.Metrics.Labels);
+            foreach (var driver in lagGauge.Enabled ? _groups.Drivers.Where(static driver => driver.Backup is not null) : [])
+                lagGauge.Record((long)(GetGroupStatus(driver).Lag?.TotalMilliseconds ?? 0), driver.Context.Metrics.Labels);
         }
     }
 
@@ -71,8 +71,8 @@ internal sealed class NodeBackup : IDisposable
         var drivers = _groups.Drivers;
         return BackupFindings.Create(
             GetStatus(drivers).Groups,
-            refused: drivers.Select(static driver => (GetName(driver), driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.Refusal : null)),
-            notRestored: drivers.Select(driver => (GetName(driver), FindDeviation(driver))));
+            blockedGroups: drivers.Select(static driver => (GetName(driver), driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : null)),
+            skippedGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver))));
     }
 
     public void Dispose()
@@ -83,13 +83,13 @@ internal sealed class NodeBackup : IDisposable
 
     private static string GetName(GroupDriver driver) => driver.Statistics.Name ?? $"{driver.GroupId:S}";
 
-    private static GroupBackupStatus Describe(GroupDriver driver)
+    private static GroupBackupStatus GetGroupStatus(GroupDriver driver)
     {
         var status = new GroupBackupStatus(driver.GroupId, GetName(driver));
-        return driver.Backup?.Describe(status) ?? status with { Exclusion = GroupBackup.FindExclusion(driver.Context) };
+        return driver.Backup?.PopulateStatus(status) ?? status with { ExclusionReason = GroupBackup.GetExclusionReason(driver.Context) };
     }
 
-    private string? FindDeviation(GroupDriver driver) => driver.Backup?.Restore.Deviation
+    private string? FindDeviationReason(GroupDriver driver) => driver.Backup?.Restore.DeviationReason
         ?? (driver.Status.Current.Core is { IsLeader: true, History: { } history } && history.StartedAt < Settings.RestoreFrom?.Time?.ToUnixTimeMilliseconds()
             && !history.IsUnconfirmedRestore
             ? "the replicas still have their data, which the setting never replaces"

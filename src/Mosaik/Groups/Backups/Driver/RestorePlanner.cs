@@ -8,66 +8,66 @@ internal sealed class RestorePlanner(GroupBackup group)
 {
     /// <summary>Returns the point to restore, or a plan without a point if the group may start empty.</summary>
     /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
-    public async Task<RestorePlan> PlanAsync(CancellationToken stop)
+    public async Task<RestorePlan> PlanAsync(CancellationToken stopToken)
     {
         var destination = group.Node.Destination;
-        var index = destination is null ? null : await destination.ReadIndexAsync(group.Folder, stop).ConfigureAwait(false);
-        var owner = destination is null ? null : await destination.ReadOwnerAsync(stop).ConfigureAwait(false);
+        var index = destination is null ? null : await destination.ReadIndexAsync(group.Folder, stopToken).ConfigureAwait(false);
+        var owner = destination is null ? null : await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         if (owner is not null && owner.Network != (UniqueId)group.Context.NetworkId)
-            throw Refuse("Mosaik:Backup holds the backup of a network with another name; give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
+            throw CreateMismatchException("Mosaik:Backup holds the backup of a network with another name; give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
         if (group.Node is not { Source: { } source, Settings.RestoreFrom: { } setting })
         {
-            if (IsOccupied(owner, index))
+            if (IsDestinationOccupied(owner, index))
             {
-                var alternative = IsOccupied(owner, index: null) ? "choose an empty destination" : $"delete the objects below {BackupNames.GetIndexPrefix(group.Folder)}";
-                throw Refuse($"Mosaik:Backup holds a backup that this cluster has not restored; set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
+                var alternative = IsDestinationOccupied(owner, index: null) ? "choose an empty destination" : $"delete the objects below {BackupNames.GetIndexPrefix(group.Folder)}";
+                throw CreateMismatchException($"Mosaik:Backup holds a backup that this cluster has not restored; set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
             }
 
-            await RefuseOtherDefinitionAsync(destination, stop).ConfigureAwait(false);
+            await ThrowIfDefinitionChangedAsync(destination, stopToken).ConfigureAwait(false);
             return new RestorePlan(null, null);
         }
 
         // Applying the setting a second time would roll back everything that the cluster has written since the first time.
-        if (destination is not null && owner is not null && index?.HasApplied(setting) == true)
+        if (destination is not null && owner is not null && index?.HasAppliedRestore(setting) == true)
         {
             AdoptCluster(owner);
             var isLatest = setting.Digest == group.Node.Settings.Backup?.Digest;
-            var latest = await FindAsync(destination, null, stop).ConfigureAwait(false);
-            return isLatest ? latest : latest with { Deviation = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
+            var latestPlan = await CreatePlanAsync(destination, null, stopToken).ConfigureAwait(false);
+            return isLatest ? latestPlan : latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
         }
 
-        var origin = await source.ReadOwnerAsync(stop).ConfigureAwait(false)
-            ?? throw Refuse("Mosaik:RestoreFrom holds no backup; correct the URL, or remove the setting to start empty");
-        if (origin.Id == owner?.Id)
+        var sourceOwner = await source.ReadOwnerAsync(stopToken).ConfigureAwait(false)
+            ?? throw CreateMismatchException("Mosaik:RestoreFrom holds no backup; correct the URL, or remove the setting to start empty");
+        if (sourceOwner.Id == owner?.Id)
             AdoptCluster(owner);
-        else if (IsOccupied(owner, index))
-            throw Refuse("Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
-        var plan = await FindAsync(source, setting.Time, stop).ConfigureAwait(false);
+        else if (IsDestinationOccupied(owner, index))
+            throw CreateMismatchException("Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
+        var plan = await CreatePlanAsync(source, setting.Time, stopToken).ConfigureAwait(false);
 
         // A mistyped year must not restore every group to the empty state before its first write.
-        return plan.Source?.Point.Snapshot is null && setting.Time?.ToUnixTimeMilliseconds() < origin.Time
-            ? throw Refuse($"the time in Mosaik:RestoreFrom precedes the start of the backup at {BackupLocation.FormatTime(origin.Time)}; choose a later time")
+        return plan.Source?.Point.Snapshot is null && setting.Time?.ToUnixTimeMilliseconds() < sourceOwner.CreatedAt
+            ? throw CreateMismatchException($"the time in Mosaik:RestoreFrom precedes the start of the backup at {BackupLocation.FormatTime(sourceOwner.CreatedAt)}; choose a later time")
             : plan;
     }
 
-    private static BackupException Refuse(string reason) => new(BackupProblem.Mismatch, reason);
+    private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
 
-    private bool IsOccupied(BackupOwner? owner, BackupIndex? index) => (index?.Snapshots.Count > 0 && !group.IsStateless)
+    private bool IsDestinationOccupied(BackupOwner? owner, BackupIndex? index) => (index?.Snapshots.Count > 0 && !group.IsStateless)
         || owner?.Matches((UniqueId)group.Context.NetworkId, group.Context.Node.Cluster.GetKnownIds()) == false;
 
     /// <summary>Adopts the ids of the cluster that wrote the backup, so that this cluster may write to the same destination.</summary>
     private void AdoptCluster(BackupOwner owner)
     {
-        if (group.Context.Node.ClusterId is { } configured && !owner.Clusters.Contains(configured))
-            throw Refuse("Mosaik:Backup belongs to another cluster than Mosaik:ClusterId; correct the id, or give this cluster its own destination");
-        group.Context.Node.Cluster.Adopt(owner.Clusters);
+        if (group.Context.Node.ClusterId is { } configuredId && !owner.ClusterIds.Contains(configuredId))
+            throw CreateMismatchException("Mosaik:Backup belongs to another cluster than Mosaik:ClusterId; correct the id, or give this cluster its own destination");
+        group.Context.Node.Cluster.AddRestoredIds(owner.ClusterIds);
     }
 
-    private async Task<RestorePlan> FindAsync(BackupReader reader, DateTimeOffset? time, CancellationToken stop)
+    private async Task<RestorePlan> CreatePlanAsync(BackupReader reader, DateTimeOffset? time, CancellationToken stopToken)
     {
-        if (await reader.FindAsync(group.Folder, time, stop).ConfigureAwait(false) is { } point)
+        if (await reader.FindRestorePointAsync(group.Folder, time, stopToken).ConfigureAwait(false) is { } point)
             return new RestorePlan((reader, point), point.PrecedesGap ? $"the backup has a gap, so the state of {BackupLocation.FormatTime(point.Time)} was restored" : null);
-        await RefuseOtherDefinitionAsync(reader, stop).ConfigureAwait(false);
+        await ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
         return new RestorePlan(null, "the backup contains no write to them, so they started empty");
     }
 
@@ -75,17 +75,17 @@ internal sealed class RestorePlanner(GroupBackup group)
     /// Throws if the backup has a group with this name but another id. Otherwise a changed type or key would silently start the group
     /// empty.
     /// </summary>
-    private async Task RefuseOtherDefinitionAsync(BackupReader? reader, CancellationToken stop)
+    private async Task ThrowIfDefinitionChangedAsync(BackupReader? reader, CancellationToken stopToken)
     {
         if (reader is null || group.Context.Options.AllowEmptyStart || group.IsStateless)
             return;
-        foreach (var name in await reader.Client.ListAsync(group.NamePrefix, stop).ConfigureAwait(false))
+        foreach (var name in await reader.Client.ListAsync(group.NamePrefix, stopToken).ConfigureAwait(false))
         {
             var folder = name[group.NamePrefix.Length..];
-            if (!group.Node.IsOpen(folder) && await reader.ReadIndexAsync(folder, stop).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var other] })
+            if (!group.Node.IsOpen(folder) && await reader.ReadIndexAsync(folder, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
             {
-                throw Refuse(
-                    $"the backup contains it as \"{WireNames.ForDisplay(other.Record.Label)}\", with other types, another key or other options; use that definition "
+                throw CreateMismatchException(
+                    $"the backup contains it as \"{WireNames.FormatForDisplay(otherEpoch.Record.Label)}\", with other types, another key or other options; use that definition "
                     + "with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty");
             }
         }
@@ -94,5 +94,5 @@ internal sealed class RestorePlanner(GroupBackup group)
 
 /// <summary>How a group without data starts.</summary>
 /// <param name="Source">The point to restore and its store, or null to start empty.</param>
-/// <param name="Deviation">Why the restored state differs from the state that <c>RestoreFrom</c> requests, or null.</param>
-internal sealed record RestorePlan((BackupReader Reader, RestorePoint Point)? Source, string? Deviation);
+/// <param name="DeviationReason">Why the restored state differs from the state that <c>RestoreFrom</c> requests, or null.</param>
+internal sealed record RestorePlan((BackupReader Reader, RestorePoint Point)? Source, string? DeviationReason);

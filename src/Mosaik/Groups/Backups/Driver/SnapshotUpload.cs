@@ -10,10 +10,10 @@ namespace Mosaik.Groups.Backups.Driver;
 /// <param name="isCurrent">Whether the member still has the history that the snapshot belongs to. Called on the loop.</param>
 internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, SnapshotManifest manifest, Func<bool> isCurrent)
 {
-    private readonly BodyBuffer _chunk = new();
-    private ISnapshotReader? _pieces = group.Parts.Sync?.State?.Save();
-    private LogIndex _nextEntry = LogIndex.One;
-    private bool _isRead;
+    private readonly ObjectBodyBuffer _chunk = new();
+    private ISnapshotReader? _snapshotReader = group.Parts.Sync?.SnapshotStore?.Save();
+    private LogIndex _nextEntryIndex = LogIndex.One;
+    private bool _isFullyRead;
     private volatile bool _isAbandoned;
 
     public SnapshotName Name => name;
@@ -21,28 +21,28 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
     /// <summary>Releases the state machine's snapshot. The upload fails unless all chunks have been read. Called on the loop.</summary>
     public void Release()
     {
-        _isAbandoned = !_isRead;
-        _pieces?.Dispose();
-        _pieces = null;
+        _isAbandoned = !_isFullyRead;
+        _snapshotReader?.Dispose();
+        _snapshotReader = null;
     }
 
     /// <summary>Uploads the chunks and then the manifest, and returns the manifest.</summary>
-    public async Task<SnapshotManifest> RunAsync(BackupClient client, CancellationToken stop)
+    public async Task<SnapshotManifest> RunAsync(BackupClient client, CancellationToken stopToken)
     {
-        var (chunks, bytes) = (0, 0L);
+        var (chunkCount, totalBytes) = (0, 0L);
         try
         {
-            while (!_isRead && await group.Context.Loop.InvokeAsync(TryFillChunk).ConfigureAwait(false))
+            while (!_isFullyRead && await group.Context.Loop.InvokeAsync(TryFillChunk).ConfigureAwait(false))
             {
-                await client.WriteAsync(name.GetChunk(chunks++), _chunk.Written, stop).ConfigureAwait(false);
-                bytes += _chunk.Length;
+                await client.WriteAsync(name.GetChunkName(chunkCount++), _chunk.WrittenMemory, stopToken).ConfigureAwait(false);
+                totalBytes += _chunk.Length;
                 _chunk.Clear();
             }
 
-            if (!_isRead)
+            if (!_isFullyRead)
             {
-                while (chunks > 0)
-                    await client.DeleteAsync(name.GetChunk(--chunks), stop).ConfigureAwait(false);
+                while (chunkCount > 0)
+                    await client.DeleteAsync(name.GetChunkName(--chunkCount), stopToken).ConfigureAwait(false);
                 throw new BackupException(
                     BackupProblem.Mismatch, _isAbandoned ? "the group changes faster than the store accepts its snapshot" : "the state machine could not save a snapshot");
             }
@@ -52,36 +52,36 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
             await group.Context.Loop.PostAsync(Release).ConfigureAwait(false);
         }
 
-        var complete = manifest with { Chunks = chunks, Bytes = bytes };
-        await client.WriteAsync(name.Manifest, complete.Encode(), stop).ConfigureAwait(false);
-        return complete;
+        var finalManifest = manifest with { ChunkCount = chunkCount, TotalBytes = totalBytes };
+        await client.WriteAsync(name.ManifestName, finalManifest.Encode(), stopToken).ConfigureAwait(false);
+        return finalManifest;
     }
 
     private bool TryFillChunk()
     {
-        var result = _isAbandoned || !isCurrent() ? SnapshotPiece.Failed : SnapshotPiece.Piece;
-        while (result == SnapshotPiece.Piece && _chunk.Length < group.Node.Settings.Limits.ChunkBytes)
-            result = _pieces is null ? AddNextEntry() : AddNextPiece(_pieces);
-        _isRead = result == SnapshotPiece.End;
-        return result != SnapshotPiece.Failed;
+        var result = _isAbandoned || !isCurrent() ? SnapshotReadResult.Failed : SnapshotReadResult.Chunk;
+        while (result == SnapshotReadResult.Chunk && _chunk.Length < group.Node.Settings.Limits.TargetChunkBytes)
+            result = _snapshotReader is null ? AddNextEntry() : AddNextStateChunk(_snapshotReader);
+        _isFullyRead = result == SnapshotReadResult.End;
+        return result != SnapshotReadResult.Failed;
     }
 
-    private SnapshotPiece AddNextPiece(ISnapshotReader pieces)
+    private SnapshotReadResult AddNextStateChunk(ISnapshotReader reader)
     {
-        var result = pieces.TakeNext(out var piece);
-        if (result == SnapshotPiece.Piece)
-            _chunk.AddPiece(piece.Span);
+        var result = reader.ReadNext(out var stateChunk);
+        if (result == SnapshotReadResult.Chunk)
+            _chunk.AddItem(stateChunk.Span);
         return result;
     }
 
-    private SnapshotPiece AddNextEntry()
+    private SnapshotReadResult AddNextEntry()
     {
-        if (_nextEntry.Value > name.Index)
-            return SnapshotPiece.End;
-        if (!group.Parts.Log.TryGet(_nextEntry, out var entry))
-            return SnapshotPiece.Failed;
+        if (_nextEntryIndex.Value > name.Index)
+            return SnapshotReadResult.End;
+        if (!group.Parts.Log.TryGet(_nextEntryIndex, out var entry))
+            return SnapshotReadResult.Failed;
         _chunk.AddEntry(entry.Term, entry.Bytes.Span, name.Time);
-        _nextEntry = _nextEntry.Next;
-        return SnapshotPiece.Piece;
+        _nextEntryIndex = _nextEntryIndex.Next;
+        return SnapshotReadResult.Chunk;
     }
 }

@@ -15,21 +15,21 @@ internal sealed partial class Uploader
     /// <summary>The reason why the periodic check or the retention has failed at least twice in a row, or null.</summary>
     public BackupException? CheckError { get; private set; }
 
-    private async Task MaintainAsync(EpochName epoch, CancellationToken stop)
+    private async Task MaintainAsync(EpochName epoch, CancellationToken stopToken)
     {
         var retentionInterval = TimeMath.Min(RetentionInterval, _group.Node.Settings.Retention / 4);
-        var reader = new BackupReader(_store.Client with { KeepsTrying = null });
-        var (checkedIndex, retentionAt) = (0UL, TimeSpan.Zero);
+        var reader = new BackupReader(_reader.Client with { ShouldRetry = null });
+        var (checkedIndex, nextRetentionAt) = (0UL, TimeSpan.Zero);
         while (true)
         {
-            await reader.Client.DelayAsync(TimeMath.Min(CheckInterval, retentionInterval), stop).ConfigureAwait(false);
-            var (restorable, isRetentionDue) = (UseCore(static core => core.Restorable), Now >= retentionAt);
-            if (_isClosed || (restorable == checkedIndex && !isRetentionDue && _maintenanceError is null))
+            await reader.Client.DelayAsync(TimeMath.Min(CheckInterval, retentionInterval), stopToken).ConfigureAwait(false);
+            var (restorableIndex, isRetentionDue) = (WithLockedCore(static core => core.RestorableIndex), Now >= nextRetentionAt);
+            if (_isClosed || (restorableIndex == checkedIndex && !isRetentionDue && _maintenanceError is null))
                 continue;
             try
             {
-                await CheckDestinationAsync(reader, epoch, restorable, isRetentionDue, stop).ConfigureAwait(false);
-                (checkedIndex, retentionAt) = (restorable, isRetentionDue ? Now + retentionInterval : retentionAt);
+                await CheckDestinationAsync(reader, epoch, restorableIndex, isRetentionDue, stopToken).ConfigureAwait(false);
+                (checkedIndex, nextRetentionAt) = (restorableIndex, isRetentionDue ? Now + retentionInterval : nextRetentionAt);
                 CheckError = _maintenanceError = null;
             }
             catch (BackupException error)
@@ -40,33 +40,33 @@ internal sealed partial class Uploader
         }
     }
 
-    private async Task CheckDestinationAsync(BackupReader reader, EpochName expected, ulong restorable, bool appliesRetention, CancellationToken stop)
+    private async Task CheckDestinationAsync(BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool appliesRetention, CancellationToken stopToken)
     {
         var writer = new EpochWriter(_group, reader);
-        var (index, epoch) = await writer.ClaimAsync(History, stop).ConfigureAwait(false);
-        var end = await reader.FindEndAsync(index, expected, stop).ConfigureAwait(false);
-        var isIntact = restorable == 0
-            || (end is var (snapshot, chain) && chain.End >= restorable && await TryMatchLastEntryAsync(reader.Client, snapshot, chain, stop).ConfigureAwait(false));
+        var (index, epoch) = await writer.ClaimAsync(History, stopToken).ConfigureAwait(false);
+        var end = await reader.FindEpochEndAsync(index, expectedEpoch, stopToken).ConfigureAwait(false);
+        var isIntact = restorableIndex == 0
+            || (end is var (snapshot, chain) && chain.EndIndex >= restorableIndex && await TryMatchLastEntryAsync(reader.Client, snapshot, chain, stopToken).ConfigureAwait(false));
 
         // Listing the chunks can take many requests, so the chunks are checked only as often as retention runs.
-        if (isIntact && appliesRetention && end?.Snapshot is { } latest && !await reader.HasAllChunksAsync(latest, stop).ConfigureAwait(false))
-            (_group.DamagedSnapshot, isIntact) = (latest, false);
-        if (epoch.Name != expected || !isIntact)
+        if (isIntact && appliesRetention && end?.Snapshot is { } latestSnapshot && !await reader.HasAllChunksAsync(latestSnapshot, stopToken).ConfigureAwait(false))
+            (_group.DamagedSnapshot, isIntact) = (latestSnapshot, false);
+        if (epoch.Name != expectedEpoch || !isIntact)
         {
             Cancel(); // the next uploader starts from what the store really has
             throw new BackupException(BackupProblem.Damaged, "objects in the destination are missing or damaged, so their data is uploaded again");
         }
 
-        if (index.Epochs[^1] is var head && head != epoch)
+        if (index.Epochs[^1] is var latestEpoch && latestEpoch != epoch)
         {
             throw new BackupException(
                 BackupProblem.Conflict,
-                $"a restored copy of this cluster writes to the same destination; give the copy another Mosaik:Backup, and delete the objects below {head.Name.IndexPrefix}");
+                $"a restored copy of this cluster writes to the same destination; give the copy another Mosaik:Backup, and delete the objects below {latestEpoch.Name.IndexPrefix}");
         }
 
-        await reader.CheckForSecondWriterAsync(index, epoch, stop).ConfigureAwait(false);
+        await reader.CheckForSecondWriterAsync(index, epoch, stopToken).ConfigureAwait(false);
         if (appliesRetention)
-            await writer.ApplyRetentionAsync(index, stop).ConfigureAwait(false);
+            await writer.ApplyRetentionAsync(index, stopToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -75,19 +75,19 @@ internal sealed partial class Uploader
     /// </summary>
     /// <returns>False if the object with that entry is missing or damaged.</returns>
     /// <exception cref="BackupException">The store has an entry that this leader has not committed.</exception>
-    private async Task<bool> TryMatchLastEntryAsync(BackupClient client, SnapshotName snapshot, LogChain chain, CancellationToken stop)
+    private async Task<bool> TryMatchLastEntryAsync(BackupClient client, SnapshotName snapshot, LogChain chain, CancellationToken stopToken)
     {
-        var body = (await client.ReadAsync(chain.Logs is [.., var log] ? log.Format(snapshot.Epoch) : snapshot.Manifest, stop).ConfigureAwait(false)).Body?.Bytes ?? default;
-        LogEntry? found = chain.Logs.Count > 0
-            ? BodyBuffer.ReadEntries(body.Span) is [.., var last] ? last.Entry : null
+        var body = (await client.ReadAsync(chain.Logs is [.., var log] ? log.Format(snapshot.Epoch) : snapshot.ManifestName, stopToken).ConfigureAwait(false)).Body?.Bytes ?? default;
+        LogEntry? lastEntry = chain.Logs.Count > 0
+            ? ObjectBodyBuffer.ReadEntries(body.Span) is [.., var last] ? last.Entry : null
             : SnapshotManifest.Decode(body.Span) is { } manifest ? new LogEntry(manifest.Term, default) : null;
-        if (found is not { } stored)
+        if (lastEntry is not { } storedEntry)
             return false;
 
         // The result is kept, because compaction will remove the local entry that proves the difference.
-        await RunOnLoopAsync(() => _hasDiverged |= chain.End > _raft.Committed.Index.Value
-            || (_group.Parts.Log.TryGet(new LogIndex(chain.End), out var own)
-                && (own.Term != stored.Term || !(stored.Bytes.IsEmpty || own.Bytes.Span.SequenceEqual(stored.Bytes.Span))))).ConfigureAwait(false);
+        await RunOnLoopAsync(() => _hasDiverged |= chain.EndIndex > _raft.Committed.Index.Value
+            || (_group.Parts.Log.TryGet(new LogIndex(chain.EndIndex), out var localEntry)
+                && (localEntry.Term != storedEntry.Term || !(storedEntry.Bytes.IsEmpty || localEntry.Bytes.Span.SequenceEqual(storedEntry.Bytes.Span))))).ConfigureAwait(false);
         if (!_hasDiverged)
             return true;
 

@@ -19,8 +19,8 @@ internal sealed partial class Uploader
     private readonly GroupBackup _group;
     private readonly RaftCore _raft;
     private readonly HistoryGate _gate;
-    private readonly BackupReader _store;
-    private readonly Signal _wake;
+    private readonly BackupReader _reader;
+    private readonly Signal _wakeSignal;
 
     // Guards _core and _budgetedBytes, which is this uploader's share of the node's memory budget.
     private readonly Lock _lock = new();
@@ -37,9 +37,9 @@ internal sealed partial class Uploader
     public Uploader(GroupBackup group, BackupClient client, RaftCore raft, HistoryGate gate, GroupHistory history)
     {
         (_group, _raft, _gate, History, Term) = (group, raft, gate, history, raft.Term);
-        _store = new BackupReader(client with { KeepsTrying = OnFailure });
-        _wake = new Signal(client.Scheduler, client.Time);
-        _core = new UploadCore(group.Node.Settings.Limits, group.Parts.Machine, raft.Committed.Index.Value, Now, group.Node.Time);
+        _reader = new BackupReader(client with { ShouldRetry = HandleFailure });
+        _wakeSignal = new Signal(client.Scheduler, client.Time);
+        _core = new UploadCore(group.Node.Settings.Limits, group.Parts.Machine, raft.Committed.Index.Value, Now, group.Node.UnixTimeMs);
         Completion = client.Scheduler.Start(RunAsync);
     }
 
@@ -56,18 +56,18 @@ internal sealed partial class Uploader
     public BackupException? Error => _error ?? (_maintenanceError is { IsTransient: false } problem ? problem : null);
 
     /// <summary>The reason why snapshots keep failing, or null. Unlike <see cref="Error"/>, the value is not cleared by an upload of the log.</summary>
-    public BackupException? SnapshotError => _snapshotFailure is { } failure && Now - failure.Since > SnapshotGracePeriod ? failure.Cause : null;
+    public BackupException? SnapshotError => _snapshotFailure is { } failure && Now - failure.FirstFailedAt > SnapshotGracePeriod ? failure.Cause : null;
 
     /// <inheritdoc cref="UploadCore.BehindSince"/>
-    public TimeSpan? BehindSince => UseCore(static core => core.BehindSince);
+    public TimeSpan? BehindSince => WithLockedCore(static core => core.BehindSince);
 
     private TimeSpan Now => _group.Context.Now;
 
     /// <summary>Whether the member's state still belongs to the uploaded history. Read only on the loop.</summary>
-    private bool IsCurrent => _group.Raft == _raft && _gate.Claim.Id == History.Id && _raft is { State: RaftState.Running, IsUnloaded: false };
+    private bool IsHistoryCurrent => _group.Raft == _raft && _gate.Claim.Id == History.Id && _raft is { State: RaftState.Running, IsUnloaded: false };
 
     /// <summary>Copies entries that are being committed. Called on the loop.</summary>
-    public void Capture(ulong first, ulong last)
+    public void Capture(ulong firstIndex, ulong lastIndex)
     {
         bool mustWake;
         long changedBytes;
@@ -75,24 +75,24 @@ internal sealed partial class Uploader
         {
             if (_isClosed)
                 return;
-            var before = (_core.NextDeadline, _core.IsLinked);
-            _core.Capture(_group.Parts.Log, first, last, Now, _group.Node.Time);
+            var previousState = (_core.NextDeadline, _core.IsLinked);
+            _core.Capture(_group.Parts.Log, firstIndex, lastIndex, Now, _group.Node.UnixTimeMs);
             EnforceBudget();
-            (mustWake, changedBytes) = (before != (_core.NextDeadline, _core.IsLinked), _core.BytesSinceSnapshot);
+            (mustWake, changedBytes) = (previousState != (_core.NextDeadline, _core.IsLinked), _core.BytesSinceSnapshot);
         }
 
         // An open snapshot retains the values that later writes replace. Abandon it before a slow store doubles the memory use.
-        if (_snapshot is { } snapshot && Math.Min(changedBytes, _group.Parts.Machine.LargeState?.StateBytes ?? changedBytes) > _group.Context.Node.Memory.HoldBytes)
+        if (_snapshot is { } snapshot && Math.Min(changedBytes, _group.Parts.Machine.LargeState?.StateBytes ?? changedBytes) > _group.Context.Node.Memory.MaxRetainedLogBytes)
             snapshot.Release();
         if (mustWake)
-            _wake.Set();
+            _wakeSignal.Set();
     }
 
     /// <summary>Stops capturing entries. The uploader exits when the store has all captured writes.</summary>
     public void Close()
     {
         _isClosed = true;
-        _wake.Set();
+        _wakeSignal.Set();
     }
 
     /// <summary>Makes the uploader exit after its current request, even if writes remain.</summary>
@@ -104,13 +104,13 @@ internal sealed partial class Uploader
 
     private async Task RunAsync()
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(_group.Stopped);
-        var background = new TaskSet(_group.Context.Scheduler);
+        using var stopToken = CancellationTokenSource.CreateLinkedTokenSource(_group.StopToken);
+        var backgroundTasks = new TaskSet(_group.Context.Scheduler);
         try
         {
-            var epoch = await OpenAsync(stop.Token).ConfigureAwait(false);
-            background.Start(() => _group.RunUntilStoppedAsync(() => MaintainAsync(epoch, stop.Token)));
-            await UploadAsync(epoch, background, stop.Token).ConfigureAwait(false);
+            var epoch = await OpenAsync(stopToken.Token).ConfigureAwait(false);
+            backgroundTasks.Start(() => _group.RunUntilStoppedAsync(() => MaintainAsync(epoch, stopToken.Token)));
+            await UploadAsync(epoch, backgroundTasks, stopToken.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException || (error is BackupException && _isClosed))
         {
@@ -119,41 +119,41 @@ internal sealed partial class Uploader
         catch (Exception error)
         {
             // The group starts another uploader after this one has exited, so the delay prevents a busy loop.
-            OnFailure(new BackupException(BackupProblem.Mismatch, $"the upload has failed with {error.GetType().Name}", error));
-            await _store.Client.DelayAsync(RetryDelay, stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            HandleFailure(new BackupException(BackupProblem.Mismatch, $"the upload has failed with {error.GetType().Name}", error));
+            await _reader.Client.DelayAsync(RetryDelay, stopToken.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         _isClosed = true;
-        stop.Cancel();
-        await background.WhenEmptyAsync().ConfigureAwait(false);
+        stopToken.Cancel();
+        await backgroundTasks.WhenEmptyAsync().ConfigureAwait(false);
         lock (_lock)
         {
             _group.Node.AddBufferedBytes(-_budgetedBytes);
             _budgetedBytes = 0;
         }
 
-        await _group.Context.Loop.PostAsync(() => _group.OnExited(this)).ConfigureAwait(false);
+        await _group.Context.Loop.PostAsync(() => _group.OnUploaderExited(this)).ConfigureAwait(false);
     }
 
-    private async Task<EpochName> OpenAsync(CancellationToken stop)
+    private async Task<EpochName> OpenAsync(CancellationToken stopToken)
     {
         for (var delay = FirstRetryDelay; ; delay = TimeMath.Min(2 * delay, RetryDelay))
         {
             try
             {
-                var (index, epoch) = await new EpochWriter(_group, _store).ClaimAsync(History, stop).ConfigureAwait(false);
-                await ResumeAsync(index, epoch.Name, stop).ConfigureAwait(false);
+                var (index, epoch) = await new EpochWriter(_group, _reader).ClaimAsync(History, stopToken).ConfigureAwait(false);
+                await ResumeAsync(index, epoch.Name, stopToken).ConfigureAwait(false);
                 _error = null;
                 return epoch.Name;
             }
             catch (BackupException error)
             {
                 // The first attempts are not reported, because the nodes of a new cluster are still exchanging their cluster ids.
-                if ((delay > 4 * FirstRetryDelay || _isCanceled) && !OnFailure(error))
+                if ((delay > 4 * FirstRetryDelay || _isCanceled) && !HandleFailure(error))
                     throw;
             }
 
-            await _store.Client.DelayAsync(delay, stop).ConfigureAwait(false);
+            await _reader.Client.DelayAsync(delay, stopToken).ConfigureAwait(false);
         }
     }
 
@@ -161,116 +161,116 @@ internal sealed partial class Uploader
     /// Continues after the epoch's latest snapshot. Reading the manifest fails with a wrong or missing key, so one misconfigured replica
     /// cannot add objects that the other replicas could not read, or that are not encrypted.
     /// </summary>
-    private async Task ResumeAsync(BackupIndex index, EpochName epoch, CancellationToken stop)
+    private async Task ResumeAsync(BackupIndex index, EpochName epoch, CancellationToken stopToken)
     {
-        if (await _store.FindEndAsync(index, epoch, stop).ConfigureAwait(false) is not var (snapshot, chain)
-            || (await _store.Client.ReadAsync(snapshot.Manifest, stop).ConfigureAwait(false)).Body is not { } body
+        if (await _reader.FindEpochEndAsync(index, epoch, stopToken).ConfigureAwait(false) is not var (snapshot, chain)
+            || (await _reader.Client.ReadAsync(snapshot.ManifestName, stopToken).ConfigureAwait(false)).Body is not { } body
             || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest
-            || !await TryMatchLastEntryAsync(_store.Client, snapshot, chain, stop).ConfigureAwait(false))
+            || !await TryMatchLastEntryAsync(_reader.Client, snapshot, chain, stopToken).ConfigureAwait(false))
             return;
 
         // A null layout forces a snapshot, after which the latest restore point needs neither the previous key nor a lost chunk.
         _lastSnapshot = (snapshot.Time, body.UsesCurrentKey && snapshot != _group.DamagedSnapshot ? manifest.Layout : null);
-        await RunOnLoopAsync(() => UseCore(core => core.Resume(snapshot, manifest.Bytes, chain, _group.Parts.Log, Now))).ConfigureAwait(false);
+        await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, chain, _group.Parts.Log, Now))).ConfigureAwait(false);
     }
 
-    private async Task UploadAsync(EpochName epoch, TaskSet background, CancellationToken stop)
+    private async Task UploadAsync(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
     {
         while (!_isCanceled)
         {
             var isFinal = _isClosed;
             if (isFinal && BehindSince is null)
                 return;
-            if (_snapshot is null && UseCore(core => !core.IsLinked || (!isFinal && IsSnapshotDue(core))))
-                await RunOnLoopAsync(() => BeginSnapshot(epoch, background, stop)).ConfigureAwait(false);
-            if (UseCore(core => core.BeginUpload(Now, isFinal)) is var (name, body))
+            if (_snapshot is null && WithLockedCore(core => !core.IsLinked || (!isFinal && IsSnapshotDue(core))))
+                await RunOnLoopAsync(() => BeginSnapshot(epoch, backgroundTasks, stopToken)).ConfigureAwait(false);
+            if (WithLockedCore(core => core.BeginUpload(Now, isFinal)) is var (name, body))
             {
-                await _store.Client.WriteAsync(name.Format(epoch), body, stop).ConfigureAwait(false);
+                await _reader.Client.WriteAsync(name.Format(epoch), body, stopToken).ConfigureAwait(false);
                 OnUploaded(static core => core.EndUpload());
                 continue;
             }
 
-            var deadline = UseCore(static core => core.NextDeadline);
-            await _wake.WaitAsync(deadline == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : TimeMath.Max(deadline - Now, TimeSpan.Zero), stop).ConfigureAwait(false);
+            var deadline = WithLockedCore(static core => core.NextDeadline);
+            await _wakeSignal.WaitAsync(deadline == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : TimeMath.Max(deadline - Now, TimeSpan.Zero), stopToken).ConfigureAwait(false);
         }
     }
 
     // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
-    private bool IsSnapshotDue(UploadCore core) => core.IsLogLong || _lastSnapshot.Layout is null || _snapshotFailure is not null
-        || (core.HasLog && (_lastSnapshot.Layout != _group.Layout || _group.Node.Time - _lastSnapshot.Time > _group.Node.Settings.Retention.TotalMilliseconds / 4));
+    private bool IsSnapshotDue(UploadCore core) => core.IsLogCostlierThanSnapshot || _lastSnapshot.Layout is null || _snapshotFailure is not null
+        || (core.HasLog && (_lastSnapshot.Layout != _group.Layout || _group.Node.UnixTimeMs - _lastSnapshot.Time > _group.Node.Settings.Retention.TotalMilliseconds / 4));
 
-    private void BeginSnapshot(EpochName epoch, TaskSet background, CancellationToken stop)
+    private void BeginSnapshot(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
     {
-        var (committed, config) = (_raft.Committed, _raft.CommittedConfigEntry?.Entry);
-        var (previousEnd, time) = UseCore(core => (core.Restorable, core.BeginSnapshot(committed.Index.Value, Now, _group.Node.Time)));
-        var manifest = new SnapshotManifest(committed.Term, config?.Level ?? 1, config?.IsSealed == true, _group.Parts.Sync?.State is null, _group.Layout, previousEnd);
-        var upload = _snapshot = new SnapshotUpload(_group, new SnapshotName(epoch, committed.Index.Value, time, _group.Context.Random.NextUInt64()), manifest, () => IsCurrent);
-        background.Start(() => _group.RunUntilStoppedAsync(() => UploadSnapshotAsync(upload, stop)));
+        var (commitPosition, config) = (_raft.Committed, _raft.CommittedConfigEntry?.Entry);
+        var (previousEnd, time) = WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, _group.Node.UnixTimeMs)));
+        var manifest = new SnapshotManifest(commitPosition.Term, config?.Level ?? 1, config?.IsSealed == true, _group.Parts.Sync?.SnapshotStore is null, _group.Layout, previousEnd);
+        var upload = _snapshot = new SnapshotUpload(_group, new SnapshotName(epoch, commitPosition.Index.Value, time, _group.Context.Random.NextUInt64()), manifest, () => IsHistoryCurrent);
+        backgroundTasks.Start(() => _group.RunUntilStoppedAsync(() => UploadSnapshotAsync(upload, stopToken)));
     }
 
-    private async Task UploadSnapshotAsync(SnapshotUpload upload, CancellationToken stop)
+    private async Task UploadSnapshotAsync(SnapshotUpload upload, CancellationToken stopToken)
     {
         try
         {
-            var manifest = await upload.RunAsync(_store.Client with { KeepsTrying = OnSnapshotFailure }, stop).ConfigureAwait(false);
+            var manifest = await upload.RunAsync(_reader.Client with { ShouldRetry = HandleSnapshotFailure }, stopToken).ConfigureAwait(false);
             _snapshotFailure = null;
             _lastSnapshot = (upload.Name.Time, manifest.Layout);
-            OnUploaded(core => core.CompleteSnapshot(upload.Name.Index, manifest.Bytes));
+            OnUploaded(core => core.CompleteSnapshot(upload.Name.Index, manifest.TotalBytes));
         }
         catch (BackupException error)
         {
-            if (OnSnapshotFailure(error))
-                await _store.Client.DelayAsync(RetryDelay, stop).ConfigureAwait(false);
+            if (HandleSnapshotFailure(error))
+                await _reader.Client.DelayAsync(RetryDelay, stopToken).ConfigureAwait(false);
             else
                 Cancel();
         }
         finally
         {
             _snapshot = null;
-            _wake.Set();
+            _wakeSignal.Set();
         }
     }
 
-    private void OnUploaded(Action<UploadCore> record)
+    private void OnUploaded(Action<UploadCore> updateCore)
     {
-        UseCore(record);
-        if (UseCore(static core => core.IsLinked))
+        WithLockedCore(updateCore);
+        if (WithLockedCore(static core => core.IsLinked))
             _error = null;
-        _group.LastUploadTime = _group.Node.Time;
+        _group.LastUploadTime = _group.Node.UnixTimeMs;
     }
 
     /// <summary>Logs a failure, and returns whether to retry. A former leader stops retrying if a successor can upload its writes.</summary>
-    private bool OnFailure(BackupException error)
+    private bool HandleFailure(BackupException error)
     {
         _group.LogFailure(_error = error);
         return !_isCanceled && (!_isClosed || !_group.HasLeader || (_group.IsStopping && error.IsTransient));
     }
 
-    private bool OnSnapshotFailure(BackupException error)
+    private bool HandleSnapshotFailure(BackupException error)
     {
-        _snapshotFailure = new SnapshotFailure(error, _snapshotFailure?.Since ?? Now);
-        return OnFailure(error);
+        _snapshotFailure = new SnapshotFailure(error, _snapshotFailure?.FirstFailedAt ?? Now);
+        return HandleFailure(error);
     }
 
     private async Task RunOnLoopAsync(Action action)
     {
         var hasRun = await _group.Context.Loop.InvokeAsync(() =>
         {
-            if (IsCurrent)
+            if (IsHistoryCurrent)
                 action();
-            return IsCurrent;
+            return IsHistoryCurrent;
         }).ConfigureAwait(false);
         if (!hasRun)
             throw new OperationCanceledException();
     }
 
-    private T UseCore<T>(Func<UploadCore, T> use)
+    private T WithLockedCore<T>(Func<UploadCore, T> read)
     {
         lock (_lock)
-            return use(_core);
+            return read(_core);
     }
 
-    private void UseCore(Action<UploadCore> change)
+    private void WithLockedCore(Action<UploadCore> change)
     {
         lock (_lock)
         {
@@ -281,13 +281,13 @@ internal sealed partial class Uploader
 
     private void EnforceBudget()
     {
-        while (_core.Bytes - _budgetedBytes is var growth and not 0)
+        while (_core.BufferedBytes - _budgetedBytes is var growth and not 0)
         {
             _budgetedBytes += growth;
-            if (_group.Node.AddBufferedBytes(growth) > _group.Node.MaxBufferedBytes && growth > 0 && _core.Bytes > _group.Node.Settings.Limits.ReservedBytes)
-                _core.Drop(Now);
+            if (_group.Node.AddBufferedBytes(growth) > _group.Node.MaxBufferedBytes && growth > 0 && _core.BufferedBytes > _group.Node.Settings.Limits.ReservedBytesPerGroup)
+                _core.DropBufferedEntries(Now);
         }
     }
 
-    private sealed record SnapshotFailure(BackupException Cause, TimeSpan Since);
+    private sealed record SnapshotFailure(BackupException Cause, TimeSpan FirstFailedAt);
 }

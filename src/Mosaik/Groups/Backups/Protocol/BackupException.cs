@@ -16,9 +16,9 @@ internal sealed class BackupException(BackupProblem problem, string message, Exc
     public DateTimeOffset? LastUsableTime { get; private init; }
 
     /// <summary>Creates the error for a missing or damaged object. <paramref name="lastUsableTime"/> is in Unix milliseconds.</summary>
-    public static BackupException Damaged(string damage, long? lastUsableTime) => lastUsableTime is { } time
-        ? new(BackupProblem.Damaged, $"{damage}; the last usable time is {BackupLocation.FormatTime(time)}") { LastUsableTime = DateTimeOffset.FromUnixTimeMilliseconds(time) }
-        : new(BackupProblem.Damaged, $"{damage}; no earlier time is usable");
+    public static BackupException Damaged(string description, long? lastUsableTime) => lastUsableTime is { } time
+        ? new(BackupProblem.Damaged, $"{description}; the last usable time is {BackupLocation.FormatTime(time)}") { LastUsableTime = DateTimeOffset.FromUnixTimeMilliseconds(time) }
+        : new(BackupProblem.Damaged, $"{description}; no earlier time is usable");
 }
 
 internal enum BackupProblem

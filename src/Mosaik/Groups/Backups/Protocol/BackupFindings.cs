@@ -10,65 +10,65 @@ internal static class BackupFindings
     private static readonly TimeSpan MaxHealthyLag = TimeSpan.FromSeconds(10);
 
     /// <param name="groups">The status of each group.</param>
-    /// <param name="refused">For each group, why it can neither be restored nor start empty, or null.</param>
-    /// <param name="notRestored">For each group, why it lacks the state that <c>RestoreFrom</c> names, or null.</param>
+    /// <param name="blockedGroups">For each group, why it can neither be restored nor start empty, or null.</param>
+    /// <param name="skippedGroups">For each group, why it lacks the state that <c>RestoreFrom</c> names, or null.</param>
     public static IEnumerable<Finding> Create(
-        IReadOnlyList<GroupBackupStatus> groups, IEnumerable<(string, string?)> refused, IEnumerable<(string, string?)> notRestored)
+        IReadOnlyList<GroupBackupStatus> groups, IEnumerable<(string, string?)> blockedGroups, IEnumerable<(string, string?)> skippedGroups)
     {
-        var lagging = groups.Where(static group => group.Lag > MaxHealthyLag && !group.IsConflict).ToList();
-        if (Describe(lagging.Select(static group => (group.Name, (string?)(group.Error ?? "the store accepts the uploads too slowly")))) is { } lag)
+        var laggingGroups = groups.Where(static group => group.Lag > MaxHealthyLag && !group.IsConflict).ToList();
+        if (FormatReasons(laggingGroups.Select(static group => (group.Name, (string?)(group.Error ?? "the store accepts the uploads too slowly")))) is { } lagReasons)
         {
             yield return new Finding(
-                "backup-lag", FindingLevel.Degraded, "The backup is behind.", FormattableString.Invariant($"It lacks the last {lagging.Max(static group => group.Lag)?.TotalSeconds:0} s. {lag}"),
+                "backup-lag", FindingLevel.Degraded, "The backup is behind.", FormattableString.Invariant($"It lacks the last {laggingGroups.Max(static group => group.Lag)?.TotalSeconds:0} s. {lagReasons}"),
                 "Writes continue, but a restore would lose them.",
                 "Check the store and log event 9200. All replicas need the same Mosaik:Backup, and a directory must be on a volume that they share.");
         }
 
-        if (Describe(groups.Select(static group => (group.Name, group.IsConflict ? group.Error : null))) is { } conflict)
+        if (FormatReasons(groups.Select(static group => (group.Name, group.IsConflict ? group.Error : null))) is { } conflictReasons)
         {
             yield return new Finding(
-                "backup-conflict", FindingLevel.Degraded, "Two clusters use the same backup destination.", conflict,
+                "backup-conflict", FindingLevel.Degraded, "Two clusters use the same backup destination.", conflictReasons,
                 "A restore may not return the data of this cluster.", "Give each cluster its own Mosaik:Backup.");
         }
 
-        if (Describe(groups.Except(lagging).Select(static group => (group.Name, group.IsConflict ? null : group.CheckError))) is { } failure)
+        if (FormatReasons(groups.Except(laggingGroups).Select(static group => (group.Name, group.IsConflict ? null : group.CheckError))) is { } checkErrors)
         {
             yield return new Finding(
-                "backup-check", FindingLevel.Degraded, "The check of the backup destination fails.", failure,
+                "backup-check", FindingLevel.Degraded, "The check of the backup destination fails.", checkErrors,
                 "Uploads or a restore may fail, and expired objects are not deleted.",
                 "Check Mosaik:Backup and log event 9200, and allow the replicas to read, list and delete. If an object is damaged, set Mosaik:Backup to an empty destination.");
         }
 
-        if (Describe(groups.Except(lagging).Select(static group => (group.Name, group.SnapshotError))) is { } snapshot)
+        if (FormatReasons(groups.Except(laggingGroups).Select(static group => (group.Name, group.SnapshotError))) is { } snapshotErrors)
         {
             yield return new Finding(
-                "backup-snapshot", FindingLevel.Degraded, "The snapshots of the backup fail.", snapshot,
+                "backup-snapshot", FindingLevel.Degraded, "The snapshots of the backup fail.", snapshotErrors,
                 "Old objects do not expire, and a restore takes longer and longer.", "Check log event 9200, and the speed and the size limits of the store.");
         }
 
-        if (Describe(groups.Select(static group => (group.Name, group.Exclusion))) is { } exclusion)
+        if (FormatReasons(groups.Select(static group => (group.Name, group.ExclusionReason))) is { } exclusionReasons)
         {
             yield return new Finding(
-                "backup-excluded", FindingLevel.Notice, "Some groups are not backed up.", exclusion,
+                "backup-excluded", FindingLevel.Notice, "Some groups are not backed up.", exclusionReasons,
                 "These groups start empty after a restore.", "If their data matters, set Mosaik:Replicas and keep the defaults of Safety and IsStored.");
         }
 
-        if (Describe(refused) is { } refusal)
+        if (FormatReasons(blockedGroups) is { } blockedReasons)
         {
             yield return new Finding(
-                "restore-required", FindingLevel.Unhealthy, "Some groups have no data, and must not start empty.", refusal,
+                "restore-required", FindingLevel.Unhealthy, "Some groups have no data, and must not start empty.", blockedReasons,
                 "These groups are offline.", "Correct Mosaik:RestoreFrom or Mosaik:Backup on all replicas.");
         }
 
-        if (Describe(notRestored) is { } deviation)
+        if (FormatReasons(skippedGroups) is { } skipReasons)
         {
             yield return new Finding(
-                "restore-skipped", FindingLevel.Notice, "Mosaik:RestoreFrom was not applied to some groups.", deviation,
+                "restore-skipped", FindingLevel.Notice, "Mosaik:RestoreFrom was not applied to some groups.", skipReasons,
                 "These groups do not have the state that the setting names.", "Remove the setting. To roll a running cluster back, use 'mosaik backup restore'.");
         }
     }
 
-    private static string? Describe(IEnumerable<(string Name, string? Reason)> groups)
+    private static string? FormatReasons(IEnumerable<(string Name, string? Reason)> groups)
     {
         var sentences = groups.Where(static group => group.Reason is not null).OrderBy(static group => group.Name, StringComparer.Ordinal)
             .GroupBy(static group => group.Reason, static group => $"\"{group.Name}\"", StringComparer.Ordinal).Take(MaxReasons)

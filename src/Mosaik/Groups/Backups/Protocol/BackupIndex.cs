@@ -12,15 +12,15 @@ internal sealed class BackupIndex
     {
         Folder = folder;
         List<(string Name, (ulong Epoch, ulong Index) Position, SnapshotName? Snapshot)> objects = [];
-        (ulong, ulong) floor = default;
+        (ulong, ulong) retentionFloor = default;
         foreach (var name in names)
         {
-            if (name.Split('/', '-') is not [_, _, var number, var kind, .. var rest] || BackupNames.ParseNumber(number) is not { } epoch)
+            if (name.Split('/', '-') is not [_, _, var number, var kind, .. var fields] || BackupNames.ParseNumber(number) is not { } epoch)
                 continue;
-            var index = (rest is [var first, ..] ? BackupNames.ParseNumber(first) : null) ?? ulong.MaxValue;
+            var index = (fields is [var indexText, ..] ? BackupNames.ParseNumber(indexText) : null) ?? ulong.MaxValue;
             if (kind == "floor" && index != ulong.MaxValue)
-                (floor, HasFloor) = ((epoch, index), true);
-            var snapshot = kind == "state" && rest is [_, var at, var history, var random] && (BackupNames.ParseTime(at), BackupNames.ParseNumber(random)) is ({ } time, { } nonce)
+                (retentionFloor, HasRetentionFloor) = ((epoch, index), true);
+            var snapshot = kind == "state" && fields is [_, var timeText, var history, var nonceText] && (BackupNames.ParseTime(timeText), BackupNames.ParseNumber(nonceText)) is ({ } time, { } nonce)
                 ? new SnapshotName(new EpochName(folder, epoch, history), index, time, nonce)
                 : null;
             objects.Add((name, (epoch, index), snapshot));
@@ -29,22 +29,22 @@ internal sealed class BackupIndex
         foreach (var (name, position, snapshot) in objects)
         {
             // Ignore everything before the retention floor: a delayed request can recreate a manifest whose chunks have been deleted.
-            if (position.CompareTo(floor) < 0)
-                Expired.Add(name);
+            if (position.CompareTo(retentionFloor) < 0)
+                ExpiredObjects.Add(name);
             else if (snapshot is not null)
                 _snapshots.Add(snapshot);
         }
 
-        EpochNumbers = [.. objects.Select(static item => item.Position.Epoch).Where(epoch => epoch >= floor.Item1).Distinct()];
+        EpochNumbers = [.. objects.Select(static item => item.Position.Epoch).Where(epoch => epoch >= retentionFloor.Item1).Distinct()];
     }
 
     public string Folder { get; }
 
     /// <summary>Whether the index has a retention floor, which is the marker before which all restore points have expired.</summary>
-    public bool HasFloor { get; }
+    public bool HasRetentionFloor { get; }
 
     /// <summary>The index objects below the floor that have not been deleted yet.</summary>
-    public List<string> Expired { get; } = [];
+    public List<string> ExpiredObjects { get; } = [];
 
     public IReadOnlyList<ulong> EpochNumbers { get; }
 
@@ -66,38 +66,38 @@ internal sealed class BackupIndex
     public SnapshotName? FindLatestSnapshot(EpochName epoch) => _snapshots.FindLast(snapshot => snapshot.Epoch == epoch);
 
     /// <summary>Returns the snapshot from which a restore to the given time starts.</summary>
-    public SnapshotName? FindSnapshotAt(long time) => _snapshots.FindLast(snapshot => snapshot.Time <= time);
+    public SnapshotName? FindBaseSnapshot(long time) => _snapshots.FindLast(snapshot => snapshot.Time <= time);
 
     public SnapshotName? FindNextInEpoch(SnapshotName snapshot) =>
         _snapshots.ElementAtOrDefault(_snapshots.IndexOf(snapshot) + 1) is { } next && next.Epoch == snapshot.Epoch ? next : null;
 
     /// <summary>Returns the millisecond before <paramref name="time"/>, or null if the backup does not reach back that far.</summary>
-    public long? GetUsableTimeBefore(long time) => FindSnapshotAt(time - 1) is null ? null : time - 1;
+    public long? GetUsableTimeBefore(long time) => FindBaseSnapshot(time - 1) is null ? null : time - 1;
 
     /// <summary>Whether a history may start the next epoch, and thereby become the history that a restore uses.</summary>
     /// <param name="history">The history of the uploading member.</param>
     /// <param name="isStateless">Whether the group holds no data, so that any history may replace another.</param>
-    public bool MayClaim(GroupHistory history, bool isStateless)
+    public bool CanStartEpoch(GroupHistory history, bool isStateless)
     {
-        if (Epochs is not [.., { Record.History: var head }])
+        if (Epochs is not [.., { Record.History: var latestHistory }])
             return true;
         if (isStateless)
-            return head.Id != history.Id;
+            return latestHistory.Id != history.Id;
 
         // Two histories supersede each other if an operator has kept the original history instead of a restored copy.
-        if (history.Supersedes(head.Id))
-            return head.IsUnconfirmedRestore || !head.Supersedes(history.Id);
-        if (FindEpoch(history) is not null || head.Supersedes(history.Id))
+        if (history.Supersedes(latestHistory.Id))
+            return latestHistory.IsUnconfirmedRestore || !latestHistory.Supersedes(history.Id);
+        if (FindEpoch(history) is not null || latestHistory.Supersedes(history.Id))
             return false;
 
         // A history that was restored from an old backup file does not know the histories that came after that file.
-        var isLaterRestore = history.Origin == head.Origin && history.StartedAt > head.StartedAt;
+        var isLaterRestore = history.Origin == latestHistory.Origin && history.StartedAt > latestHistory.StartedAt;
         return isLaterRestore || _snapshots.Count == 0;
     }
 
     /// <summary>Whether the backup contains data that was written after this <c>RestoreFrom</c> setting had been applied.</summary>
-    public bool HasApplied(BackupLocation restore) =>
-        Epochs.Exists(epoch => epoch.Record.AppliedRestore == restore.Digest && _snapshots.Exists(snapshot => snapshot.Epoch.Number >= epoch.Name.Number));
+    public bool HasAppliedRestore(BackupLocation restore) =>
+        Epochs.Exists(epoch => epoch.Record.AppliedRestoreDigest == restore.Digest && _snapshots.Exists(snapshot => snapshot.Epoch.Number >= epoch.Name.Number));
 }
 
 internal sealed record BackupEpoch(EpochName Name, EpochRecord Record);

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <summary>The names of the objects in a backup (docs/protocol/continuous-backup.md#objects). Times are Unix milliseconds.</summary>
 internal static class BackupNames
 {
-    public const string Owner = "owner", Clusters = "clusters/", Index = "index/";
+    public const string OwnerObject = "owner", ClustersPrefix = "clusters/", Index = "index/";
 
     /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const ulong MaxTime = 253_402_300_799_999;
@@ -21,7 +21,7 @@ internal static class BackupNames
 
     public static string GetEpochPrefix(string folder, ulong epoch) => string.Create(CultureInfo.InvariantCulture, $"{Index}{folder}/{epoch:x8}/");
 
-    public static string GetRecord(string folder, ulong epoch) => GetEpochPrefix(folder, epoch) + "history";
+    public static string GetEpochRecordName(string folder, ulong epoch) => GetEpochPrefix(folder, epoch) + "history";
 
     public static string GetDataPrefix(string folder) => $"data/{folder}/";
 
@@ -31,26 +31,26 @@ internal static class BackupNames
 
     public static long? ParseTime(string text) => ParseNumber(text) is <= MaxTime and var time ? (long)time : null;
 
-    /// <summary>Whether a data object is needed only for restore points before the snapshot <paramref name="floor"/>.</summary>
-    public static bool IsDataBefore(string name, SnapshotName floor)
+    /// <summary>Whether a data object is needed only for restore points before the snapshot <paramref name="oldestSnapshot"/>.</summary>
+    public static bool IsDataBefore(string name, SnapshotName oldestSnapshot)
     {
         if (name.Split('/', '-') is not [_, _, var epoch, _, var kind, var index, ..])
             return false;
-        return ParseNumber(epoch) != floor.Epoch.Number ? ParseNumber(epoch) < floor.Epoch.Number
-            : kind == "state" ? ParseNumber(index) < floor.Index
-            : LogName.Parse(name, 0)?.Last <= floor.Index;
+        return ParseNumber(epoch) != oldestSnapshot.Epoch.Number ? ParseNumber(epoch) < oldestSnapshot.Epoch.Number
+            : kind == "state" ? ParseNumber(index) < oldestSnapshot.Index
+            : LogObjectName.Parse(name, 0)?.LastIndex <= oldestSnapshot.Index;
     }
 }
 
 /// <summary>Names an epoch: the part of a group's backup that one history has written. A restore or recovery starts the next epoch.</summary>
 /// <param name="Folder">The group's folder.</param>
 /// <param name="Number">The position among the group's epochs, from 1.</param>
-/// <param name="History">The abbreviated history id, which keeps object names distinct even if two histories claim the same number.</param>
-internal sealed record EpochName(string Folder, ulong Number, string History)
+/// <param name="ShortHistoryId">The abbreviated history id, which keeps object names distinct even if two histories claim the same number.</param>
+internal sealed record EpochName(string Folder, ulong Number, string ShortHistoryId)
 {
     public string IndexPrefix => BackupNames.GetEpochPrefix(Folder, Number);
 
-    public string DataPrefix => string.Create(CultureInfo.InvariantCulture, $"{BackupNames.GetDataPrefix(Folder)}{Number:x8}-{History}/");
+    public string DataPrefix => string.Create(CultureInfo.InvariantCulture, $"{BackupNames.GetDataPrefix(Folder)}{Number:x8}-{ShortHistoryId}/");
 
     public string ChunkPrefix => DataPrefix + "state/";
 
@@ -60,32 +60,32 @@ internal sealed record EpochName(string Folder, ulong Number, string History)
 /// <summary>Names a snapshot. The random nonce separates the chunks of two members that save a snapshot at the same log index.</summary>
 internal sealed record SnapshotName(EpochName Epoch, ulong Index, long Time, ulong Nonce)
 {
-    public string Manifest => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}state-{Index:x16}-{Time:x12}-{Epoch.History}-{Nonce:x16}");
+    public string ManifestName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}state-{Index:x16}-{Time:x12}-{Epoch.ShortHistoryId}-{Nonce:x16}");
 
     /// <summary>The marker that makes this snapshot the oldest restore point.</summary>
-    public string FloorMarker => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}floor-{Index:x16}");
+    public string FloorMarkerName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}floor-{Index:x16}");
 
-    public string GetChunk(int number) => string.Create(CultureInfo.InvariantCulture, $"{Epoch.ChunkPrefix}{Index:x16}-{Nonce:x16}-{number:x8}");
+    public string GetChunkName(int number) => string.Create(CultureInfo.InvariantCulture, $"{Epoch.ChunkPrefix}{Index:x16}-{Nonce:x16}-{number:x8}");
 }
 
 /// <summary>Describes a log object, which holds consecutive committed entries.</summary>
-/// <param name="First">The index of the first entry.</param>
-/// <param name="Last">The index of the last entry.</param>
+/// <param name="FirstIndex">The index of the first entry.</param>
+/// <param name="LastIndex">The index of the last entry.</param>
 /// <param name="FirstTime">When the first entry was committed.</param>
 /// <param name="LastTime">When the last entry was committed.</param>
 /// <param name="IsLinked">
 /// Whether all earlier entries were restorable when the object was written. If so, a gap before it means lost objects.
 /// </param>
 /// <param name="Bytes">The size of the object, which is not part of its name.</param>
-internal sealed record LogName(ulong First, ulong Last, long FirstTime, long LastTime, bool IsLinked, long Bytes)
+internal sealed record LogObjectName(ulong FirstIndex, ulong LastIndex, long FirstTime, long LastTime, bool IsLinked, long Bytes)
 {
-    public static LogName? Parse(string name, long bytes) => name.Split('/', '-') is [.., "log", var high, var low, var first, var from, var to, var linked]
-        && (~BackupNames.ParseNumber(high + low), BackupNames.ParseNumber(first), BackupNames.ParseTime(from), BackupNames.ParseTime(to))
+    public static LogObjectName? Parse(string name, long bytes) => name.Split('/', '-') is [.., "log", var high, var low, var firstIndexText, var firstTimeText, var lastTimeText, var linkedFlag]
+        && (~BackupNames.ParseNumber(high + low), BackupNames.ParseNumber(firstIndexText), BackupNames.ParseTime(firstTimeText), BackupNames.ParseTime(lastTimeText))
             is ({ } lastIndex, { } firstIndex, { } firstTime, { } lastTime)
-        ? new LogName(firstIndex, lastIndex, firstTime, lastTime, linked == "1", bytes)
+        ? new LogObjectName(firstIndex, lastIndex, firstTime, lastTime, linkedFlag == "1", bytes)
         : null;
 
     /// <summary>Returns the name. The last index is inverted, so that a listing starts with the newest object.</summary>
     public string Format(EpochName epoch) => string.Create(
-        CultureInfo.InvariantCulture, $"{epoch.LogPrefix}{~Last >> 16:x12}/{~Last & 0xffff:x4}-{First:x}-{FirstTime:x}-{LastTime:x}-{(IsLinked ? 1 : 0)}");
+        CultureInfo.InvariantCulture, $"{epoch.LogPrefix}{~LastIndex >> 16:x12}/{~LastIndex & 0xffff:x4}-{FirstIndex:x}-{FirstTime:x}-{LastTime:x}-{(IsLinked ? 1 : 0)}");
 }

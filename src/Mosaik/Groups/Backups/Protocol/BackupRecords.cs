@@ -11,43 +11,43 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <summary>The cluster that wrote to a destination first. No other cluster may write there.</summary>
 /// <param name="Id">A random id, with which a node recognizes one backup under two URLs.</param>
 /// <param name="Network">The cluster's network.</param>
-/// <param name="Time">When the backup was started.</param>
-/// <param name="Clusters">The ids of the cluster.</param>
-internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long Time, IReadOnlyList<Guid> Clusters)
+/// <param name="CreatedAt">When the backup was started.</param>
+/// <param name="ClusterIds">The ids of the cluster.</param>
+internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt, IReadOnlyList<Guid> ClusterIds)
 {
-    private const int MaxClusters = 64, GuidBytes = 16;
+    private const int MaxClusterIds = 64, GuidBytes = 16;
 
     public static BackupOwner? Decode(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
         var owner = new BackupOwner(
             reader.ReadId(), reader.ReadId(), (long)reader.ReadUInt64(BackupNames.MaxTime),
-            reader.ReadList(MaxClusters, static (ref r) => r.TryReadRaw(GuidBytes, out var raw) ? new Guid(raw, bigEndian: true) : Guid.Empty, GuidBytes));
+            reader.ReadList(MaxClusterIds, static (ref r) => r.TryReadRaw(GuidBytes, out var raw) ? new Guid(raw, bigEndian: true) : Guid.Empty, GuidBytes));
         return reader.IsValid() ? owner : null;
     }
 
-    public bool Matches(UniqueId network, IEnumerable<Guid> clusters) => network == Network && Clusters.Intersect(clusters).Any();
+    public bool Matches(UniqueId network, IEnumerable<Guid> clusterIds) => network == Network && ClusterIds.Intersect(clusterIds).Any();
 
     public byte[] Encode()
     {
         var writer = new PostcardWriter([]);
         writer.WriteRaw(Id.ToByteArray());
         writer.WriteRaw(Network.ToByteArray());
-        writer.WriteUInt64((ulong)Time);
-        writer.WriteCount(Clusters.Count);
-        foreach (var cluster in Clusters)
+        writer.WriteUInt64((ulong)CreatedAt);
+        writer.WriteCount(ClusterIds.Count);
+        foreach (var cluster in ClusterIds)
             writer.WriteRaw(cluster.ToByteArray(bigEndian: true));
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 }
 
 /// <summary>Records which history of a group owns an epoch.</summary>
 /// <param name="History">The history.</param>
-/// <param name="Time">When the epoch was claimed.</param>
+/// <param name="CreatedAt">When the epoch was claimed.</param>
 /// <param name="Name">The group's name.</param>
 /// <param name="Label">The group's kind and types.</param>
-/// <param name="AppliedRestore">The <see cref="BackupLocation.Digest"/> of the writer's <c>RestoreFrom</c> setting, or zero.</param>
-internal sealed record EpochRecord(GroupHistory History, long Time, string Name, string Label, UniqueId AppliedRestore)
+/// <param name="AppliedRestoreDigest">The <see cref="BackupLocation.Digest"/> of the writer's <c>RestoreFrom</c> setting, or zero.</param>
+internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string Name, string Label, UniqueId AppliedRestoreDigest)
 {
     public static EpochRecord? Decode(ReadOnlySpan<byte> body)
     {
@@ -61,45 +61,45 @@ internal sealed record EpochRecord(GroupHistory History, long Time, string Name,
     {
         var writer = new PostcardWriter([]);
         writer.WriteBytes(History.Encode());
-        writer.WriteUInt64((ulong)Time);
+        writer.WriteUInt64((ulong)CreatedAt);
         writer.WriteString(Name);
         writer.WriteString(Label);
-        writer.WriteRaw(AppliedRestore.ToByteArray());
-        return writer.Finish();
+        writer.WriteRaw(AppliedRestoreDigest.ToByteArray());
+        return writer.ToArrayAndDispose();
     }
 }
 
 /// <summary>Describes a snapshot. The manifest is written after all chunks, so a snapshot without a manifest does not exist.</summary>
 /// <param name="Term">The term of the last entry that the snapshot includes.</param>
-/// <param name="Level">The active feature level.</param>
+/// <param name="FeatureLevel">The active feature level.</param>
 /// <param name="IsSealed">Whether a migration has sealed the group.</param>
-/// <param name="IsEntries">Whether the chunks hold the whole log, because the state machine has no snapshots.</param>
+/// <param name="ContainsLogEntries">Whether the chunks hold the whole log, because the state machine has no snapshots.</param>
 /// <param name="Layout">The schema of the serialized types in Base64, or an empty string.</param>
-/// <param name="PreviousEnd">The last index that was restorable without this snapshot. A log that ends earlier is damaged.</param>
-/// <param name="Chunks">The number of chunks.</param>
-/// <param name="Bytes">The total size of the chunks.</param>
-internal sealed record SnapshotManifest(Term Term, int Level, bool IsSealed, bool IsEntries, string Layout, ulong PreviousEnd, int Chunks = 0, long Bytes = 0)
+/// <param name="PreviousEndIndex">The last index that was restorable without this snapshot. A log that ends earlier is damaged.</param>
+/// <param name="ChunkCount">The number of chunks.</param>
+/// <param name="TotalBytes">The total size of the chunks.</param>
+internal sealed record SnapshotManifest(Term Term, int FeatureLevel, bool IsSealed, bool ContainsLogEntries, string Layout, ulong PreviousEndIndex, int ChunkCount = 0, long TotalBytes = 0)
 {
     public static SnapshotManifest? Decode(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
         var manifest = new SnapshotManifest(
-            new Term(reader.ReadUInt64(RaftWire.NumberLimit - 1)), reader.ReadByte(), reader.ReadBool(), reader.ReadBool(), reader.ReadString(body.Length),
+            new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)), reader.ReadByte(), reader.ReadBool(), reader.ReadBool(), reader.ReadString(body.Length),
             reader.ReadUInt64(), (int)reader.ReadUInt32(int.MaxValue), (long)reader.ReadUInt64(long.MaxValue));
-        return reader.Require(manifest.Level > 0) ? manifest : null;
+        return reader.Require(manifest.FeatureLevel > 0) ? manifest : null;
     }
 
     public byte[] Encode()
     {
         var writer = new PostcardWriter([]);
         Term.Write(ref writer);
-        writer.WriteByte((byte)Level);
+        writer.WriteByte((byte)FeatureLevel);
         writer.WriteBool(IsSealed);
-        writer.WriteBool(IsEntries);
+        writer.WriteBool(ContainsLogEntries);
         writer.WriteString(Layout);
-        writer.WriteUInt64(PreviousEnd);
-        writer.WriteCount(Chunks);
-        writer.WriteUInt64((ulong)Bytes);
-        return writer.Finish();
+        writer.WriteUInt64(PreviousEndIndex);
+        writer.WriteCount(ChunkCount);
+        writer.WriteUInt64((ulong)TotalBytes);
+        return writer.ToArrayAndDispose();
     }
 }

@@ -11,7 +11,7 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
     /// <summary>The age of the oldest write that the store lacks. Null if another node uploads the group and is not known to be behind.</summary>
     public TimeSpan? Lag { get; init; }
 
-    public DateTimeOffset? LastUpload { get; init; }
+    public DateTimeOffset? LastUploadAt { get; init; }
 
     /// <summary>Why uploads fail, or null.</summary>
     public string? Error { get; init; }
@@ -26,7 +26,7 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
     public bool IsConflict { get; init; }
 
     /// <summary>Why the group is not backed up at all, or null.</summary>
-    public string? Exclusion { get; init; }
+    public string? ExclusionReason { get; init; }
 }
 
 /// <summary>The restore points that a store holds for one group.</summary>

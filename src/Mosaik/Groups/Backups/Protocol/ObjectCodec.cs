@@ -16,15 +16,15 @@ internal sealed class ObjectCodec(string? key, string? previousKey)
     public const int MaxOverhead = HeaderBytes + SaltBytes + TagBytes + ChecksumBytes;
 
     private const int FormatOffset = 8, CipherOffset = 9, HeaderBytes = 10, SaltBytes = 32, TagBytes = 16, ChecksumBytes = 8;
-    private const byte Format = 1, Unencrypted = 0, Encrypted = 1;
+    private const byte FormatVersion = 1, Unencrypted = 0, Encrypted = 1;
 
     // A constant nonce is safe, because every object has its own derived key.
     private static readonly byte[] Nonce = new byte[12];
 
     /// <summary>The codec for objects without application data, which must outlive a key rotation.</summary>
-    public static ObjectCodec Plain { get; } = new(null, null);
+    public static ObjectCodec Plaintext { get; } = new(null, null);
 
-    public bool Encrypts => key is not null;
+    public bool IsEncrypting => key is not null;
 
     private static ReadOnlySpan<byte> Magic => "MOSKOBJ1"u8;
 
@@ -32,7 +32,7 @@ internal sealed class ObjectCodec(string? key, string? previousKey)
     public int Encode(string name, ReadOnlySpan<byte> body, Span<byte> target, RandomSource random)
     {
         Magic.CopyTo(target);
-        (target[FormatOffset], target[CipherOffset]) = (Format, key is null ? Unencrypted : Encrypted);
+        (target[FormatOffset], target[CipherOffset]) = (FormatVersion, key is null ? Unencrypted : Encrypted);
         var content = target.Slice(HeaderBytes, body.Length + (key is null ? 0 : SaltBytes + TagBytes));
         if (key is null)
         {
@@ -52,15 +52,15 @@ internal sealed class ObjectCodec(string? key, string? previousKey)
 
     /// <summary>Returns the body of an object, or null if the object is damaged.</summary>
     /// <exception cref="BackupException">The object needs another key or a later release.</exception>
-    public ObjectBody? Decode(string name, ReadOnlyMemory<byte> stored)
+    public ObjectBody? Decode(string name, ReadOnlyMemory<byte> storedObject)
     {
-        var bytes = stored.Span;
+        var bytes = storedObject.Span;
         if (bytes.Length < HeaderBytes + ChecksumBytes || !bytes.StartsWith(Magic)
             || BinaryPrimitives.ReadUInt64LittleEndian(bytes[^ChecksumBytes..]) != ComputeChecksum(name, bytes[..^ChecksumBytes]))
             return null;
-        if (bytes[FormatOffset] != Format || bytes[CipherOffset] > Encrypted)
+        if (bytes[FormatOffset] != FormatVersion || bytes[CipherOffset] > Encrypted)
             throw new BackupException(BackupProblem.Mismatch, "a later version of Mosaik has written the backup; run that version");
-        var content = stored[HeaderBytes..^ChecksumBytes];
+        var content = storedObject[HeaderBytes..^ChecksumBytes];
         if (bytes[CipherOffset] == Unencrypted)
             return new ObjectBody(content, UsesCurrentKey: key is null);
         if (bytes.Length < MaxOverhead)
@@ -89,9 +89,9 @@ internal sealed class ObjectCodec(string? key, string? previousKey)
 
     private static AesGcm CreateCipher(string secret, ReadOnlySpan<byte> salt, string name)
     {
-        Span<byte> derived = stackalloc byte[32];
-        HKDF.DeriveKey(HashAlgorithmName.SHA256, Encoding.UTF8.GetBytes(SettingText.Trim(secret)), derived, salt, Encoding.UTF8.GetBytes("mosaik.net/backup/1/" + name));
-        return new AesGcm(derived, TagBytes);
+        Span<byte> derivedKey = stackalloc byte[32];
+        HKDF.DeriveKey(HashAlgorithmName.SHA256, Encoding.UTF8.GetBytes(SettingText.Trim(secret)), derivedKey, salt, Encoding.UTF8.GetBytes("mosaik.net/backup/1/" + name));
+        return new AesGcm(derivedKey, TagBytes);
     }
 
     private static ulong ComputeChecksum(string name, ReadOnlySpan<byte> bytes) =>

@@ -12,36 +12,36 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
 {
     // A history's first revision is its start time in microseconds, so this margin skips a million revisions that may be missing from the
     // backup.
-    private const long MarginMs = 1000;
+    private const long StartTimeMarginMs = 1000;
 
     /// <summary>The snapshot, or null if the point precedes the group's first write.</summary>
     public (SnapshotName Name, SnapshotManifest Manifest)? Snapshot { get; init; }
 
     /// <summary>The log objects after the snapshot. The last object may contain entries after <see cref="Time"/>.</summary>
-    public IReadOnlyList<LogName> Logs { get; init; } = [];
+    public IReadOnlyList<LogObjectName> Logs { get; init; } = [];
 
     /// <summary>Whether the entries after this point were never uploaded, and may include writes before the requested time.</summary>
     public bool PrecedesGap { get; init; }
 
     /// <summary>The time of the newest entry in the last epoch, in Unix milliseconds, or 0.</summary>
-    public long LastWrite { get; init; }
+    public long LastWriteTime { get; init; }
 
     /// <summary>Creates the history of the restored group. It replaces all histories in the backup, and starts in a higher term.</summary>
     public GroupHistory CreateHistory(Term lastTerm, UniqueId id, DateTimeOffset now)
     {
         var histories = Index.Epochs.ConvertAll(static epoch => epoch.Record.History);
-        var term = RaftCore.RecoveryTermAfter(histories.Select(static history => history.RecoveryTerm).Append(lastTerm).Max());
-        var restored = Epoch.Record.History;
+        var term = RaftCore.GetRecoveryTerm(histories.Select(static history => history.RecoveryTerm).Append(lastTerm).Max());
+        var sourceHistory = Epoch.Record.History;
 
         // Revisions are derived from StartedAt, so the history must start after all earlier histories even if the clock has gone back.
-        var previousEnd = Math.Max(LastWrite, histories.Max(static history => history.StartedAt) + Math.Max(0, LastWrite - Index.Epochs[^1].Record.Time));
+        var previousEndTime = Math.Max(LastWriteTime, histories.Max(static history => history.StartedAt) + Math.Max(0, LastWriteTime - Index.Epochs[^1].Record.CreatedAt));
 
         // A group that is restored to a time before its first write must not inherit the time of that write.
-        var predecessor = Snapshot is null ? new GroupHistory(restored.Id, restored.Origin, restored.CreatedAt, restored.StartedAt) : restored;
-        return GroupHistory.SuccessorOf(predecessor, id, term, now).Supersede(histories.Select(static history => history.Id).Reverse()) with
+        var predecessor = Snapshot is null ? new GroupHistory(sourceHistory.Id, sourceHistory.Origin, sourceHistory.CreatedAt, sourceHistory.StartedAt) : sourceHistory;
+        return GroupHistory.CreateSuccessor(predecessor, id, term, now).Supersede(histories.Select(static history => history.Id).Reverse()) with
         {
             IsUnconfirmedRestore = true,
-            StartedAt = Math.Max(GroupHistory.ToTimestamp(now), previousEnd + MarginMs),
+            StartedAt = Math.Max(GroupHistory.ToTimestamp(now), previousEndTime + StartTimeMarginMs),
         };
     }
 }

@@ -14,83 +14,83 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <param name="maxLevel">The highest feature level that the state machine supports.</param>
 internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapshots, VoterSet voters, int maxLevel)
 {
-    private const int MaxRun = 4096;
+    private const int MaxBatchSize = 4096;
 
-    private readonly List<ReadOnlyMemory<byte>> _run = [];
+    private readonly List<ReadOnlyMemory<byte>> _batch = [];
 
     /// <summary>The last entry that the state machine has applied.</summary>
-    public LogCursor Applied { get; private set; }
+    public LogCursor AppliedPosition { get; private set; }
 
     /// <summary>The entries that the Raft core still has to apply.</summary>
     public List<LogEntry> Log { get; } = [];
 
-    public Term LastTerm => Log is [.., var last] ? last.Term : Applied.Term;
+    public Term LastTerm => Log is [.., var last] ? last.Term : AppliedPosition.Term;
 
     /// <summary>The entry that makes the restoring member the only voter, with the restored feature level.</summary>
-    public ConfigEntry Recovery { get; private set; } = new(ConfigChangeKind.Rebuild, voters.Members[0], voters);
+    public ConfigEntry RecoveryEntry { get; private set; } = new(ConfigChangeKind.Rebuild, voters.Members[0], voters);
 
     /// <summary>Loads a snapshot, and releases each chunk as soon as the state machine has read it.</summary>
-    public void Load(SnapshotName name, SnapshotManifest manifest, List<byte[]> pieces)
+    public void Load(SnapshotName name, SnapshotManifest manifest, List<byte[]> chunks)
     {
-        SetLevel(manifest.Level, manifest.IsSealed);
-        Applied = new LogCursor(manifest.Term, new LogIndex(name.Index));
+        SetLevel(manifest.FeatureLevel, manifest.IsSealed);
+        AppliedPosition = new LogCursor(manifest.Term, new LogIndex(name.Index));
         (snapshots ?? throw new BackupException(BackupProblem.Mismatch, "the backup contains a snapshot, but this state machine cannot load snapshots"))
-            .Restore(Release(), Applied);
+            .Restore(EnumerateAndRelease(), AppliedPosition);
 
         // The first chunk is kept, because a collection reads that chunk again after the others.
-        IEnumerable<ReadOnlyMemory<byte>> Release()
+        IEnumerable<ReadOnlyMemory<byte>> EnumerateAndRelease()
         {
-            for (var i = 0; i < pieces.Count; i++)
+            for (var i = 0; i < chunks.Count; i++)
             {
-                yield return pieces[i];
+                yield return chunks[i];
                 if (i > 0)
-                    pieces[i] = [];
+                    chunks[i] = [];
             }
         }
     }
 
     public void Apply(List<LogEntry> entries)
     {
-        var term = Applied.Term;
+        var term = AppliedPosition.Term;
         foreach (var entry in entries)
         {
             var isCommand = entry.Bytes.Span is [(byte)EntryKind.Command, ..];
-            if (!isCommand || entry.Term != term || _run.Count == MaxRun)
-                ApplyRun(term);
+            if (!isCommand || entry.Term != term || _batch.Count == MaxBatchSize)
+                ApplyBatch(term);
             term = entry.Term;
             var bytes = ConfigEntry.IsConfigEntry(entry.Bytes.Span) ? ReplaceVoters(entry.Bytes.Span).Encode() : entry.Bytes;
             if (snapshots is null)
                 Log.Add(new LogEntry(term, bytes));
             else if (isCommand)
-                _run.Add(bytes[1..]);
+                _batch.Add(bytes[1..]);
             else
-                Applied = new LogCursor(term, Applied.Index.Next);
+                AppliedPosition = new LogCursor(term, AppliedPosition.Index.Next);
         }
 
-        ApplyRun(term);
+        ApplyBatch(term);
     }
 
-    private void ApplyRun(Term term)
+    private void ApplyBatch(Term term)
     {
-        if (_run.Count == 0)
+        if (_batch.Count == 0)
             return;
-        var last = new LogCursor(term, new LogIndex(Applied.Index.Value + (ulong)_run.Count));
-        machine.ApplyBatch(CollectionsMarshal.AsSpan(_run), new RaftApplyContext(Applied, last, term, null, Recovery.Level));
+        var last = new LogCursor(term, new LogIndex(AppliedPosition.Index.Value + (ulong)_batch.Count));
+        machine.ApplyBatch(CollectionsMarshal.AsSpan(_batch), new RaftApplyContext(AppliedPosition, last, term, null, RecoveryEntry.Level));
         machine.LargeState?.CopiedValues.Clear();
-        _run.Clear();
-        Applied = last;
+        _batch.Clear();
+        AppliedPosition = last;
     }
 
     private ConfigEntry ReplaceVoters(ReadOnlySpan<byte> bytes)
     {
         // Activate and Seal entries include their voter count, so they can be parsed without knowing the group's original count.
         if (!ConfigEntry.TryRead(bytes, 0, out var entry) || entry is not { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal })
-            return Recovery;
+            return RecoveryEntry;
         SetLevel(entry.Level, entry.IsSealed);
-        return Recovery with { Change = entry.Change };
+        return RecoveryEntry with { Change = entry.Change };
     }
 
-    private void SetLevel(int level, bool isSealed) => Recovery = level <= maxLevel
-        ? Recovery with { Level = level, IsSealed = isSealed }
+    private void SetLevel(int level, bool isSealed) => RecoveryEntry = level <= maxLevel
+        ? RecoveryEntry with { Level = level, IsSealed = isSealed }
         : throw new BackupException(BackupProblem.Mismatch, "the backup uses a feature level that this release does not support; run a later release");
 }

@@ -11,26 +11,26 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// </remarks>
 /// <param name="limits">The sizes of objects.</param>
 /// <param name="machine">Distinguishes writes from lease renewals.</param>
-/// <param name="committed">The commit index at which buffering starts.</param>
+/// <param name="commitIndex">The commit index at which buffering starts.</param>
 /// <param name="startedAt">The current time on the node's monotonic clock.</param>
-/// <param name="startTime">The current time in Unix milliseconds.</param>
-internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulong committed, TimeSpan startedAt, long startTime)
+/// <param name="startUnixTimeMs">The current time in Unix milliseconds.</param>
+internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulong commitIndex, TimeSpan startedAt, long startUnixTimeMs)
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan UploadInterval = TimeSpan.FromSeconds(1);
 
     private readonly List<LogBatch> _batches = [];
-    private readonly long _startTime = startTime;
-    private (ulong Start, ulong Uploaded)? _run = (committed, committed);
+    private readonly long _startUnixTimeMs = startUnixTimeMs;
+    private (ulong Start, ulong Uploaded)? _range = (commitIndex, commitIndex);
     private TimeSpan? _unlinkedSince = startedAt;
-    private LogBatch? _uploading;
+    private LogBatch? _inFlightBatch;
     private TimeSpan _nextUploadAt;
-    private ulong _chainStart, _snapshotIndex, _lastCaptured = committed;
-    private long _time = startTime, _logCost, _snapshotBytes;
+    private ulong _chainStartIndex, _snapshotIndex, _lastCapturedIndex = commitIndex;
+    private long _lastCommitTime = startUnixTimeMs, _logCost, _snapshotBytes;
 
     /// <summary>The last index that the store is known to restore, or 0.</summary>
-    public ulong Restorable { get; private set; }
+    public ulong RestorableIndex { get; private set; }
 
-    public long Bytes { get; private set; }
+    public long BufferedBytes { get; private set; }
 
     /// <summary>The size of all entries that were committed since the last snapshot began.</summary>
     public long BytesSinceSnapshot { get; private set; }
@@ -41,70 +41,70 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     public bool HasLog => _logCost > 0;
 
     /// <summary>Whether replaying the log costs more than loading another snapshot.</summary>
-    public bool IsLogLong => _logCost >= Math.Max(limits.SnapshotAfterBytes, _snapshotBytes);
+    public bool IsLogCostlierThanSnapshot => _logCost >= Math.Max(limits.SnapshotThresholdBytes, _snapshotBytes);
 
     /// <summary>When the oldest write that the store may lack was committed, or null if the store has all writes.</summary>
-    public TimeSpan? BehindSince => _unlinkedSince ?? _uploading?.FirstWriteAt ?? _batches.Find(static batch => batch.FirstWriteAt is not null)?.FirstWriteAt;
+    public TimeSpan? BehindSince => _unlinkedSince ?? _inFlightBatch?.FirstWriteAt ?? _batches.Find(static batch => batch.FirstWriteAt is not null)?.FirstWriteAt;
 
     /// <summary>When the next log object is due. Lease renewals wait for a write, unless they have filled half of the reserved memory.</summary>
     public TimeSpan NextDeadline => _batches.Count > 1 ? TimeSpan.Zero
-        : _batches is [var only] && (only.FirstWriteAt is not null || only.Body.Length >= limits.ReservedBytes / 2) ? _nextUploadAt
+        : _batches is [var singleBatch] && (singleBatch.FirstWriteAt is not null || singleBatch.Body.Length >= limits.ReservedBytesPerGroup / 2) ? _nextUploadAt
         : TimeSpan.MaxValue;
 
     /// <summary>Whether losing an entry would lose application data, a feature level or a seal.</summary>
     public static bool IsWrite(IRaftMachine machine, ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.Command, .. var command]
         ? !machine.IsKeepAlive(command)
-        : ConfigEntry.LevelOf(entry) > 1 && ConfigEntry.TryRead(entry, 0, out var config) && config?.Change is ConfigChangeKind.Activate or ConfigChangeKind.Seal;
+        : ConfigEntry.ReadLevel(entry) > 1 && ConfigEntry.TryRead(entry, 0, out var config) && config?.Change is ConfigChangeKind.Activate or ConfigChangeKind.Seal;
 
     /// <summary>Copies entries that are being committed.</summary>
-    public void Capture(ILogStore log, ulong first, ulong last, TimeSpan now, long time)
+    public void Capture(ILogStore log, ulong firstIndex, ulong lastIndex, TimeSpan now, long unixTimeMs)
     {
-        (_time, _lastCaptured) = (Math.Max(_time, time), last);
-        Copy(log, first, last, _batches, now, _time);
+        (_lastCommitTime, _lastCapturedIndex) = (Math.Max(_lastCommitTime, unixTimeMs), lastIndex);
+        CopyEntries(log, firstIndex, lastIndex, _batches, now, _lastCommitTime);
     }
 
     /// <summary>Discards the buffered entries to free memory. Buffering resumes with the next snapshot.</summary>
-    public void Drop(TimeSpan now)
+    public void DropBufferedEntries(TimeSpan now)
     {
         _unlinkedSince = BehindSince ?? now;
         _batches.ForEach(Release);
         _batches.Clear();
-        _run = null;
+        _range = null;
     }
 
     /// <summary>Continues the backup that earlier leaders have written, if the local log still has the entries that the store lacks.</summary>
     public void Resume(SnapshotName snapshot, long snapshotBytes, LogChain chain, ILogStore log, TimeSpan now)
     {
-        (_chainStart, Restorable, _logCost, _snapshotBytes) = (snapshot.Index, chain.End, chain.Cost, snapshotBytes);
-        if (_run is { } run && chain.End < run.Start && log.Available.Start.Value <= chain.End)
+        (_chainStartIndex, RestorableIndex, _logCost, _snapshotBytes) = (snapshot.Index, chain.EndIndex, chain.RestoreCost, snapshotBytes);
+        if (_range is { } range && chain.EndIndex < range.Start && log.Available.Start.Value <= chain.EndIndex)
         {
-            List<LogBatch> missing = [];
-            Copy(log, chain.End + 1, run.Start, missing, _unlinkedSince ?? now, _startTime);
-            _batches.InsertRange(0, missing);
-            _run = (chain.End, chain.End);
+            List<LogBatch> missingBatches = [];
+            CopyEntries(log, chain.EndIndex + 1, range.Start, missingBatches, _unlinkedSince ?? now, _startUnixTimeMs);
+            _batches.InsertRange(0, missingBatches);
+            _range = (chain.EndIndex, chain.EndIndex);
         }
 
         UpdateLink();
     }
 
     /// <summary>Records that a snapshot of the committed state begins, and returns the time of the snapshot.</summary>
-    public long BeginSnapshot(ulong index, TimeSpan now, long time)
+    public long BeginSnapshot(ulong index, TimeSpan now, long unixTimeMs)
     {
         if (!IsLinked)
         {
-            Drop(now);
-            _run = (index, index);
+            DropBufferedEntries(now);
+            _range = (index, index);
         }
 
         (BytesSinceSnapshot, _logCost, _snapshotIndex) = (0, 0, index);
 
         // The state is only known to be current as of the last commit, because another member may have replaced an isolated leader since then.
-        return index == _lastCaptured ? _time : Math.Max(_time, time);
+        return index == _lastCapturedIndex ? _lastCommitTime : Math.Max(_lastCommitTime, unixTimeMs);
     }
 
     public void CompleteSnapshot(ulong index, long bytes)
     {
-        (Restorable, _snapshotBytes) = (Math.Max(Restorable, index), bytes);
+        (RestorableIndex, _snapshotBytes) = (Math.Max(RestorableIndex, index), bytes);
         UpdateLink();
     }
 
@@ -113,57 +113,57 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     /// </summary>
     /// <param name="now">The current time.</param>
     /// <param name="isFinal">Whether no more entries will be captured, so that waiting for more is pointless.</param>
-    public (LogName Name, ReadOnlyMemory<byte> Body)? BeginUpload(TimeSpan now, bool isFinal)
+    public (LogObjectName Name, ReadOnlyMemory<byte> Body)? BeginUpload(TimeSpan now, bool isFinal)
     {
         if (isFinal ? NextDeadline == TimeSpan.MaxValue : now < NextDeadline)
             return null;
-        var batch = _uploading = _batches[0];
+        var batch = _inFlightBatch = _batches[0];
         _batches.RemoveAt(0);
         if (_batches.Count == 0)
-            _nextUploadAt = now + Interval;
+            _nextUploadAt = now + UploadInterval;
 
         // A later leader may have left a gap before its snapshot, so a batch that starts before that snapshot is not marked as linked.
-        var isLinked = IsLinked && batch.First > _chainStart;
-        return (new LogName(batch.First, batch.Last, batch.FirstTime, batch.LastTime, isLinked, batch.Body.Length), batch.Body.Written);
+        var isLinked = IsLinked && batch.FirstIndex > _chainStartIndex;
+        return (new LogObjectName(batch.FirstIndex, batch.LastIndex, batch.FirstTime, batch.LastTime, isLinked, batch.Body.Length), batch.Body.WrittenMemory);
     }
 
     public void EndUpload()
     {
-        var batch = _uploading ?? throw new InvalidOperationException("No upload is in progress.");
-        if (_run is { } run)
-            _run = run with { Uploaded = batch.Last };
-        if (batch.Last > _snapshotIndex)
-            _logCost += batch.Body.Length + LogChain.RequestCost;
-        _uploading = null;
+        var batch = _inFlightBatch ?? throw new InvalidOperationException("No upload is in progress.");
+        if (_range is { } range)
+            _range = range with { Uploaded = batch.LastIndex };
+        if (batch.LastIndex > _snapshotIndex)
+            _logCost += batch.Body.Length + LogChain.RequestCostBytes;
+        _inFlightBatch = null;
         Release(batch);
         UpdateLink();
     }
 
     private void UpdateLink()
     {
-        if (_run is { } run && run.Start <= Restorable)
-            (Restorable, _unlinkedSince) = (Math.Max(Restorable, run.Uploaded), null);
+        if (_range is { } range && range.Start <= RestorableIndex)
+            (RestorableIndex, _unlinkedSince) = (Math.Max(RestorableIndex, range.Uploaded), null);
     }
 
-    private void Copy(ILogStore log, ulong first, ulong last, List<LogBatch> batches, TimeSpan now, long time)
+    private void CopyEntries(ILogStore log, ulong firstIndex, ulong lastIndex, List<LogBatch> batches, TimeSpan now, long unixTimeMs)
     {
-        for (var index = first; index <= last && log.TryGet(new LogIndex(index), out var entry); index++)
+        for (var index = firstIndex; index <= lastIndex && log.TryGet(new LogIndex(index), out var entry); index++)
         {
             BytesSinceSnapshot += entry.Bytes.Length;
-            if (_run is null)
+            if (_range is null)
                 continue;
-            if (batches is not [.., var batch] || batch.Body.Length + entry.Bytes.Length > limits.LogObjectBytes)
+            if (batches is not [.., var batch] || batch.Body.Length + entry.Bytes.Length > limits.MaxLogObjectBytes)
             {
-                batches.Add(batch = new LogBatch(index, time));
-                batch.Body.AddStamp(log.TermAt(new LogIndex(index - 1)).GetValueOrDefault(), time);
-                Bytes += batch.Body.Capacity;
+                batches.Add(batch = new LogBatch(index, unixTimeMs));
+                batch.Body.AddMarker(log.TermAt(new LogIndex(index - 1)).GetValueOrDefault(), unixTimeMs);
+                BufferedBytes += batch.Body.Capacity;
             }
 
             var bytes = entry.Bytes.Span;
-            Bytes -= batch.Body.Capacity;
-            batch.Body.AddEntry(entry.Term, bytes, time);
-            Bytes += batch.Body.Capacity;
-            (batch.Last, batch.LastTime) = (index, time);
+            BufferedBytes -= batch.Body.Capacity;
+            batch.Body.AddEntry(entry.Term, bytes, unixTimeMs);
+            BufferedBytes += batch.Body.Capacity;
+            (batch.LastIndex, batch.LastTime) = (index, unixTimeMs);
             if (batch.FirstWriteAt is null && IsWrite(machine, bytes))
                 batch.FirstWriteAt = now;
         }
@@ -171,19 +171,19 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     private void Release(LogBatch batch)
     {
-        Bytes -= batch.Body.Capacity;
+        BufferedBytes -= batch.Body.Capacity;
         batch.Body.Clear();
     }
 
-    private sealed class LogBatch(ulong first, long firstTime)
+    private sealed class LogBatch(ulong firstIndex, long firstTime)
     {
-        public BodyBuffer Body { get; } = new();
+        public ObjectBodyBuffer Body { get; } = new();
 
-        public ulong First => first;
+        public ulong FirstIndex => firstIndex;
 
         public long FirstTime => firstTime;
 
-        public ulong Last { get; set; }
+        public ulong LastIndex { get; set; }
 
         public long LastTime { get; set; }
 

@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Driver.Available;
 /// Re-executes the commands that were rolled back on this node, in their original order. Several members may re-execute the same command.
 /// This is safe because all members derive the same deduplication id for the command, so the group applies it only once.
 /// </summary>
-internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine, RaftDivergence divergence)
+internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, StateMachineAdapter<TCommand, TQuery, TResult> machine, RaftDivergence divergence)
     : BatchSubmitter
 {
     private const int MaxBatchCommands = 1024;
@@ -22,16 +22,16 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
     // The number of commands processed, and how many of them were skipped. _confirmedProgress takes the value of _submittedProgress once
     // the in-flight batch has been executed.
-    private (int Count, int Skipped) _done, _submitted;
+    private (int Count, int Skipped) _confirmedProgress, _submittedProgress;
 
     // True at the start and after an unsuccessful batch. This node may have been offline, so other members may have re-executed many of the
     // commands already.
     private bool _mayBeBehind = true;
 
-    protected override bool IsFinished => _done.Count >= divergence.Lost.Count;
+    protected override bool IsFinished => _confirmedProgress.Count >= divergence.RolledBackEntries.Count;
 
     /// <summary>Starts the background task, which handles one rollback after another until the group stops.</summary>
-    public static void Start(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine)
+    public static void Start(GroupDriver driver, StateMachineAdapter<TCommand, TQuery, TResult> machine)
     {
         var divergences = driver.Divergences.ReadAsync(static (next, missed) => (next, missed), CancellationToken.None);
         new TaskSet(driver.Context.Scheduler).Start(async () =>
@@ -40,21 +40,21 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
             {
                 if (!next.IsRebuilt)
                     continue; // the state machine was not rebuilt, so this node stays offline
-                if (missed > 0 || next.From.Index.Value - next.To.Index.Value > (ulong)next.Lost.Count)
-                    ReexecutionLog.NotKept(driver.Context.Logger, driver.GroupId);
-                var work = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, next);
-                if (!await work.RunAsync(driver.Loop, driver.Context.Node).ConfigureAwait(false))
+                if (missed > 0 || next.From.Index.Value - next.To.Index.Value > (ulong)next.RolledBackEntries.Count)
+                    ReexecutionLog.CommandsNotRetained(driver.Context.Logger, driver.GroupId);
+                var reexecutor = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, next);
+                if (!await reexecutor.RunAsync(driver.Loop, driver.Context.Node).ConfigureAwait(false))
                     return;
-                ReexecutionLog.Reexecuted(driver.Context.Logger, driver.GroupId, next.Lost.Count - work._done.Skipped, work._done.Skipped);
+                ReexecutionLog.Reexecuted(driver.Context.Logger, driver.GroupId, next.RolledBackEntries.Count - reexecutor._confirmedProgress.Skipped, reexecutor._confirmedProgress.Skipped);
             }
         });
     }
 
-    private static async Task<BatchOutcome> OutcomeOf(CommandCall? call)
+    private static async Task<BatchOutcome> WaitForOutcomeAsync(CommandCall? call)
     {
         try
         {
-            return call is null || (await call.Result.WaitAsync().ConfigureAwait(false)).IsDone ? BatchOutcome.Executed : BatchOutcome.Failed;
+            return call is null || (await call.Result.WaitAsync().ConfigureAwait(false)).IsSuccess ? BatchOutcome.Executed : BatchOutcome.Failed;
         }
         catch (MosaikException)
         {
@@ -70,19 +70,19 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     {
         if (!driver.IsOnline)
             return NotSubmitted;
-        var (lost, commands, bytes, leftOut) = (divergence.Lost, new List<ReadOnlyMemory<byte>>(), 0L, 0);
-        var at = _mayBeBehind ? FirstPending() : _done.Count;
-        var last = Math.Min(lost.Count, at + MaxBatchCommands);
-        for (; at < last && bytes < MaxBatchBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
+        var (rolledBackEntries, commands, bytes, skippedCount) = (divergence.RolledBackEntries, new List<ReadOnlyMemory<byte>>(), 0L, 0);
+        var index = _mayBeBehind ? FindFirstPendingIndex() : _confirmedProgress.Count;
+        var endIndex = Math.Min(rolledBackEntries.Count, index + MaxBatchCommands);
+        for (; index < endIndex && bytes < MaxBatchBytes && (commands.Count == 0 || machine.ReexecutionFilter is null); index++)
         {
-            if (!machine.TryDecode(lost[at].Bytes.Span, out var originalId, out var command))
-                throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).DisplayName()}", 0);
-            var id = originalId ?? IdOf(at);
+            if (!machine.TryDecode(rolledBackEntries[index].Bytes.Span, out var originalId, out var command))
+                throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).GetDisplayName()}", 0);
+            var id = originalId ?? GetReexecutionId(index);
             if (IsApplied(id))
                 continue;
-            if (Encode(command, id) is not { } encoded)
+            if (ReconsiderAndEncode(command, id) is not { } encoded)
             {
-                leftOut++;
+                skippedCount++;
                 continue;
             }
 
@@ -90,56 +90,56 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
             bytes += encoded.Length;
         }
 
-        var call = commands.Count > 0 ? new CommandCall([.. commands], bytes, SubmitMode.Execute, _context.Scheduler) : null;
+        var call = commands.Count > 0 ? new CommandCall([.. commands], bytes, SubmitMode.AppendedCall, _context.Scheduler) : null;
         if (call is not null)
             driver.Calls.Add(call);
-        _submitted = (at, _done.Skipped + leftOut);
-        return OutcomeOf(call);
+        _submittedProgress = (index, _confirmedProgress.Skipped + skippedCount);
+        return WaitForOutcomeAsync(call);
     }
 
     protected override void OnBatchCompleted(BatchOutcome outcome)
     {
         _mayBeBehind = outcome != BatchOutcome.Executed;
         if (!_mayBeBehind)
-            _done = _submitted;
+            _confirmedProgress = _submittedProgress;
     }
 
     /// <summary>
     /// Returns the index after the last command that has already been re-executed. Another member has processed all earlier commands, even
     /// if their ids have since been evicted from the deduplication table.
     /// </summary>
-    private int FirstPending()
+    private int FindFirstPendingIndex()
     {
-        var at = divergence.Lost.Count;
-        while (at > _done.Count && !machine.Deduplication!.Contains(IdOf(at - 1))) // re-execution requires deduplication
-            at--;
-        return at;
+        var index = divergence.RolledBackEntries.Count;
+        while (index > _confirmedProgress.Count && !machine.Deduplication!.Contains(GetReexecutionId(index - 1))) // re-execution requires deduplication
+            index--;
+        return index;
     }
 
-    private bool IsApplied(UniqueId id) => machine.Deduplication!.Contains(id) || driver.HasOriginalOf(id); // re-execution requires deduplication
+    private bool IsApplied(UniqueId id) => machine.Deduplication!.Contains(id) || driver.ContainsOriginalEntry(id); // re-execution requires deduplication
 
-    private UniqueId IdOf(int at)
+    private UniqueId GetReexecutionId(int index)
     {
-        var (from, lost) = (divergence.From.Index.Value, divergence.Lost);
-        var entry = new LogCursor(lost[at].Term, new LogIndex(from - (ulong)(lost.Count - 1 - at)));
-        return ReexecutionId.Of(driver.GroupId, entry, divergence.Lineage);
+        var (lastLogIndex, rolledBackEntries) = (divergence.From.Index.Value, divergence.RolledBackEntries);
+        var entry = new LogCursor(rolledBackEntries[index].Term, new LogIndex(lastLogIndex - (ulong)(rolledBackEntries.Count - 1 - index)));
+        return ReexecutionId.Create(driver.GroupId, entry, divergence.Lineage);
     }
 
     /// <summary>
     /// Lets the state machine keep, replace or drop a command, and encodes the result. Returns null if the command is skipped.
     /// </summary>
-    private ReadOnlyMemory<byte>? Encode(TCommand command, UniqueId id)
+    private ReadOnlyMemory<byte>? ReconsiderAndEncode(TCommand command, UniqueId id)
     {
         try
         {
-            if (machine.Reconsidering?.Reconsider(command) is { } verdict)
+            if (machine.ReexecutionFilter?.Reconsider(command) is { } decision)
             {
-                if (!verdict.HasValue)
+                if (!decision.HasValue)
                     return null;
-                command = verdict.Value!; // HasValue was checked
+                command = decision.Value!; // HasValue was checked
             }
 
-            return CommandEncoder.Encode(machine.Commands, [command], _context.Options, id).Commands[0];
+            return CommandEncoder.Encode(machine.CommandCodec, [command], _context.Options, id).Commands[0];
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
@@ -158,8 +158,8 @@ internal static partial class ReexecutionLog
 
     [LoggerMessage(4071, LogLevel.Warning,
         "Group {Group:N}: more commands were rolled back than this node retains, so the oldest of them cannot be "
-        + "re-executed. Raise SnapshotSync.RetainedCommands and RetainedBytes.")]
-    public static partial void NotKept(ILogger logger, GroupId group);
+        + "re-executed. Raise SnapshotSync.RetainedCommands and RetainedBytes.", EventName = "NotKept")]
+    public static partial void CommandsNotRetained(ILogger logger, GroupId group);
 
     [LoggerMessage(4072, LogLevel.Error,
         "Group {Group:N}: a rolled-back command is not re-executed, because Reconsider threw an exception or the "

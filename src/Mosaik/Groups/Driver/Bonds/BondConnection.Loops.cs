@@ -17,28 +17,28 @@ internal sealed partial class BondConnection
         await _link.Connection.WaitClosedAsync().ConfigureAwait(false);
         _inbox.Close();
         _queue.Close();
-        _work.Set();
+        _writeSignal.Set();
     }
 
-    private async ValueTask ReadAsync()
+    private async ValueTask RunReadLoopAsync()
     {
         while (true)
         {
             var payload = await _link.Receiver.ReceiveAsync(CancellationToken.None).ConfigureAwait(false);
-            var delivered = false;
-            _progress.Reading.OnComplete(_context.Node.TimeOf(LastReadAt));
+            var hasDelivered = false;
+            _progress.Inbound.OnComplete(_context.Node.ToElapsedTime(LastReadAt));
             do
             {
-                _context.Metrics.Bonds.Received(payload.Length);
+                _context.Metrics.Bonds.RecordReceived(payload.Length);
                 if (!TryHandle(payload, out var message))
                     throw _link.Receiver.AbortUndecodable(new DecodeError("not a valid group message", 0));
-                if (message is not { } raft)
+                if (message is not { } raftMessage)
                     continue;
-                delivered = true;
-                if (!_inbox.TryAdd(raft))
+                hasDelivered = true;
+                if (!_inbox.TryAdd(raftMessage))
                 {
                     _owner.OnMessage();
-                    if (!await _inbox.AddAsync(raft).ConfigureAwait(false))
+                    if (!await _inbox.AddAsync(raftMessage).ConfigureAwait(false))
                         return;
                 }
 
@@ -49,7 +49,7 @@ internal sealed partial class BondConnection
                 }
             }
             while (_link.Receiver.TryReceive(out payload));
-            if (delivered)
+            if (hasDelivered)
                 _context.Loop.WakeNext();
         }
     }
@@ -60,17 +60,17 @@ internal sealed partial class BondConnection
         message = null;
         if (payload.IsEmpty)
             return false;
-        HasRaftTraffic = IsExtended && payload.Span[0] == BondMessage.Raft;
+        HasRaftTraffic = SupportsExtensions && payload.Span[0] == BondMessage.Raft;
         switch (payload.Span[0])
         {
             case BondMessage.Ping:
-                if (IsIdle)
+                if (IsSendQueueEmpty)
                     Send(BondMessage.PongFrame, FrameKind.Message);
                 return true;
             case BondMessage.Pong:
-                if (IsExtended && payload.Span.SequenceEqual(BondMessage.Receipt))
+                if (SupportsExtensions && payload.Span.SequenceEqual(BondMessage.ProgressAck))
                     _progress.OnProgress();
-                Pulse?.OnPong(payload.Span);
+                SharedHeartbeat?.OnPong(payload.Span);
                 _context.Clocks?.OnPong(this, payload.Span[1..]);
                 return true;
             case BondMessage.Departure:
@@ -90,23 +90,23 @@ internal sealed partial class BondConnection
         }
     }
 
-    private void OnPartReceived()
+    private void OnChunkReceived()
     {
-        if (!_progress.Reading.OnChunk(_context.Now))
+        if (!_progress.Inbound.OnChunk(_context.Now))
             return;
         _progress.OnProgress();
-        if (IsExtended && IsIdle)
-            Send(BondMessage.ReceiptFrame, FrameKind.Message);
+        if (SupportsExtensions && IsSendQueueEmpty)
+            Send(BondMessage.ProgressAckFrame, FrameKind.Message);
     }
 
-    private async Task WriteAsync()
+    private async Task RunWriteLoopAsync()
     {
         var batch = new FrameBatch();
         try
         {
             while (_link.Connection.CloseInfo is null)
             {
-                _queue.Take(batch, MaxBatchBytes);
+                _queue.DequeueBatch(batch, MaxBatchBytes);
                 if (batch.Count > 0)
                 {
                     await WriteBatchAsync(batch).ConfigureAwait(false);
@@ -116,10 +116,10 @@ internal sealed partial class BondConnection
                 if (Volatile.Read(ref _isLeaving))
                 {
                     await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
-                    _flushed.TrySetResult();
+                    _flushCompletion.TrySetResult();
                 }
 
-                await _work.WaitAsync().ConfigureAwait(false);
+                await _writeSignal.WaitAsync().ConfigureAwait(false);
             }
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
@@ -137,18 +137,18 @@ internal sealed partial class BondConnection
     {
         try
         {
-            var rest = batch.Join();
-            for (var isLarge = rest.Length > LargeMessageBytes; isLarge && rest.Length > 2 * MaxBatchBytes; rest = rest[MaxBatchBytes..])
+            var remainingBytes = batch.Join();
+            for (var isLarge = remainingBytes.Length > LargeMessageBytes; isLarge && remainingBytes.Length > 2 * MaxBatchBytes; remainingBytes = remainingBytes[MaxBatchBytes..])
             {
-                await _link.Sender.SendFramedAsync(rest[..MaxBatchBytes], 0, CancellationToken.None).ConfigureAwait(false);
-                if (_progress.Writing.OnChunk(_context.Now))
+                await _link.Sender.SendFramedAsync(remainingBytes[..MaxBatchBytes], 0, CancellationToken.None).ConfigureAwait(false);
+                if (_progress.Outbound.OnChunk(_context.Now))
                     _progress.OnProgress();
             }
 
-            await _link.Sender.SendFramedAsync(rest, batch.Count, CancellationToken.None).ConfigureAwait(false);
-            _progress.Writing.OnComplete();
-            _heartbeat.OnWritten();
-            _context.Metrics.Bonds.Sent(batch.Count, batch.PayloadLength);
+            await _link.Sender.SendFramedAsync(remainingBytes, batch.Count, CancellationToken.None).ConfigureAwait(false);
+            _progress.Outbound.OnComplete();
+            _heartbeat.OnWriteCompleted();
+            _context.Metrics.Bonds.RecordSent(batch.Count, batch.PayloadLength);
         }
         finally
         {

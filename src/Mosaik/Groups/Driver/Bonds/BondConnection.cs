@@ -39,8 +39,8 @@ internal sealed partial class BondConnection
     private readonly BondQueue _queue;
     private readonly BondInbox _inbox;
     private readonly IBondHeartbeat _heartbeat;
-    private readonly Signal _work;
-    private readonly Completion _flushed;
+    private readonly Signal _writeSignal;
+    private readonly Completion _flushCompletion;
     private readonly BondProgress _progress;
     private SignedPeerEntry _peer;
     private bool _isLeaving;
@@ -55,17 +55,17 @@ internal sealed partial class BondConnection
         Number = number;
         Extension = extension;
         Clock = (extension?.Capabilities & BondExtension.ReportsClock) > 0 ? new ClockProbe() : null;
-        _queue = new BondQueue(isExtended: extension is not null);
-        Handle = new Bond(this, BondSecrets.BondIdOf(link));
+        _queue = new BondQueue(canRepairGaps: extension is not null);
+        Handle = new Bond(this, BondSecrets.DeriveBondId(link));
         _inbox = new BondInbox(context);
-        _work = new Signal(context.Scheduler, context.TimeProvider);
-        _flushed = new Completion(context.Scheduler);
-        Ended = new Completion<CloseCode>(context.Scheduler);
-        _heartbeat = link.Connection is StreamConnection stream && (extension?.Capabilities & BondExtension.Pulses) > 0
-            ? new PulsedHeartbeat(context, this, stream.Shared)
+        _writeSignal = new Signal(context.Scheduler, context.TimeProvider);
+        _flushCompletion = new Completion(context.Scheduler);
+        CloseCompletion = new Completion<CloseCode>(context.Scheduler);
+        _heartbeat = link.Connection is StreamConnection stream && (extension?.Capabilities & BondExtension.SharedHeartbeats) > 0
+            ? new SharedHeartbeatMonitor(context, this, stream.Shared)
             : new PingingHeartbeat(context, this);
         _progress = new BondProgress(context.Options.Consensus, owner);
-        link.Receiver.PartReceived = OnPartReceived;
+        link.Receiver.PartialMessageReceived = OnChunkReceived;
         link.Receiver.State.ViolationCode = CloseCode.ProtocolViolation; // the handshake is over
         link.Receiver.MaxPayload = BondMessage.MaxPayload;
     }
@@ -86,7 +86,7 @@ internal sealed partial class BondConnection
     public long LastReadAt => _link.Receiver.LastReadAt;
 
     /// <summary>When this node last received data on this bond or a shared heartbeat on the underlying connection.</summary>
-    public TimeSpan LastHeardAt => _context.Node.TimeOf(LastReadAt) is var read && Pulse?.HeardAt > read ? Pulse.HeardAt : read;
+    public TimeSpan LastReceivedAt => _context.Node.ToElapsedTime(LastReadAt) is var readAt && SharedHeartbeat?.LastReceivedAt > readAt ? SharedHeartbeat.LastReceivedAt : readAt;
 
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
     public BondExtension? Extension { get; }
@@ -95,7 +95,7 @@ internal sealed partial class BondConnection
     public ClockProbe? Clock { get; }
 
     /// <summary>Whether both ends support the .NET protocol extensions.</summary>
-    public bool IsExtended => Extension is not null;
+    public bool SupportsExtensions => Extension is not null;
 
     /// <summary>The peer's id and incarnation. Together they identify the peer in the Raft voter set.</summary>
     public GroupMember Member => new(PeerId, Extension?.Incarnation ?? Incarnation.None);
@@ -114,38 +114,38 @@ internal sealed partial class BondConnection
 
     public bool HasMissedHeartbeat => _heartbeat.HasMissedHeartbeat;
 
-    /// <inheritdoc cref="IBondHeartbeat.Pulse"/>
-    public Pulse? Pulse => _heartbeat.Pulse;
+    /// <inheritdoc cref="IBondHeartbeat.SharedHeartbeat"/>
+    public SharedHeartbeat? SharedHeartbeat => _heartbeat.SharedHeartbeat;
 
     /// <summary>Whether a shared heartbeat would be sent without delay on this bond.</summary>
-    public bool CanSendPulse => IsIdle && _link.Connection.CloseInfo is null;
+    public bool CanSendSharedHeartbeat => IsSendQueueEmpty && _link.Connection.CloseInfo is null;
 
     /// <summary>Whether reading is paused because the group's loop has not drained the inbox.</summary>
     public bool IsReadPaused => _inbox.IsAtCapacity;
 
-    public bool IsIdle => _queue.IsEmpty;
+    public bool IsSendQueueEmpty => _queue.IsEmpty;
 
     /// <summary>Whether both ends support the .NET extensions and the last received message was a Raft message.</summary>
     public bool HasRaftTraffic { get; private set; }
 
     /// <summary>The close code. It is valid once the bond is closed.</summary>
-    public CloseCode EndCode { get; private set; }
+    public CloseCode FinalCloseCode { get; private set; }
 
     /// <summary>Completes with the close code after the bond has been removed from the bond list that the application sees.</summary>
-    public Completion<CloseCode> Ended { get; }
+    public Completion<CloseCode> CloseCompletion { get; }
 
     public bool HasMessages => _inbox.HasMessages;
 
     /// <summary>Dequeues a Raft message, which the caller must release.</summary>
-    public bool TryTake([MaybeNullWhen(false)] out InboundMessage message) => _inbox.TryTake(out message);
+    public bool TryDequeue([MaybeNullWhen(false)] out InboundMessage message) => _inbox.TryDequeue(out message);
 
     /// <summary>Returns whether a large message has made progress in either direction since the last call.</summary>
-    public bool TakeProgress() => _progress.ReadAndReset();
+    public bool ReadAndResetProgress() => _progress.ReadAndReset();
 
     public void Send(SharedFrame frame, FrameKind kind)
     {
         Enqueue(frame, kind);
-        _work.Set();
+        _writeSignal.Set();
     }
 
     /// <summary>
@@ -159,11 +159,11 @@ internal sealed partial class BondConnection
     {
         var bytes = _queue.Bytes;
         if (bytes > MaxBatchBytes)
-            _work.Set();
+            _writeSignal.Set();
         else if (bytes > 0 && expectsMore)
-            _work.SetDeferred();
+            _writeSignal.SetDeferred();
         else if (bytes > 0)
-            _work.SetInline();
+            _writeSignal.SetInline();
     }
 
     /// <summary>
@@ -174,12 +174,12 @@ internal sealed partial class BondConnection
     {
         if (kind == FrameKind.RedundantResponse)
             return;
-        _heartbeat.OnQueued();
+        _heartbeat.OnMessageQueued();
         switch (_queue.Add(frame, kind))
         {
             case BondQueue.Result.Skipped:
-                _context.Metrics.Bonds.Skipped();
-                if (_context.LogLimiter.TryPass(nameof(GroupsLog.SlowBond), out var suppressed))
+                _context.Metrics.Bonds.RecordSkipped();
+                if (_context.LogLimiter.ShouldLog(nameof(GroupsLog.SlowBond), out var suppressed))
                     GroupsLog.SlowBond(_context.Logger, _context.GroupId, PeerId, suppressed);
                 break;
             case BondQueue.Result.Full:
@@ -189,7 +189,7 @@ internal sealed partial class BondConnection
     }
 
     /// <summary>Sends the heartbeat of the shared connection, which does not count as activity on this bond.</summary>
-    public void SendPulse(SharedFrame frame)
+    public void SendSharedHeartbeat(SharedFrame frame)
     {
         if (_queue.Add(frame, FrameKind.Message) == BondQueue.Result.Queued)
             Flush();
@@ -211,11 +211,11 @@ internal sealed partial class BondConnection
     {
         Send(BondMessage.DepartureFrame, FrameKind.Message);
         Volatile.Write(ref _isLeaving, true);
-        _work.Set();
+        _writeSignal.Set();
         try
         {
-            await _flushed.WaitAsync(cancellationToken).ConfigureAwait(false);
-            await Ended.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await _flushCompletion.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await CloseCompletion.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -228,12 +228,12 @@ internal sealed partial class BondConnection
     /// <summary>Reads and writes until the bond closes.</summary>
     public async Task RunAsync()
     {
-        var writer = _context.Scheduler.Start(WriteAsync);
-        var watch = _context.Scheduler.Start(WatchForCloseAsync);
+        var writer = _context.Scheduler.Start(RunWriteLoopAsync);
+        var closeWatcher = _context.Scheduler.Start(WatchForCloseAsync);
         _heartbeat.Start();
         try
         {
-            await ReadAsync().ConfigureAwait(false);
+            await RunReadLoopAsync().ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
@@ -249,17 +249,17 @@ internal sealed partial class BondConnection
         try
         {
             await _heartbeat.StopAsync().ConfigureAwait(false);
-            await watch.ConfigureAwait(false);
+            await closeWatcher.ConfigureAwait(false);
             await writer.ConfigureAwait(false);
             await _link.DisposeAsync().ConfigureAwait(false);
         }
         finally
         {
             // This must run even after a failure, because leaving the group waits for every bond to report that it is closed.
-            EndCode = info.RemoteCode ?? _link.Receiver.State.ClosedWith ?? CloseCode.None;
-            _flushed.TrySetResult();
+            FinalCloseCode = info.RemoteCode ?? _link.Receiver.State.LocalCloseCode ?? CloseCode.None;
+            _flushCompletion.TrySetResult();
             if (!await _owner.OnClosedAsync(this).ConfigureAwait(false))
-                Ended.TrySetResult(EndCode);
+                CloseCompletion.TrySetResult(FinalCloseCode);
         }
     }
 }

@@ -10,12 +10,12 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// </summary>
 internal sealed class BondInbox(GroupContext context)
 {
-    internal const int Capacity = 1024;
+    internal const int MaxMessages = 1024;
 
     /// <summary>Above this total size, reading pauses until the loop has caught up.</summary>
     internal const long MaxBytes = 64L * 1024 * 1024;
 
-    private readonly Mailbox<InboundMessage> _messages = new(Capacity, context.Scheduler);
+    private readonly Mailbox<InboundMessage> _messages = new(MaxMessages, context.Scheduler);
     private readonly Signal _spaceAvailable = new(context.Scheduler, context.TimeProvider);
     private long _bytes;
     private bool _isClosed;
@@ -25,10 +25,10 @@ internal sealed class BondInbox(GroupContext context)
     public bool ExceedsByteLimit => Volatile.Read(ref _bytes) > MaxBytes;
 
     /// <summary>Whether the reader is blocked, or will block on the next message.</summary>
-    public bool IsAtCapacity => ExceedsByteLimit || _messages.Count >= Capacity;
+    public bool IsAtCapacity => ExceedsByteLimit || _messages.Count >= MaxMessages;
 
     /// <summary>Dequeues a message, which the caller must release.</summary>
-    public bool TryTake([MaybeNullWhen(false)] out InboundMessage message)
+    public bool TryDequeue([MaybeNullWhen(false)] out InboundMessage message)
     {
         if (!_messages.TryRead(out message))
             return false;
@@ -37,7 +37,7 @@ internal sealed class BondInbox(GroupContext context)
         return true;
     }
 
-    /// <summary>Adds a message, or returns false if <see cref="Capacity"/> is reached.</summary>
+    /// <summary>Adds a message, or returns false if <see cref="MaxMessages"/> is reached.</summary>
     public bool TryAdd(in InboundMessage message)
     {
         Interlocked.Add(ref _bytes, message.Bytes.Length);

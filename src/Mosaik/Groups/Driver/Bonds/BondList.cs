@@ -5,15 +5,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>The bonds (connections to other members) of a group on this node, one per peer.</summary>
-/// <remarks>Only the group's loop uses this class, except for <see cref="Published"/>.</remarks>
+/// <remarks>Only the group's loop uses this class, except for <see cref="PublicView"/>.</remarks>
 internal sealed class BondList(GroupContext context)
 {
     private readonly SortedDictionary<PeerId, BondConnection> _byPeer = [];
-    private readonly List<BondConnection> _closed = [];
-    private BondConnection[] _all = [];
+    private readonly List<BondConnection> _closedBonds = [];
+    private BondConnection[] _snapshot = [];
 
     /// <summary>The bonds as the application sees them.</summary>
-    public GroupBonds Published { get; } = new(context.Scheduler, context.TimeProvider);
+    public GroupBonds PublicView { get; } = new(context.Scheduler, context.TimeProvider);
 
     /// <summary>An immutable snapshot of all bonds, ordered by peer id.</summary>
     public ReadOnlySpan<BondConnection> All
@@ -21,7 +21,7 @@ internal sealed class BondList(GroupContext context)
         get
         {
             Invariant.Holds(context.Loop.IsCurrent);
-            return _all;
+            return _snapshot;
         }
     }
 
@@ -36,14 +36,14 @@ internal sealed class BondList(GroupContext context)
     {
         _byPeer[bond.PeerId] = bond;
         OnChanged();
-        Published.Add(bond.Handle);
+        PublicView.Add(bond.Handle);
     }
 
     /// <summary>Removes a closed bond. <see cref="PublishClosed"/> publishes the change.</summary>
     /// <returns>False if a newer bond with the same peer has already replaced this bond.</returns>
     public bool Remove(BondConnection bond)
     {
-        _closed.Add(bond);
+        _closedBonds.Add(bond);
         if (!TryGet(bond.PeerId, out var current) || current != bond)
             return false;
         _byPeer.Remove(bond.PeerId);
@@ -57,12 +57,12 @@ internal sealed class BondList(GroupContext context)
     /// </summary>
     public void PublishClosed()
     {
-        if (_closed.Count == 0)
+        if (_closedBonds.Count == 0)
             return;
-        Published.Publish([.. _all.Select(static b => b.Handle)]);
-        foreach (var bond in _closed)
-            bond.Ended.TrySetResult(bond.EndCode);
-        _closed.Clear();
+        PublicView.Publish([.. _snapshot.Select(static b => b.Handle)]);
+        foreach (var bond in _closedBonds)
+            bond.CloseCompletion.TrySetResult(bond.FinalCloseCode);
+        _closedBonds.Clear();
     }
 
     /// <summary>Removes all bonds and fails their waiters, because the group has stopped.</summary>
@@ -71,13 +71,13 @@ internal sealed class BondList(GroupContext context)
         _byPeer.Clear();
         OnChanged();
         PublishClosed();
-        Published.Publish([]);
-        Published.Fail(error);
+        PublicView.Publish([]);
+        PublicView.Fail(error);
     }
 
     private void OnChanged()
     {
-        _all = [.. _byPeer.Values];
-        context.Metrics.Bonds.SetActive(_all.Length);
+        _snapshot = [.. _byPeer.Values];
+        context.Metrics.Bonds.SetActiveCount(_snapshot.Length);
     }
 }

@@ -13,22 +13,22 @@ internal sealed partial class BondManager
 {
     /// <summary>Validates an incoming handshake. It runs outside the group's loop.</summary>
     /// <returns>The close code with which to reject the handshake, or null if it was accepted and a new bond now owns the link.</returns>
-    public async ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Start start, SignedPeerEntry caller)
+    public async ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Request request, SignedPeerEntry initiator)
     {
         var handshake = new InboundHandshake(
             link,
-            start.Body,
-            caller,
-            _context.HasValidTickets(caller.Entry, out _),
-            BondProof.Verify(start.Body.Proof, _context.Key, BondSecrets.Export(link, _context.GroupId), link.RemoteId));
+            request.Body,
+            initiator,
+            _context.HasValidTickets(initiator.Entry, out _),
+            BondProof.Verify(request.Body.Proof, _context.Key, BondSecrets.Export(link, _context.GroupId), link.RemoteId));
         CloseCode? code = null;
         var wasHandled = await _context.Loop.InvokeAsync(() =>
         {
             code = AcceptOrReject(handshake);
             return true;
         }).ConfigureAwait(false);
-        if (handshake.RejectionResponse is { } explanation)
-            await SendRejectionResponseAsync(link, explanation).ConfigureAwait(false);
+        if (handshake.RejectionResponse is { } rejectionResponse)
+            await SendRejectionResponseAsync(link, rejectionResponse).ConfigureAwait(false);
         return wasHandled ? code : CloseCode.GroupNotFound;
     }
 
@@ -38,12 +38,12 @@ internal sealed partial class BondManager
     /// </summary>
     private CloseCode? AcceptOrReject(InboundHandshake handshake)
     {
-        var (peer, extension) = (handshake.Link.RemoteId, IfExtended(handshake.Body.Extension));
-        if (_stopped || _context.IsSuspended || !_context.Node.Cluster.Admits(handshake.Caller))
+        var (peer, extension) = (handshake.Link.RemoteId, FilterExtension(handshake.Body.Extension));
+        if (_isStopped || _context.IsSuspended || !_context.Node.Cluster.IsPeerAllowed(handshake.Initiator))
             return CloseCode.GroupNotFound;
-        var isSilent = _bonds.TryGet(peer, out var existing) && existing.HasMissedHeartbeat;
-        var verdict = _table.CheckInbound(peer, extension?.Process, isSilent);
-        if (verdict == InboundVerdict.AlreadyBonded)
+        var hasMissedHeartbeat = _bonds.TryGet(peer, out var existing) && existing.HasMissedHeartbeat;
+        var decision = _table.CheckInbound(peer, extension?.ProcessId, hasMissedHeartbeat);
+        if (decision == InboundBondDecision.AlreadyBonded)
             return CloseCode.AlreadyBonded;
         if (!handshake.HasValidTickets || !HasRequiredExtension(extension))
             return CloseCode.GroupNotAllowed;
@@ -61,17 +61,17 @@ internal sealed partial class BondManager
             return CloseCode.GroupNotAllowed;
         }
 
-        if (!HasCompatibleTypes(handshake.Caller, extension))
+        if (!HasCompatibleTypes(handshake.Initiator, extension))
         {
             handshake.RejectionResponse = EncodeResponse(handshake.Link, []);
             return CloseCode.GroupNotAllowed;
         }
 
-        var number = ++_lastBond;
-        var entries = EntriesOfBonds(handshake.Link);
-        _table.AcceptInbound(peer, number, extension?.Process, _context.Now);
+        var bondNumber = ++_lastBondNumber;
+        var entries = CollectMemberEntries(handshake.Link);
+        _table.AcceptInbound(peer, bondNumber, extension?.ProcessId, _context.Now);
         ApplyEffects();
-        var bond = new BondConnection(_context, this, handshake.Link, number, handshake.Caller, extension);
+        var bond = new BondConnection(_context, this, handshake.Link, bondNumber, handshake.Initiator, extension);
         SendResponse(bond, entries);
         Register(bond, handshake.Body.Entries);
         return null;
@@ -89,9 +89,9 @@ internal sealed partial class BondManager
     }
 
     private byte[] EncodeResponse(Link link, List<SignedPeerEntry> entries) =>
-        BondHandshake.EncodeEnd(BondProof.Of(_context.Key, BondSecrets.Export(link, _context.GroupId), _context.LocalId), entries, OwnExtension());
+        BondHandshake.EncodeResponse(BondProof.Compute(_context.Key, BondSecrets.Export(link, _context.GroupId), _context.LocalId), entries, CreateLocalExtension());
 
-    private sealed record InboundHandshake(Link Link, BondHandshake.End Body, SignedPeerEntry Caller, bool HasValidTickets, bool HasValidProof)
+    private sealed record InboundHandshake(Link Link, BondHandshake.Response Body, SignedPeerEntry Initiator, bool HasValidTickets, bool HasValidProof)
     {
         /// <summary>The response that a rejected peer receives before the link is closed, or null to send none.</summary>
         public byte[]? RejectionResponse { get; set; }

@@ -30,36 +30,36 @@ internal sealed partial class BondManager
     /// Checks whether this node must yield to another process that uses the same node identity. Runs in every iteration of the group's
     /// loop.
     /// </summary>
-    private void CheckIdentity()
+    private void CheckDuplicateIdentity()
     {
         var isDuplicate = _context.Discovery.Driver.Duplicates.MustYield;
-        if (_stopped || isDuplicate == _isDuplicateIdentity)
+        if (_isStopped || isDuplicate == _isDuplicateIdentity)
             return;
         _isDuplicateIdentity = isDuplicate;
         if (isDuplicate)
         {
-            Authorize(false);
+            SetAuthorized(false);
             foreach (var bond in All)
                 bond.Close(CloseCode.Cancelled);
         }
         else if (_context.Options.Tickets.Count == 0)
         {
-            Authorize(true);
+            SetAuthorized(true);
         }
         else
         {
-            _ownTickets.Evaluate();
+            _localTickets.StartValidation();
         }
 
         foreach (var (peer, evidence) in _evidence.ToArray())
             UpdateDialTarget(peer, evidence, entryChanged: true);
     }
 
-    private void Authorize(bool isAuthorized)
+    private void SetAuthorized(bool isAuthorized)
     {
         if (!isAuthorized && !_hasLoggedUnauthorized)
             GroupsLog.Unauthorized(_context.Logger, _context.GroupId);
         _hasLoggedUnauthorized = !isAuthorized;
-        _observer.OnAuthorized(isAuthorized);
+        _observer.OnAuthorizationChanged(isAuthorized);
     }
 }

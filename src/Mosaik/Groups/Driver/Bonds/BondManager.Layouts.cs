@@ -12,12 +12,12 @@ namespace Mosaik.Groups.Driver.Bonds;
 // because the network may allow connections in only one direction.
 internal sealed partial class BondManager
 {
-    private LayoutClaim? OwnClaim() => _context.Layouts is { } layouts ? ClaimOf(layouts) : null;
+    private LayoutClaim? CreateLocalLayoutClaim() => _context.Layouts is { } layouts ? CreateLayoutClaim(layouts) : null;
 
     private bool HasCompatibleTypes(SignedPeerEntry peer, BondExtension? extension) =>
-        _context.Layouts is not { } layouts || layouts.Admits(peer, extension, ClaimOf(layouts));
+        _context.Layouts is not { } layouts || layouts.CheckCompatibility(peer, extension, CreateLayoutClaim(layouts));
 
-    private LayoutClaim ClaimOf(LayoutGuard layouts) => layouts.ClaimOf(_observer.Progress, All.Length + 1);
+    private LayoutClaim CreateLayoutClaim(LayoutGuard layouts) => layouts.CreateClaim(_observer.Progress, All.Length + 1);
 
     /// <summary>Sends a handshake response to a rejected peer, and waits until the peer has read it and closed the link.</summary>
     private async ValueTask SendRejectionResponseAsync(Link link, byte[] response)

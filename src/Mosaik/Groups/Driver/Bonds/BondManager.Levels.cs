@@ -11,39 +11,39 @@ namespace Mosaik.Groups.Driver.Bonds;
 // the members have agreed on (docs/protocol/groups.md#feature-levels).
 internal sealed partial class BondManager
 {
-    private GroupSuspension? _levelRefusal;
+    private GroupSuspension? _featureLevelSuspension;
 
     /// <summary>
     /// Marks the status as suspended if members with a higher feature level have rejected this node since it was last online. The node
     /// still tries to connect, because the group may later be restored from a backup with a lower level.
     /// </summary>
-    public RaftStatus WithLevelRefusal(in RaftStatus status)
+    public RaftStatus WithFeatureLevelSuspension(in RaftStatus status)
     {
         if (status.IsOnline)
-            _levelRefusal = null;
-        return status with { Suspension = status.Suspension ?? _levelRefusal };
+            _featureLevelSuspension = null;
+        return status with { Suspension = status.Suspension ?? _featureLevelSuspension };
     }
 
     /// <summary>Returns whether this node and the peer each support the other's active feature level. Logs the reason if they do not.</summary>
     private bool HasCompatibleFeatureLevel(PeerId peer, BondExtension? extension)
     {
-        var (own, other) = (_observer.Profile, extension?.Profile ?? default);
-        if ((other.ActiveLevel <= own.MaxLevel && own.ActiveLevel <= other.MaxLevel) || HasDifferentHistory(peer, extension))
+        var (local, remote) = (_observer.Profile, extension?.Profile ?? default);
+        if ((remote.ActiveLevel <= local.MaxLevel && local.ActiveLevel <= remote.MaxLevel) || HasDifferentHistory(peer, extension))
             return true;
-        if (other.ActiveLevel > own.MaxLevel)
+        if (remote.ActiveLevel > local.MaxLevel)
         {
-            var refusal = new GroupSuspension(
+            var suspension = new GroupSuspension(
                 SuspensionKind.DefinitionConflict,
-                $"its members have activated feature level {other.ActiveLevel}, and this release supports only level {own.MaxLevel}",
+                $"its members have activated feature level {remote.ActiveLevel}, and this release supports only level {local.MaxLevel}",
                 "run the newer release on this node");
-            if (refusal != _levelRefusal)
-                GroupsLog.LevelUnsupported(_context.Logger, _context.GroupId, refusal.Reason);
-            _levelRefusal = refusal;
+            if (suspension != _featureLevelSuspension)
+                GroupsLog.LevelUnsupported(_context.Logger, _context.GroupId, suspension.Reason);
+            _featureLevelSuspension = suspension;
             return false;
         }
 
-        if (_context.LogLimiter.TryPass("member below the feature level", out _))
-            GroupsLog.MemberBelowLevel(_context.Logger, _context.GroupId, peer, own.ActiveLevel, other.MaxLevel);
+        if (_context.LogLimiter.ShouldLog("member below the feature level", out _))
+            GroupsLog.MemberBelowLevel(_context.Logger, _context.GroupId, peer, local.ActiveLevel, remote.MaxLevel);
         return false;
     }
 
@@ -51,14 +51,14 @@ internal sealed partial class BondManager
     // such a bond would hide a split brain. It would also prevent nodes with old data from learning that a restored backup supersedes their
     // data.
     private bool HasDifferentHistory(PeerId peer, BondExtension? extension) =>
-        extension is { History: { } theirs, Incarnation: { } incarnation } && _observer.History is { } own
-        && HistoryRule.Compare(own, new(_context.LocalId, _context.Incarnation), theirs, new(peer, incarnation))
+        extension is { History: { } remoteHistory, Incarnation: { } incarnation } && _observer.History is { } local
+        && HistoryRule.Compare(local, new(_context.LocalId, _context.Incarnation), remoteHistory, new(peer, incarnation))
             is not (HistoryRelation.Compatible or HistoryRelation.Same);
 
     /// <summary>
     /// Closes existing bonds to peers that do not support the active feature level. Such bonds predate the activation of the level.
     /// </summary>
-    private void CheckLevels()
+    private void CloseBondsBelowActiveLevel()
     {
         foreach (var bond in _observer.Profile.ActiveLevel > 1 ? All : [])
         {

@@ -36,14 +36,14 @@ internal sealed partial class BondManager : IBondOwner
     private readonly BondTableCore _table;
     private readonly TaskSet _tasks;
     private readonly BondList _bonds;
-    private readonly LocalTicketCheck _ownTickets;
+    private readonly LocalTicketCheck _localTickets;
     private readonly MemberDiscoveryCheck _memberDiscovery;
     private readonly SortedDictionary<PeerId, PeerEvidence> _evidence = [];
     private readonly SortedDictionary<PeerId, DialAttempt> _dials = [];
     private GroupRole? _role;
-    private long _lastBond;
-    private int _pendingVerifications;
-    private bool _stopped;
+    private long _lastBondNumber;
+    private int _pendingVerificationCount;
+    private bool _isStopped;
 
     public BondManager(GroupContext context, IBondObserver observer)
     {
@@ -54,11 +54,11 @@ internal sealed partial class BondManager : IBondOwner
         _tasks = new TaskSet(context.Scheduler);
         _bonds = new BondList(context);
         _memberDiscovery = new MemberDiscoveryCheck(context);
-        _ownTickets = new LocalTicketCheck(context, _tasks, isValid => Authorize(isValid && !_isDuplicateIdentity));
+        _localTickets = new LocalTicketCheck(context, _tasks, isValid => SetAuthorized(isValid && !_isDuplicateIdentity));
     }
 
     /// <summary>The bonds as the application sees them.</summary>
-    public GroupBonds Published => _bonds.Published;
+    public GroupBonds PublicView => _bonds.PublicView;
 
     /// <summary>An immutable snapshot of all bonds, ordered by peer id.</summary>
     public ReadOnlySpan<BondConnection> All => _bonds.All;
@@ -83,9 +83,9 @@ internal sealed partial class BondManager : IBondOwner
         get
         {
             var next = _table.NextDeadline;
-            if (_memberDiscovery.NextDeadline is { } check && !(next <= check))
-                next = check;
-            return NextExpiration() is { } expiration && !(next <= expiration) ? expiration : next;
+            if (_memberDiscovery.NextDeadline is { } discoveryDeadline && !(next <= discoveryDeadline))
+                next = discoveryDeadline;
+            return GetNextTicketExpiration() is { } expiration && !(next <= expiration) ? expiration : next;
         }
     }
 
@@ -98,24 +98,24 @@ internal sealed partial class BondManager : IBondOwner
         foreach (var evidence in _evidence.Values)
             evidence.IsListed = evidence.IsHinted = false;
         if (_isExcluded)
-            _observer.OnExcluded(isExcluded: true);
+            _observer.OnExclusionChanged(isExcluded: true);
         if (_isDuplicateIdentity)
-            _observer.OnAuthorized(isAuthorized: false);
+            _observer.OnAuthorizationChanged(isAuthorized: false);
         var state = _context.Discovery.Driver.State;
-        OnCatalogChanged(state.ByGroup.TryGetValue(_context.GroupId, out var listed) ? listed : []);
-        _ownTickets.Evaluate();
+        OnCatalogChanged(state.MembersByGroup.TryGetValue(_context.GroupId, out var listedPeers) ? listedPeers : []);
+        _localTickets.StartValidation();
     }
 
     /// <summary>Runs the periodic checks and starts the dials that are due.</summary>
     public void Advance()
     {
-        CheckIdentity();
+        CheckDuplicateIdentity();
         CheckExpirations();
-        CheckLevels();
+        CloseBondsBelowActiveLevel();
         _table.Advance(_context.Now);
         ApplyEffects();
         CheckExclusion();
-        _memberDiscovery.Pause();
+        _memberDiscovery.ClearDeadline();
     }
 
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond) => _bonds.TryGet(peer, out bond);
@@ -132,7 +132,7 @@ internal sealed partial class BondManager : IBondOwner
             foreach (var bond in All)
             {
                 // A suspended member sends nothing, because its votes and acknowledgements may not be persisted.
-                if (outgoing.IsFor(bond.Number) && !_context.IsSuspended && gate?.IsOpen(bond.PeerId, bond.Number) != false)
+                if (outgoing.IsAddressedTo(bond.Number) && !_context.IsSuspended && gate?.IsOpen(bond.PeerId, bond.Number) != false)
                     bond.Enqueue(outgoing.Frame, outgoing.Kind);
             }
 
@@ -172,10 +172,10 @@ internal sealed partial class BondManager : IBondOwner
             _table.OnDialFailed(dial.Peer, dial.Number, isRefused: false, _context.Now);
         }
 
-        foreach (var old in All)
+        foreach (var bond in All)
         {
-            _observer.OnBondDown(old); // the bond must stop counting toward quorums before it has finished closing
-            old.Close(CloseCode.Cancelled);
+            _observer.OnBondDown(bond); // the bond must stop counting toward quorums before it has finished closing
+            bond.Close(CloseCode.Cancelled);
         }
     }
 
@@ -209,7 +209,7 @@ internal sealed partial class BondManager : IBondOwner
 
     private void BeginStop()
     {
-        _stopped = true;
+        _isStopped = true;
         _table.Stop();
         ApplyEffects();
     }
@@ -221,14 +221,14 @@ internal sealed partial class BondManager : IBondOwner
             switch (effect)
             {
                 case BondEffect.StartDial start:
-                    StartDial(start.Peer, start.Dial);
+                    StartDial(start.Peer, start.DialNumber);
                     break;
                 case BondEffect.AbortDial abort:
-                    if (_dials.TryGetValue(abort.Peer, out var dial) && dial.Number == abort.Dial)
+                    if (_dials.TryGetValue(abort.Peer, out var dial) && dial.Number == abort.DialNumber)
                         dial.Abort(abort.Code);
                     break;
                 case BondEffect.CloseBond close:
-                    if (_bonds.TryGet(close.Peer, out var bond) && bond.Number == close.Bond)
+                    if (_bonds.TryGet(close.Peer, out var bond) && bond.Number == close.BondNumber)
                         bond.Close(close.Code);
                     break;
             }
@@ -246,15 +246,15 @@ internal sealed partial class BondManager : IBondOwner
         GroupsLog.BondFormed(_context.Logger, _context.GroupId, bond.PeerId);
         AnnounceBond(bond);
         ImportEntries(bond.PeerId, entries);
-        var evidence = EvidenceOf(bond.PeerId);
+        var evidence = GetOrAddEvidence(bond.PeerId);
         evidence.Entry ??= bond.Peer;
-        Evaluate(bond.PeerId, evidence, contentChanged: false);
+        EvaluatePeer(bond.PeerId, evidence, contentChanged: false);
         _observer.OnBondUp(bond);
     }
 
     private void OnClosed(BondConnection bond)
     {
-        GroupsLog.BondLost(_context.Logger, _context.GroupId, bond.PeerId, bond.EndCode);
+        GroupsLog.BondLost(_context.Logger, _context.GroupId, bond.PeerId, bond.FinalCloseCode);
         if (!_bonds.Remove(bond))
             return; // a newer bond has replaced this bond
         _observer.OnBondDown(bond);
@@ -270,13 +270,13 @@ internal sealed partial class BondManager : IBondOwner
     }
 
     /// <summary>Announces a newly connected member to the other members, so that they also connect to the new member.</summary>
-    private void AnnounceBond(BondConnection formed)
+    private void AnnounceBond(BondConnection newBond)
     {
         SharedFrame? frame = null;
         foreach (var bond in All)
         {
-            if (bond != formed && ShouldSendHint(bond.Link, formed.Peer))
-                bond.Send(frame ??= BondMessage.OfEntry(BondMessage.BondFormed, formed.Peer.Bytes), FrameKind.Message);
+            if (bond != newBond && ShouldSendHint(bond.Link, newBond.Peer))
+                bond.Send(frame ??= BondMessage.CreateFrame(BondMessage.BondFormed, newBond.Peer.Bytes), FrameKind.Message);
         }
 
         frame?.Release();
@@ -290,7 +290,7 @@ internal sealed partial class BondManager : IBondOwner
         _context.Node.SentEntries.TryMarkSent(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
 
     /// <summary>The peer entries of the bonded members, as many as fit into a handshake message.</summary>
-    private List<SignedPeerEntry> EntriesOfBonds(Link link)
+    private List<SignedPeerEntry> CollectMemberEntries(Link link)
     {
         var entries = new List<SignedPeerEntry>();
         var remainingBytes = MaxHandshakeEntryBytes;
@@ -307,16 +307,16 @@ internal sealed partial class BondManager : IBondOwner
         return entries;
     }
 
-    private BondExtension? OwnExtension()
+    private BondExtension? CreateLocalExtension()
     {
         var capabilities = BondExtension.TrailingTlvs | (_context.RequiresQuorum ? BondExtension.SupportsBootstrapQuorum : 0)
-            | BondExtension.Pulses | BondExtension.AnnouncesDeparture | BondExtension.PreVote | BondExtension.Reduction
-            | BondExtension.CapabilitiesOf(_observer.Traits) | (_context.Clocks is null ? 0 : BondExtension.ReportsClock);
-        return IfExtended(new BondExtension(capabilities, _role, _context.Incarnation)
+            | BondExtension.SharedHeartbeats | BondExtension.AnnouncesDeparture | BondExtension.PreVote | BondExtension.ReducedVoterSets
+            | BondExtension.ToCapabilities(_observer.Traits) | (_context.Clocks is null ? 0 : BondExtension.ReportsClock);
+        return FilterExtension(new BondExtension(capabilities, _role, _context.Incarnation)
         {
             StartId = _context.StartId,
             Profile = _observer.Profile,
-            Layouts = OwnClaim(),
+            Layouts = CreateLocalLayoutClaim(),
             History = _observer.History,
         });
     }
@@ -325,7 +325,7 @@ internal sealed partial class BondManager : IBondOwner
     /// Returns <paramref name="extension"/>, or null if this node emulates the Rust implementation, which neither sends nor reads
     /// extensions.
     /// </summary>
-    private BondExtension? IfExtended(BondExtension? extension) => _context.Options.IsPlain ? null : extension;
+    private BondExtension? FilterExtension(BondExtension? extension) => _context.Options.DisablesExtensions ? null : extension;
 
     /// <summary>
     /// Returns whether the peer must be rejected because the group's voter count was changed and the peer's version cannot read the
@@ -335,7 +335,7 @@ internal sealed partial class BondManager : IBondOwner
     {
         if (!_observer.IsResized || extension?.Profile.DesiredVoters is not null)
             return false;
-        if (_context.LogLimiter.TryPass("outdated member", out _))
+        if (_context.LogLimiter.ShouldLog("outdated member", out _))
             GroupsLog.OutdatedMember(_context.Logger, _context.GroupId, peer);
         return true;
     }
@@ -344,6 +344,6 @@ internal sealed partial class BondManager : IBondOwner
     {
         if (_context.RequiresQuorum)
             return extension is { Role: not null, Incarnation: not null };
-        return extension is not null || !_context.RequiresExtendedPeers;
+        return extension is not null || !_context.RequiresPeerExtensions;
     }
 }

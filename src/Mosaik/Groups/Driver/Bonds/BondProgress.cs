@@ -11,10 +11,10 @@ internal sealed class BondProgress(ConsensusOptions options, IBondOwner owner)
     private int _hasProgress;
 
     /// <summary>The progress of the incoming message. Only the reader uses it.</summary>
-    public MessageProgress Reading { get; } = new(options);
+    public MessageProgress Inbound { get; } = new(options);
 
     /// <summary>The progress of the outgoing message. Only the writer uses it.</summary>
-    public MessageProgress Writing { get; } = new(options);
+    public MessageProgress Outbound { get; } = new(options);
 
     /// <summary>Records progress in either direction, and wakes the group's loop.</summary>
     public void OnProgress()

@@ -7,11 +7,11 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// The bounded, thread-safe send queue of a bond, the connection to another member (docs/protocol/groups.md#limits-of-a-bond). Above the
 /// soft limit, the queue drops log entries if the peer can catch up later. At a hard limit, the queue rejects all frames.
 /// </summary>
-/// <param name="isExtended">Whether the peer can repair a gap in its log, so that entries may be skipped.</param>
-internal sealed class BondQueue(bool isExtended = true)
+/// <param name="canRepairGaps">Whether the peer can repair a gap in its log, so that entries may be skipped.</param>
+internal sealed class BondQueue(bool canRepairGaps = true)
 {
     /// <summary>Above this size, AppendEntries messages that carry entries are skipped. The peer repairs the gap by catching up.</summary>
-    internal const long SkipAboveBytes = 16L * 1024 * 1024;
+    internal const long SoftLimitBytes = 16L * 1024 * 1024;
 
     /// <summary>The hard limit in bytes, above which the bond is closed.</summary>
     internal const long MaxBytes = 64L * 1024 * 1024;
@@ -22,7 +22,7 @@ internal sealed class BondQueue(bool isExtended = true)
     private readonly Lock _lock = new();
     private readonly Queue<SharedFrame> _frames = [];
     private long _bytes;
-    private bool _closed;
+    private bool _isClosed;
 
     /// <summary>The result of adding a frame.</summary>
     internal enum Result
@@ -54,10 +54,10 @@ internal sealed class BondQueue(bool isExtended = true)
     {
         lock (_lock)
         {
-            if (_closed)
+            if (_isClosed)
                 return Result.Closed;
             var exceedsLimit = _bytes > 0 && _bytes + frame.Bytes.Length > MaxBytes;
-            if (kind.MayBeSkipped(isExtended) && (_bytes > SkipAboveBytes || exceedsLimit))
+            if (kind.MayBeSkipped(canRepairGaps) && (_bytes > SoftLimitBytes || exceedsLimit))
                 return Result.Skipped;
             if (_frames.Count >= MaxMessages || exceedsLimit)
                 return Result.Full;
@@ -69,7 +69,7 @@ internal sealed class BondQueue(bool isExtended = true)
     }
 
     /// <summary>Moves frames into a batch, up to <paramref name="maxBytes"/>. The first frame may exceed that size.</summary>
-    public void Take(FrameBatch batch, int maxBytes)
+    public void DequeueBatch(FrameBatch batch, int maxBytes)
     {
         lock (_lock)
         {
@@ -86,7 +86,7 @@ internal sealed class BondQueue(bool isExtended = true)
     {
         lock (_lock)
         {
-            _closed = true;
+            _isClosed = true;
             while (_frames.TryDequeue(out var frame))
                 frame.Release();
             _bytes = 0;

@@ -14,7 +14,7 @@ internal static class BondSecrets
     public static UniqueId Export(Link link, GroupId group) => Export(link, group.AsSpan());
 
     /// <summary>The id of a bond. Both ends derive the same value, and it is never sent.</summary>
-    public static UniqueId BondIdOf(Link link) => Export(link, BondIdLabel);
+    public static UniqueId DeriveBondId(Link link) => Export(link, BondIdLabel);
 
     private static UniqueId Export(Link link, ReadOnlySpan<byte> label)
     {

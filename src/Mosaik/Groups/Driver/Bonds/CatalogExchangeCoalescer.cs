@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 internal sealed class CatalogExchangeCoalescer
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, Completion> _running = [];
+    private readonly Dictionary<PeerId, Completion> _pendingExchanges = [];
 
     /// <summary>
     /// Exchanges catalogs with the peer, or waits for an exchange that is already in progress. Completion does not guarantee that the peer
@@ -19,16 +19,16 @@ internal sealed class CatalogExchangeCoalescer
     public async ValueTask ExchangeAsync(GroupsContext context, EndpointAddress address, CancellationToken cancellationToken)
     {
         var completion = new Completion(context.Scheduler);
-        Completion? running;
+        Completion? pendingExchange;
         lock (_lock)
         {
-            if (!_running.TryGetValue(address.Id, out running))
-                _running.Add(address.Id, completion);
+            if (!_pendingExchanges.TryGetValue(address.Id, out pendingExchange))
+                _pendingExchanges.Add(address.Id, completion);
         }
 
-        if (running is not null)
+        if (pendingExchange is not null)
         {
-            await running.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await pendingExchange.WaitAsync(cancellationToken).ConfigureAwait(false);
             return;
         }
 
@@ -39,7 +39,7 @@ internal sealed class CatalogExchangeCoalescer
         finally
         {
             lock (_lock)
-                _running.Remove(address.Id);
+                _pendingExchanges.Remove(address.Id);
             completion.TrySetResult();
         }
     }

@@ -9,15 +9,15 @@ namespace Mosaik.Groups.Driver.Bonds;
 internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
 {
     private readonly Lock _lock = new();
-    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _cancellation = new();
     private Link? _link;
-    private CloseCode? _abortedWith;
+    private CloseCode? _abortCode;
 
     public PeerId Peer => peer;
 
     public long Number => number;
 
-    public CancellationToken Token => _stop.Token;
+    public CancellationToken Token => _cancellation.Token;
 
     /// <summary>Whether the most recently attached link was a stream on a connection that several groups share.</summary>
     public bool IsShared { get; private set; }
@@ -28,14 +28,14 @@ internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
         IsShared = link.Connection is StreamConnection;
         lock (_lock)
         {
-            if (_abortedWith is null)
+            if (_abortCode is null)
             {
                 _link = link;
                 return true;
             }
         }
 
-        link.Abort(_abortedWith.Value);
+        link.Abort(_abortCode.Value);
         return false;
     }
 
@@ -51,16 +51,16 @@ internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
         Link? link;
         lock (_lock)
         {
-            if (_abortedWith is not null)
+            if (_abortCode is not null)
                 return;
-            _abortedWith = code;
+            _abortCode = code;
             link = _link;
         }
 
         link?.Abort(code); // must precede the cancellation, which would close the link with Cancelled (102)
-        _stop.Cancel();
+        _cancellation.Cancel();
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _stop.Dispose();
+    public void Dispose() => _cancellation.Dispose();
 }

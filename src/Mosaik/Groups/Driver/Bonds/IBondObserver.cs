@@ -32,11 +32,11 @@ internal interface IBondObserver
     void OnBondDown(BondConnection bond);
 
     /// <summary>Reports whether the group's validators accept this node's tickets (credentials).</summary>
-    void OnAuthorized(bool isAuthorized);
+    void OnAuthorizationChanged(bool isAuthorized);
 
     /// <summary>
     /// Reports whether this node is excluded from the group: it is either suspended, or has no bonds only because the other members have
     /// reached their connection limits.
     /// </summary>
-    void OnExcluded(bool isExcluded);
+    void OnExclusionChanged(bool isExcluded);
 }

@@ -13,7 +13,7 @@ internal interface IBondOwner
 
     /// <summary>
     /// Reports that the bond is closed. This is the bond's final callback. Returns false if the owner has stopped, in which case the bond
-    /// must complete <see cref="BondConnection.Ended"/> itself.
+    /// must complete <see cref="BondConnection.CloseCompletion"/> itself.
     /// </summary>
     ValueTask<bool> OnClosedAsync(BondConnection bond);
 }

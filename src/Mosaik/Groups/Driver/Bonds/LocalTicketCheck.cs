@@ -16,24 +16,24 @@ internal sealed class LocalTicketCheck(GroupContext context, TaskSet tasks, Acti
     private SignedPeerEntry? _latestEntry;
 
     /// <summary>When the tickets must be validated again.</summary>
-    public Expiration Expires { get; private set; }
+    public Expiration ExpiresAt { get; private set; }
 
-    public void Evaluate()
+    public void StartValidation()
     {
         Invariant.Holds(context.Loop.IsCurrent);
         if (context.Options.Tickets.Count == 0)
             return;
-        var own = context.Discovery.Me;
-        _latestEntry = own;
-        Expires = Expiration.Never;
+        var localEntry = context.Discovery.Me;
+        _latestEntry = localEntry;
+        ExpiresAt = Expiration.Never;
         tasks.Start(async () =>
         {
-            var isValid = context.HasValidTickets(own.Entry, out var expires);
+            var isValid = context.HasValidTickets(localEntry.Entry, out var expiration);
             await context.Loop.PostAsync(() =>
             {
-                if (!ReferenceEquals(_latestEntry, own))
+                if (!ReferenceEquals(_latestEntry, localEntry))
                     return; // a newer peer entry is being validated
-                Expires = isValid ? expires : Expiration.Never;
+                ExpiresAt = isValid ? expiration : Expiration.Never;
                 onValidated(isValid);
             }).ConfigureAwait(false);
         });

@@ -15,30 +15,30 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
     /// <summary>When to check again if no event wakes the loop earlier.</summary>
     public TimeSpan? NextDeadline { get; private set; }
 
-    public void Pause() => NextDeadline = null;
+    public void ClearDeadline() => NextDeadline = null;
 
     /// <summary>Returns whether the catalog lists all members. If not, the loop is woken when the result may have changed.</summary>
     public bool IsComplete(CatalogState catalog)
     {
-        var remaining = context.Discovery.Driver.InitialSync.TimeLeft();
+        var remaining = context.Discovery.Driver.InitialSync.GetRemainingTime();
         NextDeadline = remaining > TimeSpan.Zero ? context.Now + remaining : null;
         if (remaining != TimeSpan.Zero || MayHaveRustMembers(catalog))
             return false;
-        if (catalog.Signed.IsEmpty)
+        if (catalog.SignedEntries.IsEmpty)
             return true;
         if (!_isExchangeStarted)
         {
             _isExchangeStarted = true;
             var discovery = context.Discovery.Driver;
-            var peer = discovery.Neighbors.DefaultIfEmpty(catalog.Signed.Keys.First()).Min();
-            discovery.Start(() => ExchangeCatalogsAsync(peer));
+            var peer = discovery.Neighbors.DefaultIfEmpty(catalog.SignedEntries.Keys.First()).Min();
+            discovery.StartBackgroundTask(() => ExchangeCatalogsAsync(peer));
         }
 
         return Volatile.Read(ref _isExchangeComplete);
     }
 
     private bool MayHaveRustMembers(CatalogState catalog) =>
-        context.Options.IsPlain || (!context.RequiresQuorum && catalog.Signed.Values.Any(static peer => peer.Entry.IsRustPeer));
+        context.Options.DisablesExtensions || (!context.RequiresQuorum && catalog.SignedEntries.Values.Any(static peer => peer.Entry.IsRustPeer));
 
     // A direct exchange does not depend on the speed of gossip. If two nodes join concurrently and exchange catalogs with the same peer or
     // with each other, the node that exchanges later learns about the other node.

@@ -12,9 +12,9 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// </summary>
 internal sealed class SentPeerEntries
 {
-    internal const int SmallBytes = 1024;
+    internal const int MaxUntrackedEntryBytes = 1024;
 
-    private readonly ConditionalWeakTable<SharedConnection, Dictionary<PeerId, PeerVersion>> _sent = [];
+    private readonly ConditionalWeakTable<SharedConnection, Dictionary<PeerId, PeerVersion>> _sentVersions = [];
 
     /// <summary>
     /// Returns whether a peer entry must be sent on a link, and marks the entry as sent. If the message is lost, gossip delivers the entry
@@ -22,12 +22,12 @@ internal sealed class SentPeerEntries
     /// </summary>
     public bool TryMarkSent(Link link, SignedPeerEntry entry)
     {
-        if (entry.Bytes.Length <= SmallBytes || link.Connection is not StreamConnection stream)
+        if (entry.Bytes.Length <= MaxUntrackedEntryBytes || link.Connection is not StreamConnection stream)
             return true;
-        var versions = _sent.GetOrCreateValue(stream.Shared);
+        var versions = _sentVersions.GetOrCreateValue(stream.Shared);
         lock (versions)
         {
-            if (versions.TryGetValue(entry.Id, out var sent) && !entry.Version.IsNewerThan(sent))
+            if (versions.TryGetValue(entry.Id, out var sentVersion) && !entry.Version.IsNewerThan(sentVersion))
                 return false;
             if (versions.Count >= BondManager.MaxHints)
                 versions.Clear();

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Driver.Calls;
 /// </summary>
 internal abstract class BatchSubmitter
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     public static Task<BatchOutcome> NotSubmitted { get; } = Task.FromResult(BatchOutcome.NotSubmitted);
 
@@ -18,7 +18,7 @@ internal abstract class BatchSubmitter
     /// <summary>Runs until no work is left. Returns false if the group stops first.</summary>
     public async Task<bool> RunAsync(GroupLoop loop, GroupsContext context)
     {
-        var pause = new Signal(context.Scheduler, context.TimeProvider);
+        var retryTimer = new Signal(context.Scheduler, context.TimeProvider);
         var (isFinished, outcome) = (false, BatchOutcome.NotSubmitted);
         var batch = NotSubmitted;
         while (await loop.InvokeAsync(Step).ConfigureAwait(false))
@@ -27,7 +27,7 @@ internal abstract class BatchSubmitter
                 return true;
             outcome = await batch.ConfigureAwait(false);
             if (outcome != BatchOutcome.Executed)
-                await pause.WaitAsync(Pause).ConfigureAwait(false);
+                await retryTimer.WaitAsync(RetryDelay).ConfigureAwait(false);
         }
 
         return false;

@@ -7,20 +7,20 @@ namespace Mosaik.Groups.Driver.Calls;
 /// (submitted but not yet committed). Calls beyond the limits stay queued.
 /// </summary>
 /// <remarks>Any thread may add calls. Only the group's loop dequeues and completes them.</remarks>
-internal sealed class CallQueue(int maxCommands, Action wake)
+internal sealed class CallQueue(int maxCommands, Action wakeLoop)
 {
     /// <summary>
     /// The maximum size of this member's commands in flight. It is half the size at which the send queue to a member
     /// (<see cref="BondQueue"/>) starts to drop log entries, because commands forwarded by other members are replicated through the same
     /// send queues.
     /// </summary>
-    internal const long MaxBytes = BondQueue.SkipAboveBytes / 2;
+    internal const long MaxBytes = BondQueue.SoftLimitBytes / 2;
 
     /// <summary>
     /// The maximum size of the commands in flight from all members combined. It allows for framing overhead, so that the leader's send
     /// queues do not drop log entries under overload.
     /// </summary>
-    private const long MaxGroupBytes = BondQueue.SkipAboveBytes * 3 / 4;
+    private const long MaxGroupBytes = BondQueue.SoftLimitBytes * 3 / 4;
 
     /// <summary>
     /// The minimum per-member limit. A single writer in a large group still needs enough bytes in flight to saturate its network link.
@@ -30,10 +30,10 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     private readonly Lock _lock = new();
     private readonly Queue<GroupCall> _calls = new();
     private Func<OfflineOutcome?, Exception>? _createClosedError;
-    private long _commands;
-    private long _bytes;
+    private long _inFlightCommands;
+    private long _inFlightBytes;
     private long _maxBytes = MaxBytes;
-    private bool _isHeld;
+    private bool _areCommandsPaused;
 
     /// <summary>
     /// Whether calls are dequeued regardless of the limits. This is set while the group has no leader. Dequeued calls are not sent then:
@@ -46,14 +46,14 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     }
 
     /// <summary>
-    /// Returns whether a call can be dequeued now. While <paramref name="isHeld"/> is true, calls with commands stay queued, and adding
+    /// Returns whether a call can be dequeued now. While <paramref name="areCommandsPaused"/> is true, calls with commands stay queued, and adding
     /// such a call does not wake the loop.
     /// </summary>
-    public bool HasWork(bool isHeld)
+    public bool HasWork(bool areCommandsPaused)
     {
         lock (_lock)
         {
-            _isHeld = isHeld;
+            _areCommandsPaused = areCommandsPaused;
             return _calls.TryPeek(out var next) && CanDequeue(next);
         }
     }
@@ -81,83 +81,83 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     }
 
     /// <summary>Limits the bytes in flight to this member's share, because all members may write at the same time.</summary>
-    public void SetPeerCount(int peers) => Volatile.Write(ref _maxBytes, Math.Clamp(MaxGroupBytes / (peers + 1), MinBytes, MaxBytes));
+    public void SetPeerCount(int peerCount) => Volatile.Write(ref _maxBytes, Math.Clamp(MaxGroupBytes / (peerCount + 1), MinBytes, MaxBytes));
 
     /// <summary>Adds a call, or fails it if the queue no longer accepts calls.</summary>
     public void Add(GroupCall call)
     {
-        Exception? closed;
+        Exception? closedError;
         bool shouldWake;
         lock (_lock)
         {
-            closed = _createClosedError?.Invoke(OutcomeOf(call));
+            closedError = _createClosedError?.Invoke(GetUnsubmittedOutcome(call));
             shouldWake = CanDequeue(call);
-            if (closed is null)
+            if (closedError is null)
                 _calls.Enqueue(call);
         }
 
-        if (closed is not null)
-            call.Fail(closed);
+        if (closedError is not null)
+            call.Fail(closedError);
         else if (shouldWake)
-            wake();
+            wakeLoop();
     }
 
-    public void Take(List<GroupCall> taken, int maxCalls, bool isHeld)
+    public void DequeueBatch(List<GroupCall> batch, int maxCalls, bool areCommandsPaused)
     {
         lock (_lock)
         {
-            _isHeld = isHeld;
-            while (taken.Count < maxCalls && _calls.TryPeek(out var call) && CanDequeue(call))
+            _areCommandsPaused = areCommandsPaused;
+            while (batch.Count < maxCalls && _calls.TryPeek(out var call) && CanDequeue(call))
             {
-                taken.Add(_calls.Dequeue());
-                _commands += call.CommandCount;
-                _bytes += call.CommandBytes;
+                batch.Add(_calls.Dequeue());
+                _inFlightCommands += call.CommandCount;
+                _inFlightBytes += call.CommandBytes;
             }
         }
     }
 
     /// <summary>Releases the capacity of commands that are no longer in flight.</summary>
-    public void ReleaseCapacity(long commands, long bytes)
+    public void ReleaseCapacity(long commandCount, long bytes)
     {
         lock (_lock)
         {
-            _commands -= commands;
-            _bytes -= bytes;
+            _inFlightCommands -= commandCount;
+            _inFlightBytes -= bytes;
         }
     }
 
     /// <summary>Rejects new calls. The calls that are already queued are still processed.</summary>
-    /// <param name="error">Creates the exception for each rejected call (see <see cref="Close"/>).</param>
-    public void Seal(Func<OfflineOutcome?, Exception> error)
+    /// <param name="createError">Creates the exception for each rejected call (see <see cref="Close"/>).</param>
+    public void RejectNewCalls(Func<OfflineOutcome?, Exception> createError)
     {
         lock (_lock)
-            _createClosedError ??= error;
+            _createClosedError ??= createError;
     }
 
     /// <summary>Rejects new calls, and fails the queued ones.</summary>
-    /// <param name="error">
+    /// <param name="createError">
     /// Creates a separate exception for each call, given the outcome of the call's commands. A shared exception would accumulate the stack
     /// traces of all callers.
     /// </param>
-    public void Close(Func<OfflineOutcome?, Exception> error)
+    public void Close(Func<OfflineOutcome?, Exception> createError)
     {
-        GroupCall[] waiting;
+        GroupCall[] queuedCalls;
         lock (_lock)
         {
-            _createClosedError ??= error;
-            waiting = [.. _calls];
+            _createClosedError ??= createError;
+            queuedCalls = [.. _calls];
             _calls.Clear();
         }
 
-        foreach (var call in waiting)
-            call.Fail(error(OutcomeOf(call)));
+        foreach (var call in queuedCalls)
+            call.Fail(createError(GetUnsubmittedOutcome(call)));
     }
 
-    private static OfflineOutcome? OutcomeOf(GroupCall call) => call.CommandCount > 0 ? OfflineOutcome.NotSubmitted : null;
+    private static OfflineOutcome? GetUnsubmittedOutcome(GroupCall call) => call.CommandCount > 0 ? OfflineOutcome.NotSubmitted : null;
 
-    private bool CanDequeue(GroupCall call) => call.CommandCount == 0 || (!_isHeld && HasCapacity(call));
+    private bool CanDequeue(GroupCall call) => call.CommandCount == 0 || (!_areCommandsPaused && HasCapacity(call));
 
     // A call that exceeds the limits by itself is admitted when no other commands are in flight.
-    private bool HasCapacity(GroupCall call) => _commands == 0 || IgnoresLimits
-        || (_commands + call.CommandCount <= maxCommands && _bytes + call.CommandBytes <= Volatile.Read(ref _maxBytes));
+    private bool HasCapacity(GroupCall call) => _inFlightCommands == 0 || IgnoresLimits
+        || (_inFlightCommands + call.CommandCount <= maxCommands && _inFlightBytes + call.CommandBytes <= Volatile.Read(ref _maxBytes));
 }

@@ -18,12 +18,12 @@ internal sealed class CallTrace
     public ActivityContext Context => _span.Context;
 
     /// <summary>Starts a child of the caller's span. Returns null if no listener samples it.</summary>
-    public static CallTrace? Begin(string verb, Type? machine, NetworkId network, GroupId group, int commands)
+    public static CallTrace? Start(string operation, Type? stateMachineType, NetworkId network, GroupId group, int commandCount)
     {
-        if (Tracing.Begin($"{verb} {machine?.Name}", ActivityKind.Client) is not { } span)
+        if (Tracing.StartSpan($"{operation} {stateMachineType?.Name}", ActivityKind.Client) is not { } span)
             return null;
         span.SetTag("mosaik.network", network.ToString("S", null)).SetTag("mosaik.group", group.ToString("S", null))
-            .SetTag("mosaik.name", group.Name).SetTag("mosaik.commands", commands);
+            .SetTag("mosaik.name", group.Name).SetTag("mosaik.commands", commandCount);
         return new CallTrace(span);
     }
 
@@ -33,10 +33,10 @@ internal sealed class CallTrace
         .SetTag("mosaik.index.last", (long)range.End.Value);
 
     /// <summary>Adds a <c>commit</c> span, which lasts from the start of the call until this member began to apply the commands.</summary>
-    public void Committed(LogRange range, Term term, DateTimeOffset appliedFrom)
+    public void OnCommitted(LogRange range, Term term, DateTimeOffset applyStartedAt)
     {
         SetPosition(range, term);
-        Tracing.Add("commit", _span.Context, _startedAt, appliedFrom);
+        Tracing.RecordSpan("commit", _span.Context, _startedAt, applyStartedAt);
     }
 
     /// <summary>Awaits the call's result, and then ends the span.</summary>

@@ -20,7 +20,7 @@ internal static class CommandEncoder
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? Scratch;
 
-    private static ReadOnlySpan<byte> NoTime => [0, 0, 0, 0, 0, 0, 0, 0];
+    private static ReadOnlySpan<byte> TimestampPlaceholder => [0, 0, 0, 0, 0, 0, 0, 0];
 
     /// <param name="codec">The codec of the commands.</param>
     /// <param name="commands">At least one command.</param>
@@ -32,37 +32,37 @@ internal static class CommandEncoder
     {
         var writer = Scratch ?? new ArrayBufferWriter<byte>();
         Scratch = null; // if a codec throws, the partly filled buffer is dropped
-        var encoded = new ReadOnlyMemory<byte>[commands.Length];
-        var (first, total) = (0, 0L);
+        var encodedCommands = new ReadOnlyMemory<byte>[commands.Length];
+        var (firstInBlock, totalBytes) = (0, 0L);
         for (var i = 0; i < commands.Length; i++)
         {
             writer.Write([(byte)EntryKind.Command]); // this prefix lets the leader use the buffer as a log entry without copying
             var start = writer.WrittenCount;
             if (options.AgreesOnTime)
-                writer.Write(NoTime);
+                writer.Write(TimestampPlaceholder);
             if (options.RepeatableCalls)
                 CallEnvelope.Write(id, writer);
             var command = writer.WrittenCount;
             Encode(codec, commands[i], writer);
-            RequireFits(writer.WrittenCount - command, options.MaxCommandBytes);
-            encoded[i] = writer.WrittenMemory[start..]; // records the length; MoveToBlock sets the final location
-            total += encoded[i].Length;
+            ThrowIfTooLarge(writer.WrittenCount - command, options.MaxCommandBytes);
+            encodedCommands[i] = writer.WrittenMemory[start..]; // records the length; MoveToBlock sets the final location
+            totalBytes += encodedCommands[i].Length;
             if (i < commands.Length - 1 && writer.WrittenCount < BlockBytes)
                 continue;
-            MoveToBlock(encoded.AsSpan(first..(i + 1)), writer);
-            first = i + 1;
+            MoveToBlock(encodedCommands.AsSpan(firstInBlock..(i + 1)), writer);
+            firstInBlock = i + 1;
         }
 
         if (writer.Capacity <= MaxScratchBytes)
             Scratch = writer; // reuse the buffer unless a large command has enlarged it
-        return (encoded, total);
+        return (encodedCommands, totalBytes);
     }
 
     /// <summary>Throws if a command exceeds the configured limit, or does not fit into a message.</summary>
-    public static void RequireFits(int bytes, int maxCommandBytes)
+    public static void ThrowIfTooLarge(int bytes, int maxCommandBytes)
     {
-        if (bytes > RaftWire.MaxCommand)
-            throw new DatumTooLargeException(bytes, RaftWire.MaxCommand, setting: null);
+        if (bytes > RaftWire.MaxCommandBytes)
+            throw new DatumTooLargeException(bytes, RaftWire.MaxCommandBytes, setting: null);
         if (bytes > maxCommandBytes)
             throw new DatumTooLargeException(bytes, maxCommandBytes, nameof(GroupOptions.MaxCommandBytes));
     }

@@ -15,7 +15,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
 {
     private readonly AppliedCalls _applied = new(capacity);
     private readonly Lock _lock = new();
-    private readonly Dictionary<UniqueId, DeduplicatedCall> _awaited = [];
+    private readonly Dictionary<UniqueId, DeduplicatedCall> _awaitedCalls = [];
 
     /// <summary>Records the id of a call that is about to be applied. Returns false if the call is a duplicate.</summary>
     public bool TryAdd(UniqueId id)
@@ -31,10 +31,10 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
     }
 
     /// <summary>Returns the call with this id, if a caller on this node awaits it.</summary>
-    public DeduplicatedCall? Find(UniqueId id)
+    public DeduplicatedCall? FindAwaitedCall(UniqueId id)
     {
         lock (_lock)
-            return _awaited.GetValueOrDefault(id);
+            return _awaitedCalls.GetValueOrDefault(id);
     }
 
     /// <summary>Registers a caller that awaits a call. Callers with the same id share one object.</summary>
@@ -42,8 +42,8 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
     {
         lock (_lock)
         {
-            if (!_awaited.TryGetValue(id, out var call))
-                _awaited.Add(id, call = new DeduplicatedCall(id));
+            if (!_awaitedCalls.TryGetValue(id, out var call))
+                _awaitedCalls.Add(id, call = new DeduplicatedCall(id));
             call.WaiterCount++;
             return call;
         }
@@ -54,7 +54,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         lock (_lock)
         {
             if (--call.WaiterCount == 0)
-                _awaited.Remove(call.Id);
+                _awaitedCalls.Remove(call.Id);
         }
     }
 
@@ -65,33 +65,33 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         _applied.Clear();
         lock (_lock)
         {
-            foreach (var call in _awaited.Values)
-                call.Applied = null;
+            foreach (var call in _awaitedCalls.Values)
+                call.Result = null;
         }
     }
 
     /// <summary>Wraps a state machine so that its snapshots include the ids.</summary>
-    public ISnapshotable With(ISnapshotable machine) => new Store(this, machine);
+    public ISnapshotable Wrap(ISnapshotable machine) => new SnapshotAdapter(this, machine);
 
-    private void Load(ReadOnlySpan<byte> saved)
+    private void Load(ReadOnlySpan<byte> serializedIds)
     {
         Invariant.Holds(loop.IsCurrent);
-        var isComplete = _applied.Load(saved);
+        var isComplete = _applied.Load(serializedIds);
         lock (_lock)
         {
-            foreach (var call in _awaited.Values)
+            foreach (var call in _awaitedCalls.Values)
             {
-                call.Applied = null;
+                call.Result = null;
                 if (!isComplete && !_applied.Contains(call.Id))
-                    call.PossibleEvictions++;
+                    call.PossibleEvictionCount++;
             }
         }
     }
 
-    private sealed class Store(DeduplicationTable calls, ISnapshotable machine) : ISnapshotable
+    private sealed class SnapshotAdapter(DeduplicationTable table, ISnapshotable machine) : ISnapshotable
     {
         // The ids are the first chunk of the snapshot.
-        public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(calls._applied.Save());
+        public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(table._applied.Save());
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
 
@@ -99,7 +99,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         {
             if (pieces.Count == 0)
                 throw new MosaikDecodeException("the snapshot lacks the list of call ids", 0);
-            calls.Load(pieces.Dequeue().Span);
+            table.Load(pieces.Dequeue().Span);
             machine.Consume(pieces);
         }
     }
@@ -109,7 +109,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
 internal sealed class DeduplicatedCall(UniqueId id)
 {
     private AppliedCommand? _applied;
-    private int _gaps;
+    private int _possibleEvictionCount;
 
     public UniqueId Id => id;
 
@@ -117,7 +117,7 @@ internal sealed class DeduplicatedCall(UniqueId id)
     public int WaiterCount { get; set; }
 
     /// <summary>The result of the command, once this node has applied it.</summary>
-    public AppliedCommand? Applied
+    public AppliedCommand? Result
     {
         get => Volatile.Read(ref _applied);
         set => Volatile.Write(ref _applied, value);
@@ -127,10 +127,10 @@ internal sealed class DeduplicatedCall(UniqueId id)
     /// The number of installed snapshots from which this call's id may have been evicted. After such a snapshot, this node cannot determine
     /// whether the call was applied.
     /// </summary>
-    public int PossibleEvictions
+    public int PossibleEvictionCount
     {
-        get => Volatile.Read(ref _gaps);
-        set => Volatile.Write(ref _gaps, value);
+        get => Volatile.Read(ref _possibleEvictionCount);
+        set => Volatile.Write(ref _possibleEvictionCount, value);
     }
 }
 

@@ -18,7 +18,7 @@ internal abstract class GroupCall
     public RetriedCall? Retry { get; protected set; }
 
     /// <summary>Starts the call. Runs on the group's event loop.</summary>
-    public abstract void Begin(GroupDriver driver);
+    public abstract void Start(GroupDriver driver);
 
     public abstract void Fail(Exception error);
 
@@ -27,7 +27,7 @@ internal abstract class GroupCall
         "Only local queries wait for the node to come online.");
 
     /// <summary>A call that is retried until its caller cancels it.</summary>
-    protected class Cancelable(GroupCall call, ReadOnlyMemory<byte>[] payload, TimeSpan now, RetrySettings settings, CancellationToken cancellationToken)
+    protected class CancelableRetry(GroupCall call, ReadOnlyMemory<byte>[] payload, TimeSpan now, RetrySettings settings, CancellationToken cancellationToken)
         : RetriedCall(call, payload, now, settings)
     {
         public override bool IsAbandoned => cancellationToken.IsCancellationRequested;
@@ -60,30 +60,30 @@ internal class CommandCall(
     public Completion<CommandCompletion> Result { get; } = new(scheduler);
 
     /// <summary>Whether a retry was refused because the group may have evicted the deduplication id of an earlier attempt.</summary>
-    public bool IdMayBeEvicted => Retry is Deduplicated { IdMayBeEvicted: true };
+    public bool IdMayBeEvicted => Retry is DeduplicatedRetry { IdMayBeEvicted: true };
 
     /// <summary>
-    /// Enables retries. If <paramref name="deduplicated"/> is not null, retries stop once the group can no longer guarantee deduplication.
+    /// Enables retries. If <paramref name="deduplicatedCall"/> is not null, retries stop once the group can no longer guarantee deduplication.
     /// </summary>
-    public void RetryWith(RetrySettings settings, TimeSpan now, DeduplicatedCall? deduplicated, CancellationToken cancellationToken)
+    public void EnableRetries(RetrySettings settings, TimeSpan now, DeduplicatedCall? deduplicatedCall, CancellationToken cancellationToken)
     {
         if (settings.Timeout != TimeSpan.Zero)
-            Retry = deduplicated is null ? new Cancelable(this, _commands, now, settings, cancellationToken) : new Deduplicated(this, now, settings, deduplicated, cancellationToken);
+            Retry = deduplicatedCall is null ? new CancelableRetry(this, _commands, now, settings, cancellationToken) : new DeduplicatedRetry(this, now, settings, deduplicatedCall, cancellationToken);
     }
 
-    public override void Begin(GroupDriver driver) => driver.Submit(this);
+    public override void Start(GroupDriver driver) => driver.Submit(this);
 
     /// <summary>Drops the commands of a call that will not be submitted again.</summary>
     public void ReleaseCommands()
     {
         _commands = [];
-        Retry?.Release();
+        Retry?.ReleasePayload();
     }
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 
-    private sealed class Deduplicated(CommandCall call, TimeSpan now, RetrySettings settings, DeduplicatedCall deduplicated, CancellationToken cancellationToken)
-        : Cancelable(call, call._commands, now, settings, cancellationToken)
+    private sealed class DeduplicatedRetry(CommandCall call, TimeSpan now, RetrySettings settings, DeduplicatedCall deduplicatedCall, CancellationToken cancellationToken)
+        : CancelableRetry(call, call._commands, now, settings, cancellationToken)
     {
         private int _evictionsBeforeSending;
 
@@ -91,17 +91,17 @@ internal class CommandCall(
         /// Whether this node has, since the first attempt, installed a snapshot that may include the command's effect but not its
         /// deduplication id.
         /// </summary>
-        public bool IdMayBeEvicted => WasSent && deduplicated.PossibleEvictions != _evictionsBeforeSending;
+        public bool IdMayBeEvicted => WasSent && deduplicatedCall.PossibleEvictionCount != _evictionsBeforeSending;
 
-        public override bool IsAbandoned => base.IsAbandoned || deduplicated.Applied is not null || IdMayBeEvicted;
+        public override bool IsAbandoned => base.IsAbandoned || deduplicatedCall.Result is not null || IdMayBeEvicted;
 
-        public override void OnSubmitting() => _evictionsBeforeSending = WasSent ? _evictionsBeforeSending : deduplicated.PossibleEvictions;
+        public override void OnSubmitting() => _evictionsBeforeSending = WasSent ? _evictionsBeforeSending : deduplicatedCall.PossibleEvictionCount;
     }
 }
 
 /// <summary>A call that executes commands and returns the state machine's replies.</summary>
 internal sealed class ReplyCall<TReply>(ReadOnlyMemory<byte>[] commands, long bytes, TaskScheduler scheduler)
-    : CommandCall(commands, bytes, SubmitMode.Execute, scheduler)
+    : CommandCall(commands, bytes, SubmitMode.AppendedCall, scheduler)
 {
     /// <summary>One reply per command, set before <see cref="CommandCall.Result"/>. It is null if this node did not apply the commands.</summary>
     public TReply[]? Replies { get; set; }
@@ -116,10 +116,10 @@ internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler 
 
     public Completion<QueryCompletion> Result { get; } = new(scheduler);
 
-    public void RetryWith(RetrySettings settings, TimeSpan now, CancellationToken cancellationToken) =>
-        Retry = new Cancelable(this, [query], now, settings, cancellationToken);
+    public void EnableRetries(RetrySettings settings, TimeSpan now, CancellationToken cancellationToken) =>
+        Retry = new CancelableRetry(this, [query], now, settings, cancellationToken);
 
-    public override void Begin(GroupDriver driver) => driver.SubmitQuery(this);
+    public override void Start(GroupDriver driver) => driver.SubmitQuery(this);
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 }
@@ -131,11 +131,11 @@ internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exceptio
 
     public override void FailWithTimeout() => Fail(createTimeoutError());
 
-    public override void Begin(GroupDriver driver)
+    public override void Start(GroupDriver driver)
     {
-        if (driver.DivergedAt is { } verified)
+        if (driver.DivergedAt is { } divergedAt)
         {
-            Fail(new GroupDivergedException(driver.GroupId, verified));
+            Fail(new GroupDivergedException(driver.GroupId, divergedAt));
             return;
         }
 

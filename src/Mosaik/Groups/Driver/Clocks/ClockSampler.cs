@@ -11,24 +11,24 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Clocks;
 
 /// <summary>Samples the wall clocks of a group's voters, passes the samples to <see cref="GroupTime"/>, and reports clock skew.</summary>
-internal sealed partial class ClockSampler(GroupContext context, IFollowsCalendar? calendar)
+internal sealed partial class ClockSampler(GroupContext context, IWallClockStateMachine? wallClockMachine)
 {
-    private const long ReportedSkewMs = 5000;
+    private const long SkewWarningThresholdMs = 5000;
 
     private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(250), IdleInterval = TimeSpan.FromSeconds(5);
 
     // Skew is reported only after this delay. If all clocks jump together, the local clock appears skewed until the peers are sampled
     // again.
-    private static readonly TimeSpan ReportAfter = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan SkewReportDelay = TimeSpan.FromSeconds(3);
 
     private readonly Lock _lock = new();
     private volatile bool _hasChanged = true;
     private TimeSpan _checkedAt;
     private TimeSpan? _skewedSince;
-    private object? _voters;
+    private object? _lastVoters;
     private bool _isSkewReported, _isTimeAheadReported;
 
-    public GroupTime Time { get; } = new(context.Node, calendar is not null);
+    public GroupTime Time { get; } = new(context.Node, wallClockMachine is not null);
 
     /// <summary>The next multiple of the idle interval, so that all idle groups of a node share one timer wake-up.</summary>
     public TimeSpan NextDeadline => new((((_checkedAt + BusyInterval).Ticks / IdleInterval.Ticks) + 1) * IdleInterval.Ticks);
@@ -39,7 +39,7 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
     /// </summary>
     public void OnBondUp(BondConnection bond)
     {
-        Probe(bond, QuorumClock.OffsetOf(Time.LocalTime, context.Now));
+        Probe(bond, QuorumClock.ToOffset(Time.LocalTime, context.Now));
         _hasChanged = true;
     }
 
@@ -49,17 +49,17 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
     public void OnPong(BondConnection bond, ReadOnlySpan<byte> message)
     {
         if (message.StartsWith(ClockProbe.Request))
-            Send(bond, ClockProbe.ResponseOf(Time.LocalTime));
+            Send(bond, ClockProbe.EncodeResponse(Time.LocalTime));
         lock (_lock)
         {
-            if (bond.Clock?.TryAccept(message, context.Now) != true)
+            if (bond.Clock?.TryAcceptResponse(message, context.Now) != true)
                 return;
         }
 
         _hasChanged = true;
         context.Loop.Wake();
-        if (bond.Pulse is { } pulse && pulse.Clock.Update(bond.Clock.Sample, QuorumClock.OffsetOf(Time.LocalTime, context.Now)))
-            pulse.WakeGroups();
+        if (bond.SharedHeartbeat is { } heartbeat && heartbeat.Clock.Update(bond.Clock.Sample, QuorumClock.ToOffset(Time.LocalTime, context.Now)))
+            heartbeat.WakeGroups();
     }
 
     /// <summary>
@@ -68,17 +68,17 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
     /// </summary>
     public void Advance(RaftCore core, in RaftStatus status, ReadOnlySpan<BondConnection> bonds, RaftEffects effects)
     {
-        if (!_hasChanged && context.Now < _checkedAt + BusyInterval && ReferenceEquals(_voters, status.Voters))
+        if (!_hasChanged && context.Now < _checkedAt + BusyInterval && ReferenceEquals(_lastVoters, status.Voters))
             return;
-        (_hasChanged, _checkedAt, _voters) = (false, context.Now, status.Voters);
+        (_hasChanged, _checkedAt, _lastVoters) = (false, context.Now, status.Voters);
         if (context.Node.Policy.ApplicationTime is not null)
             return; // a test's clock differs from the voters' wall clocks on purpose
-        var (hasQuorum, needsRewind) = Sample(status, bonds);
-        var skew = Time.LocalTime - Time.WallTime;
-        _skewedSince = hasQuorum && Math.Abs(skew) > ReportedSkewMs ? _skewedSince ?? context.Now : null;
-        if (context.Now - _skewedSince >= ReportAfter && context.Node.ClockWarnings.TryPass(nameof(ClockIsSkewed), out _))
+        var (hasQuorum, needsRewind) = SampleVoterClocks(status, bonds);
+        var skew = Time.LocalTime - Time.QuorumTime;
+        _skewedSince = hasQuorum && Math.Abs(skew) > SkewWarningThresholdMs ? _skewedSince ?? context.Now : null;
+        if (context.Now - _skewedSince >= SkewReportDelay && context.Node.ClockWarningLimiter.ShouldLog(nameof(ClockIsSkewed), out _))
         {
-            var text = PeerClocks.Describe(TimeSpan.FromMilliseconds(skew));
+            var text = ClockSkewDetector.FormatSkew(TimeSpan.FromMilliseconds(skew));
             ClockIsSkewed(context.Logger, text, context.GroupId);
             context.Node.RecordEvent(new NodeEvent(NodeEventKind.ClockIgnored, context.LocalId) { Text = text });
             _isSkewReported = true;
@@ -92,12 +92,12 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
             return;
         if (status.ActiveLevel >= AgreedClock.RewindLevel)
         {
-            calendar?.OnRewindDue();
+            wallClockMachine?.OnClockRewindRequired();
         }
-        else if (core.RequestLevel(AgreedClock.RewindLevel, context.Now, effects) is { } obstacle && context.Node.ClockWarnings.TryPass(nameof(TimeIsAhead), out _))
+        else if (core.RequestFeatureLevel(AgreedClock.RewindLevel, context.Now, effects) is { } blocker && context.Node.ClockWarningLimiter.ShouldLog(nameof(TimeIsAhead), out _))
         {
-            TimeIsAhead(context.Logger, context.GroupId, Time.Current, obstacle.Reason);
-            context.Node.RecordEvent(new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = obstacle.Reason });
+            TimeIsAhead(context.Logger, context.GroupId, Time.Current, blocker.Reason);
+            context.Node.RecordEvent(new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = blocker.Reason });
             _isTimeAheadReported = true;
         }
     }
@@ -112,7 +112,7 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
 
     private static void Send(BondConnection bond, byte[] message)
     {
-        var frame = BondMessage.OfEntry(BondMessage.Pong, message);
+        var frame = BondMessage.CreateFrame(BondMessage.Pong, message);
         bond.Send(frame, FrameKind.Message);
         frame.Release();
     }
@@ -126,36 +126,36 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
         + "because {Reason}. Start and upgrade all members.")]
     private static partial void TimeIsAhead(ILogger logger, GroupId group, DateTimeOffset time, string reason);
 
-    private (bool HasQuorum, bool NeedsRewind) Sample(in RaftStatus status, ReadOnlySpan<BondConnection> bonds)
+    private (bool HasQuorum, bool NeedsRewind) SampleVoterClocks(in RaftStatus status, ReadOnlySpan<BondConnection> bonds)
     {
         // If the group has no voter set, treat every member that is not a learner as a voter.
-        var voters = status.Voters is { Count: > 0 } known ? known : null;
+        var voters = status.Voters is { Count: > 0 } knownVoters ? knownVoters : null;
         var isVoter = voters is null ? context.Options.Role != GroupRole.Learner : status.IsVoter;
-        var (own, present, older) = (QuorumClock.OffsetOf(Time.LocalTime, context.Now), isVoter ? 1 : 0, 0);
+        var (localOffset, connectedVoterCount, legacyVoterCount) = (QuorumClock.ToOffset(Time.LocalTime, context.Now), isVoter ? 1 : 0, 0);
         List<ClockSample> samples = [];
         foreach (var bond in bonds)
         {
             if (!(voters?.Contains(bond.Member) ?? bond.Extension?.Role != GroupRole.Learner))
                 continue;
-            (present, older) = (present + 1, older + (bond.Clock is null ? 1 : 0));
-            if (Probe(bond, own) is { } sample)
+            (connectedVoterCount, legacyVoterCount) = (connectedVoterCount + 1, legacyVoterCount + (bond.Clock is null ? 1 : 0));
+            if (Probe(bond, localOffset) is { } sample)
                 samples.Add(sample);
         }
 
         // Exclude members on earlier releases, which do not report their time. Otherwise there might never be a quorum of samples, and the
         // group would ignore clock corrections.
-        var clocks = (voters?.Count ?? Math.Max(present, context.Safety.VoterCount)) - older;
-        return Time.Update(own, isVoter || clocks == 0, [.. samples], clocks, status.ActiveLevel);
+        var clockCount = (voters?.Count ?? Math.Max(connectedVoterCount, context.Safety.VoterCount)) - legacyVoterCount;
+        return Time.Update(localOffset, isVoter || clockCount == 0, [.. samples], clockCount, status.ActiveLevel);
     }
 
-    private ClockSample? Probe(BondConnection bond, long own)
+    private ClockSample? Probe(BondConnection bond, long localOffset)
     {
         if (bond.Clock is not { } probe)
             return null;
         bool isDue;
         ClockSample? sample;
         lock (_lock)
-            (isDue, sample) = bond.Pulse?.Clock.TakeRequest(probe, own, context.Now) ?? (probe.TakeRequest(own, context.Now), probe.Sample);
+            (isDue, sample) = bond.SharedHeartbeat?.Clock.TryStartRequest(probe, localOffset, context.Now) ?? (probe.TryStartRequest(localOffset, context.Now), probe.Sample);
         if (isDue)
             Send(bond, ClockProbe.Request.ToArray());
         return sample;

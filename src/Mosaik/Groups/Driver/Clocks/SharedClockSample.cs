@@ -10,29 +10,29 @@ namespace Mosaik.Groups.Driver.Clocks;
 internal sealed class SharedClockSample
 {
     private readonly Lock _lock = new();
-    private ClockSample? _latest;
+    private ClockSample? _latestSample;
     private TimeSpan _requestedAt;
 
     /// <summary>Returns whether a group must send a clock request now, and the sample that the group uses meanwhile.</summary>
-    public (bool IsDue, ClockSample? Sample) TakeRequest(ClockProbe probe, long own, TimeSpan now)
+    public (bool IsDue, ClockSample? Sample) TryStartRequest(ClockProbe probe, long localOffset, TimeSpan now)
     {
         lock (_lock)
         {
-            var agrees = probe.Sample?.Confirms(own) == true && _latest?.Confirms(own) == true;
-            var isDue = (!agrees || now - _requestedAt >= ClockProbe.AgreeingInterval) && probe.TakeRequest(own, now);
+            var clocksAgree = probe.Sample?.AgreesWith(localOffset) == true && _latestSample?.AgreesWith(localOffset) == true;
+            var isDue = (!clocksAgree || now - _requestedAt >= ClockProbe.InSyncInterval) && probe.TryStartRequest(localOffset, now);
             _requestedAt = isDue ? now : _requestedAt;
-            return (isDue, agrees ? _latest : probe.Sample);
+            return (isDue, clocksAgree ? _latestSample : probe.Sample);
         }
     }
 
     /// <summary>Stores a sample. Returns true if the clocks have just stopped agreeing, so that the other groups must probe too.</summary>
-    public bool Update(ClockSample? sample, long own)
+    public bool Update(ClockSample? sample, long localOffset)
     {
         lock (_lock)
         {
-            var agreed = _latest?.Confirms(own) == true;
-            _latest = sample;
-            return agreed && sample?.Confirms(own) != true;
+            var clocksAgreed = _latestSample?.AgreesWith(localOffset) == true;
+            _latestSample = sample;
+            return clocksAgreed && sample?.AgreesWith(localOffset) != true;
         }
     }
 }

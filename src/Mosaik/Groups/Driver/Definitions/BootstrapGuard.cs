@@ -14,8 +14,8 @@ internal sealed class BootstrapGuard(GroupContext context)
 {
     // The decision depends on another group's status and on timeouts. Neither wakes this group's loop, so the guard polls.
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100), PollIntervalPerGroup = TimeSpan.FromMilliseconds(1);
-    private static readonly TimeSpan SyncRetry = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan SyncRetryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(30);
 
     // After a disaster, the surviving nodes of other services still gossip the entries of the destroyed replicas for minutes. A running
     // node renews its entry twice within this time.
@@ -26,7 +26,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     // The anchor group (DefinitionRegistry.Anchor) is an existing group whose quorum this node must reach before it bootstraps a new group.
     // This maps each voter of the anchor group to the time at which to retry the peer catalog exchange, or to null once the exchange has
     // succeeded.
-    private readonly Dictionary<PeerId, TimeSpan?> _syncs = [];
+    private readonly Dictionary<PeerId, TimeSpan?> _syncRetryTimes = [];
     private TimeSpan? _waitingSince;
     private bool _hasWarnedOfSilence;
 
@@ -37,38 +37,38 @@ internal sealed class BootstrapGuard(GroupContext context)
 
     /// <summary>Decides whether this voter may bootstrap the group now.</summary>
     /// <param name="group">The group that the node has joined.</param>
-    /// <param name="peers">The groups of the same name that peers announce.</param>
+    /// <param name="peerGroups">The groups of the same name that peers announce.</param>
     /// <param name="formerMembers">
     /// The last known members of a persisted <c>Safety.Available</c> group whose data would become this group's initial state (its seed).
     /// </param>
     /// <param name="bonds">The group's connections to other members.</param>
     /// <param name="backup">Whether to wait for or restore a backup, or null if the group may start empty.</param>
-    public BootstrapDecision Evaluate(Resolution group, List<GroupSighting> peers, IReadOnlyList<PeerId> formerMembers, BondManager bonds, BackupVerdict? backup)
+    public BootstrapDecision Evaluate(ResolvedGroup group, List<DiscoveredGroup> peerGroups, IReadOnlyList<PeerId> formerMembers, BondManager bonds, BackupLookupResult? backup)
     {
-        var age = context.Now - _startedAt;
-        var bonded = bonds.All.ToArray().Where(b => b.Extension?.Role == GroupRole.Voter && context.Safety.Admits(b.PeerId)).Select(static b => b.PeerId).ToList();
+        var elapsed = context.Now - _startedAt;
+        var bondedVoters = bonds.All.ToArray().Where(b => b.Extension?.Role == GroupRole.Voter && context.Safety.AllowsVoter(b.PeerId)).Select(static b => b.PeerId).ToList();
         var check = new BootstrapCheck
         {
-            Self = context.LocalId,
+            LocalId = context.LocalId,
             Definition = context.Definition,
             Group = group,
-            Peers = peers.FindAll(MayBeAlive),
-            Bonded = bonded,
+            PeerGroups = peerGroups.FindAll(MayBeAlive),
+            ConnectedVoters = bondedVoters,
             Backup = backup,
-            BondedHolder = backup is null ? null
+            ConnectedVoterWithData = backup is null ? null
                 : Array.Find(bonds.All.ToArray(), static b => b.Extension is { Role: GroupRole.Voter, History.IsEstablished: true })?.PeerId,
             IsClusterConfigured = context.Node.ClusterId is not null,
             IsOutsideCluster = !context.Node.Cluster.AllowsBootstrap(requiresQuorum: true),
-            Awaited = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || age < context.Options.RejoinTimeout ? formerMembers : [],
+            AwaitedPeers = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || elapsed < context.Options.RejoinTimeout ? formerMembers : [],
         };
-        if (backup is not null && age >= SilenceTimeout)
-            check = check with { Peers = [.. check.Peers.Where(s => s.Peer is not { } peer || bonded.Contains(peer) || !IsSilentSinceStart(peer))] };
+        if (backup is not null && elapsed >= SilenceTimeout)
+            check = check with { PeerGroups = [.. check.PeerGroups.Where(s => s.Peer is not { } peer || bondedVoters.Contains(peer) || !IsSilentSinceStart(peer))] };
         var decision = check.Evaluate();
-        if (decision.Restores && FindReasonToWait(peers, bonds) is { } silent)
-            decision = decision with { Restores = false, Reason = silent };
-        if (decision.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous && context.Options.AllowBootstrap && FindReasonToWait(peers, bonds) is { } missing)
-            decision = new BootstrapDecision(BootstrapPermit.Wait, missing);
-        if (decision.ConvertsSeed && (!context.Options.AllowBootstrap || (age < context.Options.Consensus.BootstrapDelay && !bonds.AreAllMembersBonded())))
+        if (decision.ShouldRestore && FindReasonToWait(peerGroups, bonds) is { } silenceDescription)
+            decision = decision with { ShouldRestore = false, Reason = silenceDescription };
+        if (decision.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous && context.Options.AllowBootstrap && FindReasonToWait(peerGroups, bonds) is { } waitReason)
+            decision = new BootstrapDecision(BootstrapPermit.Wait, waitReason);
+        if (decision.ConvertsSeed && (!context.Options.AllowBootstrap || (elapsed < context.Options.Consensus.BootstrapDelay && !bonds.AreAllMembersBonded())))
             decision = decision with { ConvertsSeed = false };
         NextDeadline = decision.Reason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
         WarnIfStuck(decision);
@@ -76,42 +76,42 @@ internal sealed class BootstrapGuard(GroupContext context)
     }
 
     private bool IsSilentSinceStart(PeerId peer) =>
-        context.Discovery.Driver.State.Signed.TryGetValue(peer, out var entry) && entry.Version.Update < context.Discovery.Driver.Local.FirstStart;
+        context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry) && entry.Version.Update < context.Discovery.Driver.Local.ProcessStartMs;
 
     // A killed node remains in the catalog for minutes. Ignore a node's announcement if the node did not persist the group and was last
     // seen before this node started.
-    private bool MayBeAlive(GroupSighting sighting) => sighting.Has(SightingFacts.Stored) || context.Node.ClusterId is not null
-        || (sighting.Peer is { } peer && context.Discovery.Driver.State.Signed.TryGetValue(peer, out var entry)
-            && (entry.Version.Update >= context.Discovery.Driver.Local.FirstStart || !sighting.Has(SightingFacts.Bootstrapped)));
+    private bool MayBeAlive(DiscoveredGroup discoveredGroup) => discoveredGroup.HasFlags(GroupStateFlags.Stored) || context.Node.ClusterId is not null
+        || (discoveredGroup.Peer is { } peer && context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry)
+            && (entry.Version.Update >= context.Discovery.Driver.Local.ProcessStartMs || !discoveredGroup.HasFlags(GroupStateFlags.Bootstrapped)));
 
     /// <summary>
     /// Returns a reason to wait, or null if there is none. This node waits for responses from the nodes that would know whether the group
     /// already exists: a quorum of the anchor group, or the configured peers if this node knows no anchor group with other voters.
     /// </summary>
-    private string? FindReasonToWait(List<GroupSighting> peers, BondManager bonds)
+    private string? FindReasonToWait(List<DiscoveredGroup> peerGroups, BondManager bonds)
     {
-        var anchor = context.FollowsReplicas ? context.Node.Definitions.Anchor : null;
+        var anchor = context.UsesReplicasSetting ? context.Node.Definitions.Anchor : null;
         if (anchor is not null && !HasContactedQuorum(anchor, bonds))
             return $"bootstrapping it needs a quorum of \"{anchor.Statistics.Name ?? $"{anchor.GroupId:S}"}\", which rules out a second group in a network partition";
         if (context.Safety is Safety.StrictProfile || anchor?.Status.Current.Voters.Any(voter => voter.PeerId != context.LocalId) == true)
             return null;
         var seeds = context.Discovery.Driver.Seeds;
-        if (seeds.FindUnanswered(peer => !bonds.TryGet(peer, out _) && peers.Exists(s => s.Peer == peer && !MayBeAlive(s))) is not { } silent)
+        if (seeds.DescribeUnresponsivePeers(peer => !bonds.TryGet(peer, out _) && peerGroups.Exists(s => s.Peer == peer && !MayBeAlive(s))) is not { } silenceDescription)
             return null;
         var node = seeds.GetContext();
         if (node.Uptime < ReadinessContext.IsolationTimeout)
         {
             context.Loop.TimeoutsStartAt = context.Now;
         }
-        else if (!node.AwaitsFirstContact)
+        else if (!node.IsAwaitingFirstSync)
         {
             if (!_hasWarnedOfSilence)
-                DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, silent);
+                DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, silenceDescription);
             _hasWarnedOfSilence = true;
             return null;
         }
 
-        return $"this node waits for an answer from {silent}, where it may exist already; restore the connection, or remove that peer from Mosaik:Peers";
+        return $"this node waits for an answer from {silenceDescription}, where it may exist already; restore the connection, or remove that peer from Mosaik:Peers";
     }
 
     /// <summary>
@@ -124,15 +124,15 @@ internal sealed class BootstrapGuard(GroupContext context)
         var status = anchor.Status.Current;
         if (!status.IsOnline)
             return false;
-        var pending = status.Voters.Select(static voter => voter.PeerId)
-            .Where(peer => peer != context.LocalId && !bonds.TryGet(peer, out _) && _syncs.GetValueOrDefault(peer, TimeSpan.Zero) is not null)
+        var uncontactedVoters = status.Voters.Select(static voter => voter.PeerId)
+            .Where(peer => peer != context.LocalId && !bonds.TryGet(peer, out _) && _syncRetryTimes.GetValueOrDefault(peer, TimeSpan.Zero) is not null)
             .ToList();
-        if (2 * pending.Count < status.Voters.Count)
+        if (2 * uncontactedVoters.Count < status.Voters.Count)
             return true;
-        foreach (var peer in pending.Where(peer => _syncs.GetValueOrDefault(peer, TimeSpan.Zero) <= context.Now))
+        foreach (var peer in uncontactedVoters.Where(peer => _syncRetryTimes.GetValueOrDefault(peer, TimeSpan.Zero) <= context.Now))
         {
-            _syncs[peer] = TimeSpan.MaxValue;
-            context.Discovery.Driver.Start(() => SyncAsync(peer));
+            _syncRetryTimes[peer] = TimeSpan.MaxValue;
+            context.Discovery.Driver.StartBackgroundTask(() => SyncAsync(peer));
         }
 
         return false;
@@ -147,10 +147,10 @@ internal sealed class BootstrapGuard(GroupContext context)
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
-            retryAt = context.Now + SyncRetry; // discovery has logged the cause
+            retryAt = context.Now + SyncRetryDelay; // discovery has logged the cause
         }
 
-        await context.Loop.PostAsync(() => _syncs[peer] = retryAt).ConfigureAwait(false);
+        await context.Loop.PostAsync(() => _syncRetryTimes[peer] = retryAt).ConfigureAwait(false);
     }
 
     private void WarnIfStuck(BootstrapDecision decision)
@@ -159,7 +159,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         {
             _waitingSince = null;
         }
-        else if (context.Now - (_waitingSince ??= context.Now) >= WarnAfter)
+        else if (context.Now - (_waitingSince ??= context.Now) >= WarningDelay)
         {
             _waitingSince = context.Now;
             DefinitionsLog.BootstrapWaits(context.Logger, context.Node.WaitingLogLevel, context.GroupId, reason);

@@ -14,7 +14,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
 {
     private readonly Lock _lock = new();
     private readonly ClusterCore _core = new(context.ClusterId);
-    private IReadOnlyList<Guid> _announced = [];
+    private IReadOnlyList<Guid> _announcedIds = [];
     private volatile GroupSuspension? _mismatch;
     private volatile bool _isEstablished;
     private long _peersVersion;
@@ -49,7 +49,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// <summary>
     /// Returns whether groups may connect to a peer. Returns false if the peer belongs to a different cluster than the configured cluster.
     /// </summary>
-    public bool Admits(SignedPeerEntry? peer)
+    public bool IsPeerAllowed(SignedPeerEntry? peer)
     {
         if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is not { } ticket)
             return true;
@@ -60,7 +60,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
                 return true;
         }
 
-        if (context.LogLimiter.TryPass(nameof(DefinitionsLog.OtherCluster), out _))
+        if (context.LogLimiter.ShouldLog(nameof(DefinitionsLog.OtherCluster), out _))
             DefinitionsLog.OtherCluster(context.Logger, peer.Id, ids[0]);
         return false;
     }
@@ -78,13 +78,13 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
 
             // Announce the configured id even before it is confirmed. Otherwise, new replicas of two different clusters could connect to
             // each other, and one cluster would be fenced (refuse all calls) because their logs conflict.
-            if (!_core.IsConfirmed && context.ClusterId is { } configured)
-                context.Definitions.AnnounceCluster([configured], isConfirmed: false);
+            if (!_core.IsConfirmed && context.ClusterId is { } configuredId)
+                context.Definitions.AnnounceCluster([configuredId], isConfirmed: false);
         }
     }
 
     /// <inheritdoc cref="ClusterCore.Ids"/>
-    public IReadOnlyList<Guid> GetOwnIds()
+    public IReadOnlyList<Guid> GetLocalIds()
     {
         Refresh();
         lock (_lock)
@@ -92,10 +92,10 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     }
 
     /// <summary>Returns the ids that this node has or that its peers announce.</summary>
-    public List<Guid> GetKnownIds() => [.. GetOwnIds(), .. context.Definitions.Peers.ClusterIds().SelectMany(static ids => ids)];
+    public List<Guid> GetKnownIds() => [.. GetLocalIds(), .. context.Definitions.Peers.GetClusterIds().SelectMany(static ids => ids)];
 
     /// <summary>Adds the cluster ids recorded in a restored backup.</summary>
-    public void Adopt(IEnumerable<Guid> ids)
+    public void AddRestoredIds(IEnumerable<Guid> ids)
     {
         lock (_lock)
         {
@@ -118,47 +118,47 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// <summary>Called by each quorum-based group after every iteration of its loop while the group is online.</summary>
     public void OnGroupOnline(PeerId leader)
     {
-        if (_isEstablished || (leader != context.LocalId && !context.Discovery.Driver.State.Signed.ContainsKey(leader)))
+        if (_isEstablished || (leader != context.LocalId && !context.Discovery.Driver.State.SignedEntries.ContainsKey(leader)))
             return;
         Refresh();
         lock (_lock)
         {
-            var before = (_core.HasData, _core.Ids);
+            var previousState = (_core.HasData, _core.Ids);
             _core.OnGroupOnline(leader == context.LocalId ? () => ClusterCore.NewId(context.TimeProvider.GetUtcNow(), context.Random.NextUInt64()) : null);
-            if (before != (_core.HasData, _core.Ids))
+            if (previousState != (_core.HasData, _core.Ids))
                 Update();
         }
     }
 
-    public ComponentReadiness Check(ReadinessContext node)
+    public ComponentReadiness CheckReadiness(ReadinessContext node)
     {
         Refresh();
         lock (_lock)
         {
             return _core.IsConfirmed ? ComponentReadiness.Ready
                 : _mismatch is { } mismatch ? ComponentReadiness.NotReady($"has not been found: {mismatch.Reason}")
-                : ComponentReadiness.WithoutPeers("has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
+                : ComponentReadiness.WaitingForPeers("has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
         }
     }
 
     private void Update()
     {
         _peersVersion = context.Definitions.Peers.Version;
-        _core.OnPeers(context.Definitions.Peers.ClusterIds());
+        _core.MergePeerIds(context.Definitions.Peers.GetClusterIds());
         _isEstablished = _core is { HasData: true, Ids.Count: > 0 };
         if (DescribeMismatch() is var mismatch && mismatch != _mismatch)
             _mismatch = mismatch;
-        if (!_core.IsConfirmed || _core.Ids.SequenceEqual(_announced))
+        if (!_core.IsConfirmed || _core.Ids.SequenceEqual(_announcedIds))
             return;
-        if (context.ClusterId is null && (_announced.Count == 0 || _announced[0] != _core.Ids[0]))
+        if (context.ClusterId is null && (_announcedIds.Count == 0 || _announcedIds[0] != _core.Ids[0]))
             DefinitionsLog.ClusterIdKnown(context.Logger, _core.Ids[0]);
-        _announced = _core.Ids;
-        context.Definitions.AnnounceCluster(_announced, isConfirmed: true);
-        File?.Store(_announced);
+        _announcedIds = _core.Ids;
+        context.Definitions.AnnounceCluster(_announcedIds, isConfirmed: true);
+        File?.Store(_announcedIds);
     }
 
-    private GroupSuspension? DescribeMismatch() => _core.MismatchedId is not { } other ? null : new(
+    private GroupSuspension? DescribeMismatch() => _core.MismatchedId is not { } otherId ? null : new(
         SuspensionKind.DefinitionConflict,
-        $"Mosaik:ClusterId is {context.ClusterId}, but {(_core.Ids.Count > 0 ? "the data directory belongs" : "the peers belong")} to cluster {other}",
+        $"Mosaik:ClusterId is {context.ClusterId}, but {(_core.Ids.Count > 0 ? "the data directory belongs" : "the peers belong")} to cluster {otherId}",
         $"correct that setting or {(_core.Ids.Count > 0 ? "mount the right volume" : "Mosaik:Peers")}");
 }

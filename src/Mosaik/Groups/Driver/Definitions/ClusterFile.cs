@@ -5,16 +5,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>Persists the cluster ids in the data directory (docs/protocol/definitions.md#cluster-id). Thread-safe.</summary>
-internal sealed class ClusterFile(GroupsContext context, DataFolder data)
+internal sealed class ClusterFile(GroupsContext context, DataFolder dataDirectory)
 {
     /// <summary>The file name. It is also the key under which a backup records the cluster ids in its <c>group</c> metadata file.</summary>
     public const string Name = "cluster";
 
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30), ShutdownWait = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30), ShutdownTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly Signal _changed = new(context.Scheduler, context.TimeProvider);
-    private readonly Signal _stopped = new(context.Scheduler, context.TimeProvider);
-    private volatile string? _wanted;
+    private readonly Signal _changeSignal = new(context.Scheduler, context.TimeProvider);
+    private readonly Signal _stopSignal = new(context.Scheduler, context.TimeProvider);
+    private volatile string? _pendingText;
     private volatile bool _isStopping;
     private bool _isStarted;
 
@@ -31,55 +31,55 @@ internal sealed class ClusterFile(GroupsContext context, DataFolder data)
     {
         try
         {
-            var stored = TextFile.ReadText(data.Root, Name);
-            var restored = data.Index.Find(static file => file.Cluster is not null);
+            var storedText = TextFile.ReadText(dataDirectory.Root, Name);
+            var restoredGroups = dataDirectory.Index.Find(static file => file.Cluster is not null);
             _isStarted = true;
-            context.Scheduler.Post(() => WriteChangesAsync(stored));
-            return [.. Parse(stored), .. restored.SelectMany(static found => Parse(found.File.Cluster))];
+            context.Scheduler.Post(() => WriteChangesAsync(storedText));
+            return [.. Parse(storedText), .. restoredGroups.SelectMany(static restoredGroup => Parse(restoredGroup.File.Cluster))];
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw data.ToStorageException(data.Root.Path, error);
+            throw dataDirectory.ToStorageException(dataDirectory.Root.Path, error);
         }
     }
 
     /// <summary>Writes the ids in the background.</summary>
     public void Store(IEnumerable<Guid> ids)
     {
-        _wanted = string.Join(' ', ids) + "\n";
-        _changed.Set();
+        _pendingText = string.Join(' ', ids) + "\n";
+        _changeSignal.Set();
     }
 
     /// <summary>Stops the background writer and waits for the last write. The wait has a timeout in case the disk hangs.</summary>
     public async Task StopAsync()
     {
         _isStopping = true;
-        _changed.Set();
+        _changeSignal.Set();
         if (_isStarted)
-            await _stopped.WaitAsync(ShutdownWait).ConfigureAwait(false);
+            await _stopSignal.WaitAsync(ShutdownTimeout).ConfigureAwait(false);
     }
 
-    private async Task WriteChangesAsync(string? stored)
+    private async Task WriteChangesAsync(string? storedText)
     {
         for (var (isLast, hasFailed) = (false, false); !isLast;)
         {
-            await _changed.WaitAsync(hasFailed ? RetryDelay : Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+            await _changeSignal.WaitAsync(hasFailed ? RetryDelay : Timeout.InfiniteTimeSpan).ConfigureAwait(false);
             isLast = _isStopping;
-            if (_wanted is not { } text || text == stored)
+            if (_pendingText is not { } text || text == storedText)
                 continue;
             try
             {
-                await data.Workers.RunAsync(() => TextFile.WriteText(data.Root, Name, text)).ConfigureAwait(false);
-                (stored, hasFailed) = (text, false);
+                await dataDirectory.Workers.RunAsync(() => TextFile.WriteText(dataDirectory.Root, Name, text)).ConfigureAwait(false);
+                (storedText, hasFailed) = (text, false);
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
                 if (!hasFailed)
-                    DefinitionsLog.ClusterIdNotStored(context.Logger, error, data.Root.Path);
+                    DefinitionsLog.ClusterIdNotStored(context.Logger, error, dataDirectory.Root.Path);
                 hasFailed = true;
             }
         }
 
-        _stopped.Set();
+        _stopSignal.Set();
     }
 }

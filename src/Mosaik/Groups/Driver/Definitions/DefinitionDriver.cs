@@ -11,50 +11,50 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// and on peers to the <see cref="DefinitionResolver"/>, and announces the result in the local peer entry. Used only on the group's event
 /// loop.
 /// </summary>
-internal sealed class DefinitionDriver(GroupContext context, GroupListing listing)
+internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistration registration)
 {
-    private readonly DefinitionResolver _resolver = new(listing.Definition, listing);
-    private readonly StoredGroupTracker _storedGroups = new(listing.Definition);
-    private List<GroupSighting> _peers = [];
+    private readonly DefinitionResolver _resolver = new(registration.Definition, registration);
+    private readonly StoredGroupTracker _storedGroups = new(registration.Definition);
+    private List<DiscoveredGroup> _peerGroups = [];
     private (long Peers, int Siblings, LocalProgress Progress)? _lastInputs;
-    private (bool IsListed, SightingFacts Facts, Resolution Group)? _announced;
-    private GroupSuspension? _mismatch;
-    private BootstrapGuard? _bootstrap;
+    private (bool IsListed, GroupStateFlags Facts, ResolvedGroup Group)? _lastAnnouncement;
+    private GroupSuspension? _clusterMismatch;
+    private BootstrapGuard? _bootstrapGuard;
 
     /// <summary>The groups with the same name in the data directory, or null until the directory has been scanned.</summary>
     public DirectoryScan? Scan { get; set; }
 
-    public Resolution Resolution => _resolver.Current;
+    public ResolvedGroup Resolution => _resolver.Current;
 
     /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
-    public GroupSuspension? Conflict { get => _mismatch ?? field; private set; }
+    public GroupSuspension? Conflict { get => _clusterMismatch ?? field; private set; }
 
     /// <summary>Whether this voter may bootstrap the group. Null once the log contains a voter set.</summary>
     public BootstrapDecision? Bootstrap { get; private set; }
 
     /// <summary>When <see cref="Advance"/> has to be called again.</summary>
-    public TimeSpan NextDeadline => _bootstrap?.NextDeadline ?? TimeSpan.MaxValue;
+    public TimeSpan NextDeadline => _bootstrapGuard?.NextDeadline ?? TimeSpan.MaxValue;
 
     /// <summary>The announcement that a node publishes as soon as it opens a group.</summary>
-    public static GroupSighting? FirstAnnouncement(GroupDefinition definition, GroupOptions options, bool isStored) => Describe(
+    public static DiscoveredGroup? CreateInitialAnnouncement(GroupDefinition definition, GroupOptions options, bool isStored) => ApplyOptions(
         options,
-        new GroupSighting(definition.Id, definition.Safety, SightingFacts.None) { Description = definition.Description },
-        (isStored ? SightingFacts.Opening : SightingFacts.None) | (options.Role == GroupRole.Learner ? SightingFacts.None : SightingFacts.Voter));
+        new DiscoveredGroup(definition.Id, definition.Safety, GroupStateFlags.None) { Description = definition.Description },
+        (isStored ? GroupStateFlags.Opening : GroupStateFlags.None) | (options.Role == GroupRole.Learner ? GroupStateFlags.None : GroupStateFlags.Voter));
 
-    public static LocalProgress ProgressOf(RaftCore core, GroupContext context) => !core.LogPosition.Index.IsZero ? LocalProgress.HasEntries
+    public static LocalProgress GetProgress(RaftCore core, GroupContext context) => !core.LogPosition.Index.IsZero ? LocalProgress.HasEntries
         : !context.RequiresQuorum && !core.Term.IsZero ? LocalProgress.Bootstrapped
         : LocalProgress.None;
 
     /// <summary>Resolves the group to join and updates the context's group id. It is called before the Raft core starts.</summary>
     public void Prepare()
     {
-        (_bootstrap, Bootstrap, _lastInputs) = (null, null, null);
+        (_bootstrapGuard, Bootstrap, _lastInputs) = (null, null, null);
         Resolve(LocalProgress.None);
-        if (Resolution.Id == context.GroupId || !listing.TryMove(Resolution.Id))
+        if (Resolution.Id == context.GroupId || !registration.TryChangeId(Resolution.Id))
             return;
-        context.MoveTo(Resolution.Id, Resolution.Safety);
-        if (Resolution.Id != listing.Definition.Id)
-            DefinitionsLog.Adopted(context.Logger, context.GroupId, context.Options.Safety.Text, context.Safety.Text);
+        context.ChangeGroupId(Resolution.Id, Resolution.Safety);
+        if (Resolution.Id != registration.Definition.Id)
+            DefinitionsLog.Adopted(context.Logger, context.GroupId, context.Options.Safety.SettingValue, context.Safety.SettingValue);
     }
 
     /// <summary>
@@ -62,16 +62,16 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// </summary>
     public void Advance(RaftCore core, BondManager bonds, GroupRestore? restore)
     {
-        var progress = ProgressOf(core, context);
+        var progress = GetProgress(core, context);
         Resolve(progress);
         if (!context.RequiresQuorum || !core.IsVoter || core.CurrentVoters.Count > 0 || context.IsSuspended)
         {
-            var isOutside = !context.RequiresQuorum && progress == LocalProgress.None && !context.Node.Cluster.AllowsBootstrap(requiresQuorum: false);
-            (_bootstrap, Bootstrap) = (null, isOutside ? BootstrapDecision.OutsideCluster : null);
+            var isOutsideCluster = !context.RequiresQuorum && progress == LocalProgress.None && !context.Node.Cluster.AllowsBootstrap(requiresQuorum: false);
+            (_bootstrapGuard, Bootstrap) = (null, isOutsideCluster ? BootstrapDecision.OutsideCluster : null);
             return;
         }
 
-        Bootstrap = (_bootstrap ??= new BootstrapGuard(context)).Evaluate(Resolution, _peers, Scan?.SeedMembers ?? [], bonds, restore?.GetVerdict());
+        Bootstrap = (_bootstrapGuard ??= new BootstrapGuard(context)).Evaluate(Resolution, _peerGroups, Scan?.SeedMembers ?? [], bonds, restore?.GetDecision());
         if (progress == LocalProgress.HasEntries)
             Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the old data, and this node is receiving it
     }
@@ -83,40 +83,40 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     {
         // Only a voter confirms the cluster id. A non-voter may be reading another service's group, which does not prove that this service
         // still has its own data.
-        if (context.RequiresQuorum && !context.IsSuspended && core is { IsVoter: true, Online: true, Voters.Count: > 0, Leader: { } leader })
+        if (context.RequiresQuorum && !context.IsSuspended && core is { IsVoter: true, IsOnline: true, Voters.Count: > 0, Leader: { } leader })
             context.Node.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;
         var isBootstrapped = context.RequiresQuorum ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
-        var facts = (isBootstrapped ? SightingFacts.Bootstrapped : SightingFacts.None)
-            | (isStored && hasEntries ? SightingFacts.Stored : SightingFacts.None)
-            | (!context.RequiresQuorum || core.IsVoter ? SightingFacts.Voter : SightingFacts.None);
-        if (_announced is var (wasListed, before, group) && wasListed != context.IsSuspended && before == facts && group == Resolution)
+        var flags = (isBootstrapped ? GroupStateFlags.Bootstrapped : GroupStateFlags.None)
+            | (isStored && hasEntries ? GroupStateFlags.Stored : GroupStateFlags.None)
+            | (!context.RequiresQuorum || core.IsVoter ? GroupStateFlags.Voter : GroupStateFlags.None);
+        if (_lastAnnouncement is var (wasListed, previous, group) && wasListed != context.IsSuspended && previous == flags && group == Resolution)
             return;
-        _announced = (!context.IsSuspended, facts, Resolution);
-        var isAnchor = context.FollowsReplicas && facts.HasFlag(SightingFacts.Bootstrapped) && Conflict is null;
-        listing.Announce(!context.IsSuspended, Announcement(facts), isAnchor);
+        _lastAnnouncement = (!context.IsSuspended, flags, Resolution);
+        var isAnchor = context.UsesReplicasSetting && flags.HasFlag(GroupStateFlags.Bootstrapped) && Conflict is null;
+        registration.Announce(!context.IsSuspended, CreateAnnouncement(flags), isAnchor);
     }
 
-    private static GroupSighting? Describe(GroupOptions options, GroupSighting group, SightingFacts facts) => options.IsPlain ? null : group with
+    private static DiscoveredGroup? ApplyOptions(GroupOptions options, DiscoveredGroup group, GroupStateFlags flags) => options.DisablesExtensions ? null : group with
     {
-        Facts = facts | (options.AllowEmptyStart ? SightingFacts.AllowsEmptyStart : SightingFacts.None),
+        Flags = flags | (options.AllowEmptyStart ? GroupStateFlags.AllowsEmptyStart : GroupStateFlags.None),
         Description = options.Collection is { IsReported: false } ? "" : group.Description,
     };
 
-    private GroupSighting? Announcement(SightingFacts facts)
+    private DiscoveredGroup? CreateAnnouncement(GroupStateFlags flags)
     {
-        const SightingFacts OnDisk = SightingFacts.Bootstrapped | SightingFacts.Stored;
-        var own = new GroupSighting(context.GroupId, context.Safety, facts) { Description = listing.Definition.Description };
-        var stored = Scan?.Groups.FirstOrDefault(s => s.Id == own.Id && s.Has(OnDisk));
-        facts |= stored is not null || context.Layouts is { RefusesDirectory: true } ? OnDisk : SightingFacts.None;
+        const GroupStateFlags OnDisk = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored;
+        var localGroup = new DiscoveredGroup(context.GroupId, context.Safety, flags) { Description = registration.Definition.Description };
+        var storedGroup = Scan?.Groups.FirstOrDefault(s => s.Id == localGroup.Id && s.HasFlags(OnDisk));
+        flags |= storedGroup is not null || context.Layouts is { IsDirectoryIncompatible: true } ? OnDisk : GroupStateFlags.None;
         if (!context.IsSuspended)
-            return Describe(context.Options, own with { Seed = facts.HasFlag(SightingFacts.Bootstrapped) ? null : Resolution.Seed?.Seed }, facts);
+            return ApplyOptions(context.Options, localGroup with { Seed = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.Seed?.Seed }, flags);
 
         // Announce stored data even while suspended. A replica with an empty disk must learn that the data exists, even if no node is
         // serving it.
-        if (Resolution.Conflict is { Peer: null } other)
-            return Describe(context.Options, other, OnDisk | SightingFacts.Voter | SightingFacts.Suspended);
-        return (facts & OnDisk) == OnDisk ? Describe(context.Options, own, facts | SightingFacts.Suspended) : null;
+        if (Resolution.Conflict is { Peer: null } conflictingGroup)
+            return ApplyOptions(context.Options, conflictingGroup, OnDisk | GroupStateFlags.Voter | GroupStateFlags.Suspended);
+        return (flags & OnDisk) == OnDisk ? ApplyOptions(context.Options, localGroup, flags | GroupStateFlags.Suspended) : null;
     }
 
     private void Resolve(LocalProgress progress)
@@ -124,20 +124,20 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         var peers = context.Node.Definitions.Peers;
         if (progress == LocalProgress.None)
             context.Node.Cluster.Refresh(); // refresh now, because catalog notifications reach the groups with a delay
-        _mismatch = context.Node.Cluster.Mismatch;
-        var inputs = (peers.Version, listing.SiblingsOpened, progress);
-        if (inputs == _lastInputs || context.Options.IsPlain)
+        _clusterMismatch = context.Node.Cluster.Mismatch;
+        var inputs = (peers.Version, registration.SiblingOpenCount, progress);
+        if (inputs == _lastInputs || context.Options.DisablesExtensions)
             return;
         _lastInputs = inputs;
-        _peers = peers.Find(listing.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
+        _peerGroups = peers.Find(registration.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
         if (progress == LocalProgress.None && context.Options.Safety is Safety.MajorityProfile)
-            _peers = _storedGroups.AddRemembered(_peers);
+            _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups);
 
         // A new replica that has a collection secret must not start empty while other replicas still store the collection without a secret.
-        if (progress == LocalProgress.None && context.Node.Policy.IsStrict && listing.Definition.FamilyWithoutSecret is { } family)
-            _peers = [.. _peers, .. peers.Find(listing.Definition with { Family = family }, includeInferred: false)];
-        var before = Resolution;
-        if (_resolver.Resolve(Scan?.Groups ?? [], _peers, progress) is var after && after.Conflict != before.Conflict)
-            Conflict = after.Conflict is { } other ? ConflictText.Of(listing.Definition, other, context.Options.ConflictFix) : null;
+        if (progress == LocalProgress.None && context.Node.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
+            _peerGroups = [.. _peerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
+        var previous = Resolution;
+        if (_resolver.Resolve(Scan?.Groups ?? [], _peerGroups, progress) is var current && current.Conflict != previous.Conflict)
+            Conflict = current.Conflict is { } conflictingGroup ? ConflictText.CreateSuspension(registration.Definition, conflictingGroup, context.Options.ConflictFix) : null;
     }
 }

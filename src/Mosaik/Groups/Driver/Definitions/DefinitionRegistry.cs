@@ -24,14 +24,14 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMilliseconds(0.5);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<GroupId, GroupListing> _byId = [];
-    private readonly Dictionary<GroupId, GroupListing> _byDefinition = [];
-    private readonly Dictionary<UniqueId, List<GroupListing>> _byFamily = [];
-    private readonly SortedDictionary<GroupId, (UniqueId Family, GroupSighting Group)> _announced = [];
-    private readonly SortedDictionary<GroupId, (UniqueId Family, GroupSighting Group)> _closed = [];
-    private readonly SortedDictionary<GroupId, GroupListing> _anchors = [];
+    private readonly Dictionary<GroupId, OpenGroupRegistration> _byId = [];
+    private readonly Dictionary<GroupId, OpenGroupRegistration> _byDefinition = [];
+    private readonly Dictionary<UniqueId, List<OpenGroupRegistration>> _byFamily = [];
+    private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _announcements = [];
+    private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _closedGroups = [];
+    private readonly SortedDictionary<GroupId, OpenGroupRegistration> _anchors = [];
     private readonly HashSet<GroupId> _formerIds = [];
-    private readonly Queue<GroupId> _formerOrder = [];
+    private readonly Queue<GroupId> _formerIdQueue = [];
     private (IReadOnlyList<Guid> Ids, bool IsConfirmed) _cluster = ([], false);
     private ITimer? _batchTimer;
     private Ticket? _ticket;
@@ -75,7 +75,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     }
 
     /// <summary>Announces a closed group, unless a group of the same family is open or <see cref="MaxClosedGroups"/> has been reached.</summary>
-    public void AnnounceClosed(UniqueId family, GroupSighting group)
+    public void AnnounceClosed(UniqueId family, DiscoveredGroup group)
     {
         lock (_lock)
         {
@@ -99,48 +99,48 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     /// <exception cref="MosaikConfigurationException">
     /// This node has already joined the group with that id through a different definition.
     /// </exception>
-    public GroupListing Add(GroupDefinition definition, GroupSighting? first)
+    public OpenGroupRegistration Add(GroupDefinition definition, DiscoveredGroup? initialAnnouncement)
     {
         lock (_lock)
         {
             if (_byId.TryGetValue(definition.Id, out var other))
             {
                 throw new MosaikConfigurationException(
-                    nameof(GroupOptions.Safety), $"must be {other.Definition.Safety.Text}, because this node has already opened the group with it");
+                    nameof(GroupOptions.Safety), $"must be {other.Definition.Safety.SettingValue}, because this node has already opened the group with it");
             }
 
-            var listing = new GroupListing(this, definition);
-            foreach (var id in _closed.Where(closed => closed.Value.Family == definition.Family).Select(static closed => closed.Key).ToList())
-                _closed.Remove(id);
-            Write(listing, definition.Id, first);
-            _byId[definition.Id] = _byDefinition[definition.Id] = listing;
+            var registration = new OpenGroupRegistration(this, definition);
+            foreach (var id in _closedGroups.Where(closed => closed.Value.Family == definition.Family).Select(static closed => closed.Key).ToList())
+                _closedGroups.Remove(id);
+            UpdateAnnouncement(registration, definition.Id, initialAnnouncement);
+            _byId[definition.Id] = _byDefinition[definition.Id] = registration;
             if (!_byFamily.TryGetValue(definition.Family, out var family))
                 _byFamily[definition.Family] = family = [];
             family.ForEach(static sibling => sibling.OnSiblingOpened());
-            family.Add(listing);
-            return listing;
+            family.Add(registration);
+            return registration;
         }
     }
 
     /// <summary>Removes a group from the registry and from the peer entry's list of groups.</summary>
-    public void Remove(GroupListing listing)
+    public void Remove(OpenGroupRegistration registration)
     {
         lock (_lock)
         {
-            if (!IsRegistered(listing))
+            if (!IsRegistered(registration))
                 return;
-            if (_announced.GetValueOrDefault(listing.Definition.Id) is (var key, { Safety: Safety.MajorityProfile } last) && last.Has(SightingFacts.Stored))
-                TryAddClosed(key, last with { Facts = SightingFacts.Bootstrapped | SightingFacts.Stored | SightingFacts.Suspended | SightingFacts.Closed });
-            Write(listing, null, null);
-            _byId.Remove(listing.Id);
-            _byDefinition.Remove(listing.Definition.Id);
-            _anchors.Remove(listing.Id);
-            if (_byFamily[listing.Definition.Family] is var family && family.Remove(listing) && family.Count == 0)
-                _byFamily.Remove(listing.Definition.Family);
-            if (_formerIds.Add(listing.Id))
-                _formerOrder.Enqueue(listing.Id);
-            if (_formerOrder.Count > MaxFormerIds)
-                _formerIds.Remove(_formerOrder.Dequeue());
+            if (_announcements.GetValueOrDefault(registration.Definition.Id) is (var key, { Safety: Safety.MajorityProfile } lastAnnouncement) && lastAnnouncement.HasFlags(GroupStateFlags.Stored))
+                TryAddClosed(key, lastAnnouncement with { Flags = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended | GroupStateFlags.Closed });
+            UpdateAnnouncement(registration, null, null);
+            _byId.Remove(registration.Id);
+            _byDefinition.Remove(registration.Definition.Id);
+            _anchors.Remove(registration.Id);
+            if (_byFamily[registration.Definition.Family] is var family && family.Remove(registration) && family.Count == 0)
+                _byFamily.Remove(registration.Definition.Family);
+            if (_formerIds.Add(registration.Id))
+                _formerIdQueue.Enqueue(registration.Id);
+            if (_formerIdQueue.Count > MaxFormerIds)
+                _formerIds.Remove(_formerIdQueue.Dequeue());
         }
     }
 
@@ -154,78 +154,78 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <inheritdoc cref="GroupListing.TryMove"/>
-    internal bool TryMove(GroupListing listing, GroupId id)
+    /// <inheritdoc cref="OpenGroupRegistration.TryChangeId"/>
+    internal bool TryChangeId(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
         {
-            if (!IsRegistered(listing) || IsOpenByOther(listing, id))
+            if (!IsRegistered(registration) || IsOpenByOther(registration, id))
                 return false;
-            _byId.Remove(listing.Id);
-            _anchors.Remove(listing.Id);
-            _byId[listing.Id = id] = listing;
+            _byId.Remove(registration.Id);
+            _anchors.Remove(registration.Id);
+            _byId[registration.Id = id] = registration;
             return true;
         }
     }
 
-    /// <inheritdoc cref="GroupListing.Announce"/>
-    internal void Announce(GroupListing listing, bool isListed, GroupSighting? group, bool isAnchor)
+    /// <inheritdoc cref="OpenGroupRegistration.Announce"/>
+    internal void Announce(OpenGroupRegistration registration, bool isListed, DiscoveredGroup? group, bool isAnchor)
     {
         lock (_lock)
         {
-            if (!IsRegistered(listing))
+            if (!IsRegistered(registration))
                 return;
-            Write(listing, isListed ? listing.Id : default(GroupId?), group);
+            UpdateAnnouncement(registration, isListed ? registration.Id : default(GroupId?), group);
             if (isAnchor)
-                _anchors[listing.Id] = listing;
+                _anchors[registration.Id] = registration;
             else
-                _anchors.Remove(listing.Id);
+                _anchors.Remove(registration.Id);
         }
     }
 
     /// <inheritdoc cref="ILocalGroups.IsOpen"/>
-    internal bool IsOpenByOther(GroupListing listing, GroupId id)
+    internal bool IsOpenByOther(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
-            return (_byId.GetValueOrDefault(id) ?? listing) != listing || (_byDefinition.GetValueOrDefault(id) ?? listing) != listing;
+            return (_byId.GetValueOrDefault(id) ?? registration) != registration || (_byDefinition.GetValueOrDefault(id) ?? registration) != registration;
     }
 
     /// <inheritdoc cref="ILocalGroups.WasOpen"/>
-    internal bool WasOpenByOther(GroupListing listing, GroupId id)
+    internal bool WasOpenByOther(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
-            return _formerIds.Contains(id) || IsOpenByOther(listing, id);
+            return _formerIds.Contains(id) || IsOpenByOther(registration, id);
     }
 
-    private bool IsRegistered(GroupListing listing) => _byDefinition.GetValueOrDefault(listing.Definition.Id) == listing;
+    private bool IsRegistered(OpenGroupRegistration registration) => _byDefinition.GetValueOrDefault(registration.Definition.Id) == registration;
 
-    private bool TryAddClosed(UniqueId family, GroupSighting group)
+    private bool TryAddClosed(UniqueId family, DiscoveredGroup group)
     {
-        if (_closed.Count == MaxClosedGroups && !_closed.ContainsKey(group.Id))
+        if (_closedGroups.Count == MaxClosedGroups && !_closedGroups.ContainsKey(group.Id))
             return false;
-        _closed[group.Id] = (family, group);
+        _closedGroups[group.Id] = (family, group);
         return true;
     }
 
-    private void Write(GroupListing listing, GroupId? id, GroupSighting? group)
+    private void UpdateAnnouncement(OpenGroupRegistration registration, GroupId? id, DiscoveredGroup? group)
     {
-        var key = listing.Definition.Id;
+        var key = registration.Definition.Id;
         if (group is null)
-            _announced.Remove(key);
+            _announcements.Remove(key);
         else
-            _announced[key] = (listing.Definition.Family, group);
+            _announcements[key] = (registration.Definition.Family, group);
         try
         {
-            if (!_isStopped && id is not null && id == listing.PublishedId && _announced.Count > MaxUnbatchedGroups)
-                _batchTimer ??= time.CreateTimer(_ => PublishBatch(), null, BatchDelayPerGroup * _announced.Count, Timeout.InfiniteTimeSpan);
+            if (!_isStopped && id is not null && id == registration.PublishedId && _announcements.Count > MaxUnbatchedGroups)
+                _batchTimer ??= time.CreateTimer(_ => PublishBatch(), null, BatchDelayPerGroup * _announcements.Count, Timeout.InfiniteTimeSpan);
             else if (!_isStopped)
-                Publish(listing.PublishedId, id);
-            listing.PublishedId = id;
+                Publish(registration.PublishedId, id);
+            registration.PublishedId = id;
         }
         catch (EntryLimitException)
         {
-            _announced.Remove(key);
-            if (listing.Driver is null)
+            _announcements.Remove(key);
+            if (registration.Driver is null)
                 throw;
 
             // The peer entry is full. A running group continues unlisted, because members also learn about each other over their existing
@@ -244,19 +244,19 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    private void Publish(GroupId? before, GroupId? after)
+    private void Publish(GroupId? oldId, GroupId? newId)
     {
-        var records = DefinitionCodec.Encode(_announced.Values.Concat(_closed.Values), _cluster.Ids, _cluster.IsConfirmed);
+        var records = DefinitionCodec.Encode(_announcements.Values.Concat(_closedGroups.Values), _cluster.Ids, _cluster.IsConfirmed);
         if (_ticket is null || !_ticket.Data.Span.SequenceEqual(records))
             _ticket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitions, records);
         var ticket = _ticket;
         try
         {
-            discovery.ReplaceGroup(before, after, ticket);
+            discovery.ReplaceGroup(oldId, newId, ticket);
         }
         catch (EntryLimitException) when (ticket is not null)
         {
-            discovery.ReplaceGroup(before, after, null);
+            discovery.ReplaceGroup(oldId, newId, null);
         }
     }
 }

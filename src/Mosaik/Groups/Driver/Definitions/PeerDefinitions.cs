@@ -24,34 +24,34 @@ internal sealed class PeerDefinitions
 
     // Caches the candidate ids for each definition. Recomputing these hashes on every catalog change would dominate the startup time of a
     // node with many groups.
-    private readonly ConditionalWeakTable<GroupDefinition, List<GroupSighting>> _variants = [];
-    private object? _catalog;
+    private readonly ConditionalWeakTable<GroupDefinition, List<DiscoveredGroup>> _candidateCache = [];
+    private object? _lastCatalog;
     private long _version;
 
     /// <summary>A counter that increases whenever the groups of a peer change.</summary>
     public long Version => Volatile.Read(ref _version);
 
     /// <summary>Applies the latest changes of the catalog.</summary>
-    public void Refresh(Func<CatalogState> read)
+    public void Refresh(Func<CatalogState> getCatalog)
     {
         lock (_lock)
         {
-            var signed = read().Signed;
-            if (ReferenceEquals(signed, _catalog))
+            var signedEntries = getCatalog().SignedEntries;
+            if (ReferenceEquals(signedEntries, _lastCatalog))
                 return;
-            _catalog = signed;
+            _lastCatalog = signedEntries;
             var hasChanged = false;
-            foreach (var (id, peer) in signed)
+            foreach (var (id, peer) in signedEntries)
             {
-                if (_peers.TryGetValue(id, out var known) && known.TryUpdate(peer.Entry))
+                if (_peers.TryGetValue(id, out var announcement) && announcement.TryUpdate(peer.Entry))
                     continue;
                 _peers[id] = new PeerAnnouncement(peer.Entry);
-                hasChanged |= known is not null || !peer.Entry.Groups.IsEmpty || !peer.Entry.Tickets.IsEmpty;
+                hasChanged |= announcement is not null || !peer.Entry.Groups.IsEmpty || !peer.Entry.Tickets.IsEmpty;
             }
 
-            if (_peers.Count > signed.Count)
+            if (_peers.Count > signedEntries.Count)
             {
-                _peers.Keys.Where(id => !signed.ContainsKey(id)).ToList().ForEach(id => _peers.Remove(id));
+                _peers.Keys.Where(id => !signedEntries.ContainsKey(id)).ToList().ForEach(id => _peers.Remove(id));
                 hasChanged = true;
             }
 
@@ -63,46 +63,46 @@ internal sealed class PeerDefinitions
     /// <summary>Returns the peers' groups that have the same name as a definition, ordered by peer.</summary>
     /// <param name="definition">The definition.</param>
     /// <param name="includeInferred">Whether to also match the group ids that peers list without a definition.</param>
-    public List<GroupSighting> Find(GroupDefinition definition, bool includeInferred)
+    public List<DiscoveredGroup> Find(GroupDefinition definition, bool includeInferred)
     {
-        var key = DefinitionCodec.KeyOf(definition.Family);
-        List<GroupSighting> found = [];
+        var key = DefinitionCodec.GetFamilyKey(definition.Family);
+        List<DiscoveredGroup> matches = [];
         if (!includeInferred)
-            _variants.Remove(definition);
+            _candidateCache.Remove(definition);
         lock (_lock)
         {
             foreach (var (id, peer) in _peers)
             {
-                found.AddRange(peer.Groups[key]);
+                matches.AddRange(peer.Groups[key]);
                 if (includeInferred && peer.IdsWithoutDefinition.Count > 0)
-                    found.AddRange(_variants.GetValue(definition, VariantsOf).Where(v => peer.IdsWithoutDefinition.Contains(v.Id)).Select(v => v with { Peer = id }));
+                    matches.AddRange(_candidateCache.GetValue(definition, ComputeCandidates).Where(v => peer.IdsWithoutDefinition.Contains(v.Id)).Select(v => v with { Peer = id }));
             }
         }
 
-        return found;
+        return matches;
     }
 
     /// <summary>Returns the peers' groups that match a description (collection kind and types), regardless of their names.</summary>
-    public List<GroupSighting> FindByDescription(string description)
+    public List<DiscoveredGroup> FindByDescription(string description)
     {
         lock (_lock)
             return [.. _peers.Values.SelectMany(static peer => peer.Groups).SelectMany(static family => family).Where(group => group.Description == description)];
     }
 
     /// <summary>Returns one list of cluster ids for each peer that announces any cluster ids.</summary>
-    public List<List<Guid>> ClusterIds()
+    public List<List<Guid>> GetClusterIds()
     {
         lock (_lock)
-            return [.. _peers.Values.Select(static peer => peer.Cluster).Where(static ids => ids.Count > 0)];
+            return [.. _peers.Values.Select(static peer => peer.ClusterIds).Where(static ids => ids.Count > 0)];
     }
 
     // Computes the ids that the group would have with each voter count. A peer that lists only an id does not report the group's state, so
     // the group is assumed to be bootstrapped.
-    private static List<GroupSighting> VariantsOf(GroupDefinition definition) =>
+    private static List<DiscoveredGroup> ComputeCandidates(GroupDefinition definition) =>
     [
-        .. Enumerable.Range(0, MaxInferredVoters + 1).Select(static voters => Safety.Of(voters, 0)).Append(definition.Safety).Distinct()
-            .Select(safety => new GroupSighting(
-                GroupIdentity.WithSafety(definition.BaseId, safety), safety, SightingFacts.Inferred | SightingFacts.Bootstrapped | SightingFacts.Voter)),
+        .. Enumerable.Range(0, MaxInferredVoters + 1).Select(static voters => Safety.FromCounts(voters, 0)).Append(definition.Safety).Distinct()
+            .Select(safety => new DiscoveredGroup(
+                GroupIdentity.WithSafety(definition.BaseId, safety), safety, GroupStateFlags.Inferred | GroupStateFlags.Bootstrapped | GroupStateFlags.Voter)),
     ];
 
     private sealed class PeerAnnouncement
@@ -114,17 +114,17 @@ internal sealed class PeerDefinitions
             _entry = entry;
             var bytes = entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is { } ticket ? ticket.Data.Span : [];
             var records = DefinitionCodec.Decode(bytes, entry);
-            Cluster = DefinitionCodec.DecodeCluster(bytes);
+            ClusterIds = DefinitionCodec.DecodeCluster(bytes);
             Groups = records.ToLookup(static r => r.Family, static r => r.Group);
             IdsWithoutDefinition = [.. entry.Groups];
             IdsWithoutDefinition.ExceptWith(records.Select(static r => r.Group.Id));
         }
 
-        public ILookup<ulong, GroupSighting> Groups { get; }
+        public ILookup<ulong, DiscoveredGroup> Groups { get; }
 
         public HashSet<GroupId> IdsWithoutDefinition { get; }
 
-        public List<Guid> Cluster { get; }
+        public List<Guid> ClusterIds { get; }
 
         /// <summary>Stores a newer peer entry with the same content. Returns false if the content has changed.</summary>
         public bool TryUpdate(PeerEntry entry)

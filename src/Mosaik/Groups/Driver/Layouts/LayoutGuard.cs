@@ -18,14 +18,14 @@ namespace Mosaik.Groups.Driver.Layouts;
 internal sealed class LayoutGuard
 {
     private readonly GroupContext _context;
-    private readonly GroupLayouts _own;
+    private readonly GroupLayouts _localLayouts;
     private GroupId _group;
-    private string? _reported;
+    private string? _lastLoggedConflict;
 
     // The peer process whose exit will resolve the conflict. Null if there is no conflict or the conflict is permanent.
     private (PeerId Peer, long Start)? _conflictingProcess;
 
-    private LayoutGuard(GroupContext context, GroupLayouts own) => (_context, _own, _group, Record) = (context, own, context.GroupId, new(own.Data));
+    private LayoutGuard(GroupContext context, GroupLayouts local) => (_context, _localLayouts, _group, Record) = (context, local, context.GroupId, new(local.Data));
 
     /// <summary>
     /// The layout of the group's log entries: the local layout, merged with the compatible layouts found on disk and on peers.
@@ -36,15 +36,15 @@ internal sealed class LayoutGuard
     public GroupSuspension? Conflict { get; private set; }
 
     /// <summary>Whether the conflict is with the data in this node's own directory. If so, the directory is not opened.</summary>
-    public bool RefusesDirectory { get; private set; }
+    public bool IsDirectoryIncompatible { get; private set; }
 
     /// <summary>The members that run other, compatible releases.</summary>
-    public MemberTypes Members { get; } = new();
+    public MemberTypeCompatibility Members { get; } = new();
 
     /// <summary>Creates the guard for a group, or returns null if the group's types are not checked.</summary>
     public static LayoutGuard? Create(GroupContext context, GroupLayouts? layouts)
     {
-        if (layouts is null || context.Options.IsPlain)
+        if (layouts is null || context.Options.DisablesExtensions)
             return null;
         if (layouts.Data.Encoded.Length <= GroupLayouts.MaxBytes)
             return new LayoutGuard(context, layouts);
@@ -56,7 +56,7 @@ internal sealed class LayoutGuard
     public void Prepare()
     {
         if (_group != _context.GroupId)
-            (_group, Record, Conflict, RefusesDirectory, _conflictingProcess) = (_context.GroupId, new(_own.Data), null, false, null);
+            (_group, Record, Conflict, IsDirectoryIncompatible, _conflictingProcess) = (_context.GroupId, new(_localLayouts.Data), null, false, null);
     }
 
     /// <summary>
@@ -65,11 +65,11 @@ internal sealed class LayoutGuard
     /// </summary>
     /// <returns>False if the directory has entries that this release would misread.</returns>
     /// <exception cref="IOException">The directory cannot be read.</exception>
-    public bool Admits(IDisk directory)
+    public bool CheckCompatibility(IDisk directory)
     {
         if (GroupFile.Read(directory) is not { Layout: { } text } file)
             return true;
-        if (LayoutRecord.Parse(text) is not { } stored)
+        if (LayoutRecord.Parse(text) is not { } storedLayout)
         {
             LayoutsLog.Unreadable(_context.Logger, _group, directory.Path);
             return true;
@@ -77,13 +77,13 @@ internal sealed class LayoutGuard
 
         // Accept a directory without log entries regardless of its layout. It contains no data to misread, and may have been created by a
         // release that the group rejected.
-        if (stored.Equals(Record.Layout) || !FolderProbe.Of(directory, file).HasEntries)
+        if (storedLayout.Equals(Record.Layout) || !FolderProbe.Of(directory, file).HasEntries)
             return true;
-        if (Record.Layout.FindConflict(stored) is { } conflict)
-            (Conflict, RefusesDirectory, _conflictingProcess) = (Suspension("its data directory was written by a release", conflict), true, null);
+        if (Record.Layout.FindConflict(storedLayout) is { } conflict)
+            (Conflict, IsDirectoryIncompatible, _conflictingProcess) = (CreateSuspension("its data directory was written by a release", conflict), true, null);
         else
-            Record = Record.With(stored);
-        return !RefusesDirectory;
+            Record = Record.Merge(storedLayout);
+        return !IsDirectoryIncompatible;
     }
 
     /// <summary>
@@ -91,26 +91,26 @@ internal sealed class LayoutGuard
     /// entry is appended (<see cref="Persistence.Driver.GroupFileRecorder.Start"/>).
     /// </summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
-    public LayoutRecord RecordAtOpen(IDisk directory) =>
-        GroupFile.Read(directory) is { Layout: { } text } file && LayoutRecord.Parse(text) is { } stored
-        && !stored.Equals(Record.Layout) && FolderProbe.Of(directory, file).HasEntries
-            ? new LayoutRecord(stored)
+    public LayoutRecord GetInitialRecord(IDisk directory) =>
+        GroupFile.Read(directory) is { Layout: { } text } file && LayoutRecord.Parse(text) is { } storedLayout
+        && !storedLayout.Equals(Record.Layout) && FolderProbe.Of(directory, file).HasEntries
+            ? new LayoutRecord(storedLayout)
             : Record;
 
     /// <summary>Returns why this release would misread a backup with the given layout, or null if the layout is compatible or unknown.</summary>
-    public string? FindBackupConflict(string? layout) => layout is [_, ..] && LayoutRecord.Parse(layout) is { } backedUp && Record.Layout.FindConflict(backedUp) is { } conflict
-        ? Suspension("its backup was written by a release", conflict).Cause
+    public string? FindBackupConflict(string? layout) => layout is [_, ..] && LayoutRecord.Parse(layout) is { } backupLayout && Record.Layout.FindConflict(backupLayout) is { } conflict
+        ? CreateSuspension("its backup was written by a release", conflict).Cause
         : null;
 
     /// <summary>Records the compatible layout of a backup that is being restored.</summary>
-    public void AddBackupLayout(string? layout) => Record = layout is [_, ..] && LayoutRecord.Parse(layout) is { } stored ? Record.With(stored) : Record;
+    public void AddBackupLayout(string? layout) => Record = layout is [_, ..] && LayoutRecord.Parse(layout) is { } storedLayout ? Record.Merge(storedLayout) : Record;
 
     /// <summary>The layouts that this node announces in a handshake.</summary>
-    public LayoutClaim ClaimOf(LocalProgress progress, int members) => new(Record.Layout, progress, members) { Query = _own.Query, Result = _own.Result };
+    public LayoutClaim CreateClaim(LocalProgress progress, int memberCount) => new(Record.Layout, progress, memberCount) { Query = _localLayouts.Query, Result = _localLayouts.Result };
 
     /// <summary>Checks the layouts in the handshake of an authenticated peer. A peer that sends no layout is trusted.</summary>
     /// <returns>True if the layouts are compatible, so that the two nodes may connect.</returns>
-    public bool Admits(SignedPeerEntry peer, BondExtension? extension, LayoutClaim own)
+    public bool CheckCompatibility(SignedPeerEntry peer, BondExtension? extension, LayoutClaim local)
     {
         if (extension?.Layouts is not { } claim)
         {
@@ -120,21 +120,21 @@ internal sealed class LayoutGuard
 
         if (Record.Layout.FindConflict(claim.Data) is not { } conflict)
         {
-            Record = Record.With(claim.Data);
-            Members.Set(peer.Id, _own.FindGap(claim), _own.FindQueryConflict(claim));
+            Record = Record.Merge(claim.Data);
+            Members.Set(peer.Id, _localLayouts.FindGap(claim), _localLayouts.FindQueryConflict(claim));
             return true;
         }
 
-        if (own.YieldsTo(claim, _context.RequiresQuorum) && Conflict is null)
+        if (local.LosesConflictWith(claim, _context.RequiresQuorum) && Conflict is null)
         {
             // If the peer has persisted data and this node has none, keep the conflict after the peer exits. The peer will restart with its
             // data, so bootstrapping an empty group in the meantime would cause a split brain.
-            var isPermanent = extension.StartId is not null && claim.Progress == LocalProgress.HasEntries && own.Progress != LocalProgress.HasEntries;
-            (Conflict, _conflictingProcess) = (Suspension($"it exists on {peer.Id:N}, which runs a release", conflict), isPermanent ? null : (peer.Id, peer.Version.Start));
+            var isPermanent = extension.StartId is not null && claim.Progress == LocalProgress.HasEntries && local.Progress != LocalProgress.HasEntries;
+            (Conflict, _conflictingProcess) = (CreateSuspension($"it exists on {peer.Id:N}, which runs a release", conflict), isPermanent ? null : (peer.Id, peer.Version.Start));
         }
-        else if (conflict != _reported)
+        else if (conflict != _lastLoggedConflict)
         {
-            LayoutsLog.PeerRefused(_context.Logger, _group, peer.Id, _reported = conflict);
+            LayoutsLog.PeerRefused(_context.Logger, _group, peer.Id, _lastLoggedConflict = conflict);
         }
 
         return false;
@@ -158,6 +158,6 @@ internal sealed class LayoutGuard
 
     private static bool IsVoter(RaftCore core, PeerId peer) => core.Voters.Any(voter => voter.PeerId == peer);
 
-    private static GroupSuspension Suspension(string origin, string conflict) =>
+    private static GroupSuspension CreateSuspension(string origin, string conflict) =>
         new(SuspensionKind.DefinitionConflict, $"{origin} with incompatible types. {conflict.TrimEnd('.')}");
 }

@@ -6,21 +6,21 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <summary>Delivers the reports of rollbacks or merges to all subscribers. A slow subscriber misses the oldest reports.</summary>
 internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
 {
-    private const int Backlog = 16;
+    private const int MaxQueuedReports = 16;
 
     private readonly Lock _lock = new();
     private readonly List<EventQueue<T>> _queues = [];
-    private bool _isEnded;
+    private bool _isCompleted;
 
     /// <summary>Subscribes immediately. <paramref name="convert"/> receives each report and the number of reports missed before it.</summary>
     public IAsyncEnumerable<TResult> ReadAsync<TResult>(Func<T, long, TResult> convert, CancellationToken cancellationToken)
     {
-        var queue = new EventQueue<T>(Backlog, scheduler);
+        var queue = new EventQueue<T>(MaxQueuedReports, scheduler);
         lock (_lock)
         {
             _queues.Add(queue);
-            if (_isEnded)
-                End();
+            if (_isCompleted)
+                Complete();
         }
 
         return DrainAsync(queue, convert, cancellationToken);
@@ -32,12 +32,12 @@ internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
             _queues.ForEach(queue => queue.Post(report));
     }
 
-    public void End()
+    public void Complete()
     {
         lock (_lock)
         {
-            _isEnded = true;
-            _queues.ForEach(static queue => queue.End());
+            _isCompleted = true;
+            _queues.ForEach(static queue => queue.Complete());
             _queues.Clear();
         }
     }
@@ -47,8 +47,8 @@ internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
     {
         try
         {
-            while (await queue.NextAsync(cancellationToken).ConfigureAwait(false) is var (report, missed))
-                yield return convert(report, missed);
+            while (await queue.ReadNextAsync(cancellationToken).ConfigureAwait(false) is var (report, missedCount))
+                yield return convert(report, missedCount);
         }
         finally
         {

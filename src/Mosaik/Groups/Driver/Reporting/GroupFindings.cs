@@ -5,15 +5,15 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <summary>Diagnoses why a member cannot serve calls even though its group may have a leader and a quorum.</summary>
 internal static class GroupFindings
 {
-    private static readonly TimeSpan MaxCommitTime = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CommitStallThreshold = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns the most specific problem, or null. Stopped and suspended members are reported elsewhere.</summary>
-    public static Finding? Find(GroupDriver group)
+    public static Finding? Diagnose(GroupDriver group)
     {
         var (status, name) = (group.Status.Current, group.Statistics.SharedName);
         if (status.State == GroupState.Terminated || status.Suspension is not null)
             return null;
-        if (group.Context.ApplyWatchdog.BlockedCommand is { } command)
+        if (group.Context.ApplyWatchdog.BlockedCommandType is { } command)
         {
             return Create(
                 "apply-blocked", $"The state machine of {name} is blocked.", $"Apply has not returned from a command of type {command.Name} for more than 5 s.",
@@ -35,14 +35,14 @@ internal static class GroupFindings
                 "Restart the reporting nodes. To prevent this, set Mosaik:Replicas.");
         }
 
-        if (status.IsLeader && group.Statistics.CommitWait >= MaxCommitTime)
+        if (status.IsLeader && group.Statistics.CommitStallDuration >= CommitStallThreshold)
         {
             return Create(
                 "commit-stalled", $"{name} cannot commit writes.", "The leader has pending entries, and has committed none for more than 10 s.",
                 "Check the disks, the CPU and the bandwidth of the voters, and restart a voter that hangs.");
         }
 
-        if (status.Core is not { IsSealed: true, CanVote: true } || group.Seal.IsHeld || !group.Options.AffectsReadiness)
+        if (status.Core is not { IsSealed: true, CanVote: true } || group.SealHolders.HasHolders || !group.Options.AffectsReadiness)
             return null;
         return Create(
             "migration-sealed", $"{name} is sealed by a migration.", "Another replica has declared a migration from this collection, which makes it read-only.",

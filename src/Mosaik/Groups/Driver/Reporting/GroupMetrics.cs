@@ -10,21 +10,21 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <summary>The <c>mosaik.groups.*</c> metrics of one group.</summary>
 internal sealed class GroupMetrics
 {
-    private readonly GuardedCounter _active;
+    private readonly GuardedCounter _activeGroups;
     private readonly GuardedCounter _elections;
     private readonly GuardedCounter _leaderChanges;
     private readonly GuardedCounter _rollbacks;
     private readonly GuardedCounter _catchUps;
     private readonly GuardedCounter _traceRecordsDropped;
-    private readonly GuardedGauge _committed;
+    private readonly GuardedGauge _commitIndex;
     private readonly GuardedGauge _voters;
     private readonly GuardedGauge _nonVoters;
-    private readonly GuardedGauge _size;
+    private readonly GuardedGauge _members;
     private readonly GuardedGauge _logBytes;
     private readonly GuardedGauge _logEntries;
     private readonly (GuardedGauge Bytes, GuardedCounter Refusals) _quota;
     private readonly Meter _meter;
-    private readonly TagList _network;
+    private readonly TagList _networkLabels;
     private (string Network, string Group) _ids;
     private TagList _labels;
 
@@ -32,9 +32,9 @@ internal sealed class GroupMetrics
     {
         _meter = meter;
         _ids.Network = network.ToString("S", null);
-        _network = new TagList { { "network", _ids.Network } };
+        _networkLabels = new TagList { { "network", _ids.Network } };
         SetLabels(group);
-        _active = meter.CreateUpDownCounter<long>(
+        _activeGroups = meter.CreateUpDownCounter<long>(
             "mosaik.groups.active", null, "Number of groups that this node has joined.");
         _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections started by this node.");
         _leaderChanges = meter.CreateCounter<long>(
@@ -45,7 +45,7 @@ internal sealed class GroupMetrics
         _traceRecordsDropped = meter.CreateCounter<long>(
             "mosaik.groups.traces.dropped", null, "Trace context records dropped because a buffer was full or they "
             + "arrived too late.");
-        _committed = meter.CreateGauge<long>(
+        _commitIndex = meter.CreateGauge<long>(
             "mosaik.groups.raft.committed", null, "Highest log index committed and applied on this node.");
         _voters = meter.CreateGauge<long>(
             "mosaik.groups.raft.voters", null, "Number of voting members, reported by the leader.");
@@ -56,7 +56,7 @@ internal sealed class GroupMetrics
         _logBytes = meter.CreateGauge<long>("mosaik.groups.log.bytes", "By", "Size of the in-memory log.");
         _logEntries = meter.CreateGauge<long>(
             "mosaik.groups.log.entries", null, "Number of entries in the in-memory log.");
-        _size = meter.CreateGauge<long>(
+        _members = meter.CreateGauge<long>(
             "mosaik.groups.raft.members", null, "Total number of members, reported by the leader.");
     }
 
@@ -66,46 +66,46 @@ internal sealed class GroupMetrics
 
     public void RecordStateSize(long bytes) => _quota.Bytes.Record(bytes, _labels);
 
-    public void QuotaExceeded() => _quota.Refusals.Add(1, _labels);
+    public void RecordQuotaExceeded() => _quota.Refusals.Add(1, _labels);
 
-    public void Joined()
+    public void RecordJoined()
     {
-        _active.Add(1, _network);
-        MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: true);
+        _activeGroups.Add(1, _networkLabels);
+        MetricsEndpoint.OnMembershipChanged(_ids.Network, _ids.Group, isMember: true);
         GuardedCounter.Initialize(_labels, _elections, _leaderChanges, _rollbacks, _catchUps, _traceRecordsDropped, _quota.Refusals);
         Bonds.Initialize();
     }
 
     /// <summary>Records that the node has left the group. No metric is recorded afterwards.</summary>
-    public void Left()
+    public void RecordLeft()
     {
-        _active.Add(-1, _network);
-        MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: false);
+        _activeGroups.Add(-1, _networkLabels);
+        MetricsEndpoint.OnMembershipChanged(_ids.Network, _ids.Group, isMember: false);
     }
 
-    public void MoveTo(GroupId group)
+    public void ChangeGroupId(GroupId group)
     {
-        Left();
+        RecordLeft();
         SetLabels(group);
-        Joined();
+        RecordJoined();
     }
 
-    public void ElectionStarted() => _elections.Add(1, _labels);
+    public void RecordElection() => _elections.Add(1, _labels);
 
-    public void LeaderChanged() => _leaderChanges.Add(1, _labels);
+    public void RecordLeaderChange() => _leaderChanges.Add(1, _labels);
 
-    public void Reverted() => _rollbacks.Add(1, _labels);
+    public void RecordRollback() => _rollbacks.Add(1, _labels);
 
-    public void CatchUpStarted() => _catchUps.Add(1, _labels);
+    public void RecordCatchUp() => _catchUps.Add(1, _labels);
 
     /// <summary>Counts trace context records that could not be sent or matched no command.</summary>
-    public void TraceRecordsDropped(long count)
+    public void RecordDroppedTraceRecords(long count)
     {
         if (count > 0)
             _traceRecordsDropped.Add(count, _labels);
     }
 
-    public void Committed(LogIndex index) => _committed.Record((long)index.Value, _labels);
+    public void RecordCommitIndex(LogIndex index) => _commitIndex.Record((long)index.Value, _labels);
 
     public void RecordLogSize(long bytes, ulong entries)
     {
@@ -117,7 +117,7 @@ internal sealed class GroupMetrics
     {
         _voters.Record(voters, _labels);
         _nonVoters.Record(nonVoters, _labels);
-        _size.Record(voters + nonVoters, _labels);
+        _members.Record(voters + nonVoters, _labels);
     }
 
     [MemberNotNull(nameof(Bonds))]

@@ -11,13 +11,13 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 {
     // The result for a group that a migration has sealed (made read-only), on a node whose deployment was rolled back. The node must stay
     // ready, because the group is unsealed only after the rollback has reached all other replicas.
-    private static readonly ComponentReadiness Sealed = new(
+    private static readonly ComponentReadiness SealedResult = new(
         ComponentState.AwaitingReplicas, "is sealed by a migration, and rejects writes until all its voters are connected and none declares that migration");
 
     private readonly Lock _lock = new();
     private readonly TimeSpan _openedAt = context.Now;
     private bool _wasReady;
-    private ComponentReadiness? _previous;
+    private ComponentReadiness? _previousResult;
     private TimeSpan? _bootstrappingSince;
     private TimeSpan? _leaderlessSince;
 
@@ -31,56 +31,56 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
     public bool AffectsReadiness => group.Options.AffectsReadiness;
 
-    public bool HasQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.Needed: > 1 };
+    public bool HasQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.QuorumSize: > 1 };
 
     /// <summary>
     /// Whether too few replicas have opened the group to elect a leader. If so, there is no point in a call waiting for a leader.
     /// </summary>
-    public bool IsAwaitingReplicas => group.Driver.Status.Current is { TimesOnline: 0, Core.QuorumStatus.Needed: > 0 }
-        && Check(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
+    public bool IsAwaitingReplicas => group.Driver.Status.Current is { OnlineTransitionCount: 0, Core.QuorumStatus.QuorumSize: > 0 }
+        && CheckReadiness(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
 
-    public ComponentReadiness Check(ReadinessContext node)
+    public ComponentReadiness CheckReadiness(ReadinessContext node)
     {
-        var facts = Gather();
+        var inputs = CollectInputs();
         lock (_lock)
         {
             var now = context.Now;
-            _leaderlessSince = facts.Core.Leader is null && facts.Core.QuorumStatus.Present >= facts.Core.QuorumStatus.Needed ? _leaderlessSince ?? now : null;
-            facts = facts with
+            _leaderlessSince = inputs.Core.Leader is null && inputs.Core.QuorumStatus.PresentCount >= inputs.Core.QuorumStatus.QuorumSize ? _leaderlessSince ?? now : null;
+            inputs = inputs with
             {
                 WasReady = _wasReady,
-                Previous = _previous,
-                BootstrappingFor = now - (_bootstrappingSince ?? now),
-                LeaderlessFor = now - (_leaderlessSince ?? now),
+                PreviousResult = _previousResult,
+                BootstrapDuration = now - (_bootstrappingSince ?? now),
+                TimeWithoutLeader = now - (_leaderlessSince ?? now),
             };
-            var verdict = ReadinessRule.Evaluate(facts, node);
-            _wasReady |= verdict.State == ComponentState.Ready;
-            _previous = verdict;
-            _bootstrappingSince = verdict.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
-            var isBlocked = AffectsReadiness && facts.Core is { IsSealed: true, CanVote: true } && !group.Driver.Seal.IsHeld;
-            return isBlocked && verdict.State == ComponentState.Ready ? Sealed : verdict;
+            var result = ReadinessRule.Evaluate(inputs, node);
+            _wasReady |= result.State == ComponentState.Ready;
+            _previousResult = result;
+            _bootstrappingSince = result.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
+            var isBlocked = AffectsReadiness && inputs.Core is { IsSealed: true, CanVote: true } && !group.Driver.SealHolders.HasHolders;
+            return isBlocked && result.State == ComponentState.Ready ? SealedResult : result;
         }
     }
 
-    private GroupFacts Gather()
+    private GroupReadinessInputs CollectInputs()
     {
         var (driver, catalog) = (group.Driver, context.Discovery.Catalog);
         var status = driver.Status.Current;
-        var absent = status.Voters.Select(static voter => voter.PeerId).Where(IsAbsent).ToList();
-        var announced = status.IsOnline ? [] : context.Definitions.Peers.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
-        return new GroupFacts(status.Core, context.Now - _openedAt)
+        var absentVoters = status.Voters.Select(static voter => voter.PeerId).Where(IsAbsent).ToList();
+        var announcements = status.IsOnline ? [] : context.Definitions.Peers.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
+        return new GroupReadinessInputs(status.Core, context.Now - _openedAt)
         {
             RequiresQuorum = group.Options.Safety.Digest is not null,
             IsNew = status.Core is { Log.Index.IsZero: true, HasPeerWithLog: false }
-                && !announced.Exists(static s => s.Has(SightingFacts.Bootstrapped | SightingFacts.Voter))
+                && !announcements.Exists(static s => s.HasFlags(GroupStateFlags.Bootstrapped | GroupStateFlags.Voter))
                 && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true),
             HasSettled = status.HasSettled,
             Failure = driver.Statistics.Failure,
-            MissingVoters = MissingVotersText.Of(status.Core),
+            MissingVoters = MissingVotersText.Describe(status.Core),
             HasUnreachedMembers = catalog.PeersOf(group.Id).Any(peer => IsAbsent(peer.Id)),
-            AreAllVotersAccountedFor = absent.TrueForAll(context.Discovery.Driver.Node.Events.HasLeft),
-            IsClosedOnPeer = announced.Exists(static s => s.Has(SightingFacts.Closed)),
-            AbsentVotersAreRunning = absent.Count > 0 && absent.TrueForAll(voter => catalog.GetSigned(voter) is not null),
+            AreAllVotersAccountedFor = absentVoters.TrueForAll(context.Discovery.Driver.Node.Events.HasLeft),
+            IsClosedOnPeer = announcements.Exists(static s => s.HasFlags(GroupStateFlags.Closed)),
+            AbsentVotersAreRunning = absentVoters.Count > 0 && absentVoters.TrueForAll(voter => catalog.GetSigned(voter) is not null),
         };
 
         bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.Contains(peer);

@@ -18,7 +18,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     private TimeSpan _leaderChangedAt = node.Now;
     private PeerId? _lastLeader;
     private object? _sampledCall;
-    private TimeSpan _sampleStart;
+    private TimeSpan _sampleStartedAt;
     private long _pendingSinceTicks = NothingPending;
 
     public string? Name => name;
@@ -27,7 +27,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     public string SharedName => name ?? $"{Group:S}";
 
     /// <summary>How long this leader has had uncommitted entries without committing any entry.</summary>
-    public TimeSpan CommitWait => Volatile.Read(ref _pendingSinceTicks) is not NothingPending and var since ? node.Now - new TimeSpan(since) : TimeSpan.Zero;
+    public TimeSpan CommitStallDuration => Volatile.Read(ref _pendingSinceTicks) is not NothingPending and var since ? node.Now - new TimeSpan(since) : TimeSpan.Zero;
 
     /// <summary>Whether a flush has been pending for several seconds.</summary>
     public bool IsFlushStalled { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -38,7 +38,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     public GroupId Group { get; set; } = group;
 
     /// <summary>The number of sampled writes, and their total duration.</summary>
-    public (long Count, TimeSpan Time) Writes
+    public (long Count, TimeSpan Time) SampledWrites
     {
         get
         {
@@ -48,7 +48,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     }
 
     /// <summary>The time since a leader was last elected or lost.</summary>
-    public TimeSpan LeaderAge
+    public TimeSpan TimeSinceLeaderChange
     {
         get
         {
@@ -64,19 +64,19 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     public void OnWriteStarted(object call)
     {
         if (_sampledCall is null)
-            (_sampledCall, _sampleStart) = (call, node.Now);
+            (_sampledCall, _sampleStartedAt) = (call, node.Now);
     }
 
-    public void OnWriteCompleted(object call, bool isDone)
+    public void OnWriteCompleted(object call, bool hasSucceeded)
     {
         if (!ReferenceEquals(call, _sampledCall))
             return;
         _sampledCall = null;
-        if (!isDone)
+        if (!hasSucceeded)
             return;
-        var time = node.Now - _sampleStart;
+        var elapsed = node.Now - _sampleStartedAt;
         lock (_lock)
-            _writes = (_writes.Count + 1, _writes.Time + time);
+            _writes = (_writes.Count + 1, _writes.Time + elapsed);
     }
 
     public void OnStatusChanged(GroupStatus before, GroupStatus after)
@@ -102,7 +102,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
                 _lastLeader = e.Leader;
                 break;
             case RaftEvent.NoQuorum e when _lastLeader is not null: // a missing quorum is normal while bootstrapping
-                RecordEvent(new NodeEvent(NodeEventKind.NoQuorum) { Text = $"{e.Present} of the {e.Needed} voters that it needs" });
+                RecordEvent(new NodeEvent(NodeEventKind.NoQuorum) { Text = $"{e.PresentCount} of the {e.QuorumSize} voters that it needs" });
                 break;
             case RaftEvent.VoterRemoved e:
                 RecordEvent(new NodeEvent(NodeEventKind.VoterRemoved, e.Member.PeerId));
@@ -118,8 +118,8 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     public void OnFailed(Exception cause)
     {
         Failure = cause;
-        var number = cause is StorageException storage ? 1 + (int)storage.Problem : cause.GetBaseException() is OutOfMemoryException ? NodeEvent.OutOfMemory : 0;
-        RecordEvent(new NodeEvent(NodeEventKind.GroupEnded) { Number = number });
+        var errorCode = cause is StorageException storage ? 1 + (int)storage.Problem : cause.GetBaseException() is OutOfMemoryException ? NodeEvent.OutOfMemory : 0;
+        RecordEvent(new NodeEvent(NodeEventKind.GroupEnded) { Number = errorCode });
     }
 
     private void RecordEvent(NodeEvent item) => node.RecordEvent(item with { Subject = Group, SubjectName = name ?? "" });

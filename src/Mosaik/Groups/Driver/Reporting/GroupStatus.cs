@@ -46,26 +46,26 @@ internal sealed record GroupStatus(RaftStatus Core)
     public bool HasSettled { get; private init; }
 
     /// <summary>Whether the state machine contains the group's data. The data may be stale.</summary>
-    public bool HasState => TimesOnline > 0 && Suspension is not { LacksState: true };
+    public bool HasState => OnlineTransitionCount > 0 && Suspension is not { LacksState: true };
 
     /// <summary>The number of times that a leader became known.</summary>
-    public long Elections { get; private init; }
+    public long ElectionCount { get; private init; }
 
     /// <summary>The number of times that the new leader differed from the previous one.</summary>
-    public long LeaderChanges { get; private init; }
+    public long LeaderChangeCount { get; private init; }
 
-    public long TimesOnline { get; private init; }
+    public long OnlineTransitionCount { get; private init; }
 
-    public long CommitChanges { get; private init; }
+    public long CommitChangeCount { get; private init; }
 
-    public long CommittedReverts { get; private init; }
+    public long CommitRollbackCount { get; private init; }
 
-    public long LogChanges { get; private init; }
+    public long LogChangeCount { get; private init; }
 
-    public long LogReverts { get; private init; }
+    public long LogRollbackCount { get; private init; }
 
     /// <summary>Returns the next status with updated counters, or this instance if nothing has changed.</summary>
-    public GroupStatus Next(in RaftStatus current)
+    public GroupStatus WithCoreStatus(in RaftStatus current)
     {
         if (current == Core)
             return this;
@@ -74,13 +74,13 @@ internal sealed record GroupStatus(RaftStatus Core)
         {
             LastLeader = current.Leader ?? LastLeader,
             HasSettled = (HasSettled && current.Suspension is not { LacksState: true }) || current.IsSettled,
-            Elections = Elections + (isElected ? 1 : 0),
-            LeaderChanges = LeaderChanges + (isElected && current.Leader != LastLeader ? 1 : 0),
-            TimesOnline = TimesOnline + (current.IsOnline && !IsOnline ? 1 : 0),
-            CommitChanges = CommitChanges + (current.Committed.Index != Committed.Index ? 1 : 0),
-            CommittedReverts = CommittedReverts + (current.Committed.Index < Committed.Index ? 1 : 0),
-            LogChanges = LogChanges + (current.Log != Log ? 1 : 0),
-            LogReverts = LogReverts + (current.Log.Index < Log.Index ? 1 : 0),
+            ElectionCount = ElectionCount + (isElected ? 1 : 0),
+            LeaderChangeCount = LeaderChangeCount + (isElected && current.Leader != LastLeader ? 1 : 0),
+            OnlineTransitionCount = OnlineTransitionCount + (current.IsOnline && !IsOnline ? 1 : 0),
+            CommitChangeCount = CommitChangeCount + (current.Committed.Index != Committed.Index ? 1 : 0),
+            CommitRollbackCount = CommitRollbackCount + (current.Committed.Index < Committed.Index ? 1 : 0),
+            LogChangeCount = LogChangeCount + (current.Log != Log ? 1 : 0),
+            LogRollbackCount = LogRollbackCount + (current.Log.Index < Log.Index ? 1 : 0),
         };
     }
 }

@@ -7,17 +7,17 @@ namespace Mosaik.Groups.Driver.Reporting;
 internal sealed class LogGauge(InMemoryLogStore log, bool isCompacted, GroupMetrics metrics, ILogger logger, GroupId group)
 {
     /// <summary>The log size in bytes that triggers the first warning. The threshold doubles after each warning.</summary>
-    public const long FirstWarning = 256L * 1024 * 1024;
+    public const long InitialWarningBytes = 256L * 1024 * 1024;
 
-    private long _nextWarning = FirstWarning;
+    private long _nextWarningBytes = InitialWarningBytes;
 
     public void OnLogChanged()
     {
-        var entries = log.Available.End.Value - log.Available.Start.Value;
-        metrics.RecordLogSize(log.Size, entries);
-        if (isCompacted || log.Size < _nextWarning)
+        var entryCount = log.Available.End.Value - log.Available.Start.Value;
+        metrics.RecordLogSize(log.Size, entryCount);
+        if (isCompacted || log.Size < _nextWarningBytes)
             return;
-        _nextWarning = 2 * log.Size;
-        GroupsLog.LogIsLarge(logger, group, log.Size / (1024 * 1024), entries);
+        _nextWarningBytes = 2 * log.Size;
+        GroupsLog.LogIsLarge(logger, group, log.Size / (1024 * 1024), entryCount);
     }
 }

@@ -7,12 +7,12 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// Thread-safe.
 /// </summary>
 /// <typeparam name="T">An immutable type.</typeparam>
-internal sealed class ObservedValue<T>(T initial, TaskScheduler scheduler)
+internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler)
     where T : class
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<ValueWaiter> _waiters = [];
-    private T _current = initial;
+    private T _current = initialValue;
     private Exception? _error;
 
     /// <summary>The clock for waits that have a timeout.</summary>

@@ -19,12 +19,12 @@ internal sealed class RaftEventLog(GroupContext context)
         switch (item)
         {
             case RaftEvent.ElectionStarted e:
-                context.Metrics.ElectionStarted();
+                context.Metrics.RecordElection();
                 GroupsLog.ElectionStarted(logger, group, e.Term);
                 break;
             case RaftEvent.LeaderElected e:
                 if (e.Leader != _lastLeader)
-                    context.Metrics.LeaderChanged();
+                    context.Metrics.RecordLeaderChange();
                 _lastLeader = e.Leader;
                 GroupsLog.LeaderElected(logger, group, e.Leader, e.Term);
                 break;
@@ -38,26 +38,26 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.RefusedLeader(logger, group, e.Leader, e.Term, e.End, e.Committed);
                 break;
             case RaftEvent.CatchUpStarted e:
-                context.Metrics.CatchUpStarted();
+                context.Metrics.RecordCatchUp();
                 GroupsLog.CatchUpStarted(logger, group, e.Leader, e.Last, e.Target);
                 break;
             case RaftEvent.Unloaded:
-                GroupsLog.Unloaded(logger, group);
+                GroupsLog.StateUnloaded(logger, group);
                 break;
             case RaftEvent.CatchUpCompleted e:
                 GroupsLog.CatchUpCompleted(logger, group, e.Leader, e.Last);
                 break;
             case RaftEvent.TooManyVoters e:
-                GroupsLog.TooManyVoters(logger, group, e.Seen, e.Limit);
+                GroupsLog.TooManyVoters(logger, group, e.Count, e.Limit);
                 break;
             case RaftEvent.NoQuorum e:
-                GroupsLog.NoQuorum(logger, _lastLeader is null ? context.Node.WaitingLogLevel : LogLevel.Warning, group, e.Present, e.Needed);
+                GroupsLog.NoQuorum(logger, _lastLeader is null ? context.Node.WaitingLogLevel : LogLevel.Warning, group, e.PresentCount, e.QuorumSize);
                 break;
             case RaftEvent.WaitsForData:
                 StorageLog.WaitsForData(logger, context.Node.WaitingLogLevel, group);
                 break;
             case RaftEvent.WaitsForKnownPeers e:
-                StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.Missing.Select(static p => p.ToString("N", null)));
+                StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.MissingPeers.Select(static p => p.ToString("N", null)));
                 break;
             case RaftEvent.SealChanged e:
                 GroupsLog.SealChanged(logger, group, e.IsSealed ? "sealed for a migration, and rejects writes" : "unsealed, and accepts writes again", e.Index);
@@ -66,13 +66,13 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.LevelActivated(logger, group, e.Level, e.Index);
                 break;
             case RaftEvent.Resized e:
-                GroupsLog.Resized(logger, group, e.Voters, e.Index);
+                GroupsLog.VoterCountChanged(logger, group, e.Voters, e.Index);
                 break;
             case RaftEvent.VoterAdded e:
-                GroupsLog.VoterAdded(logger, group, e.Member, e.Index, e.Members);
+                GroupsLog.VoterAdded(logger, group, e.Member, e.Index, e.VoterCount);
                 break;
             case RaftEvent.VoterRemoved e:
-                GroupsLog.VoterRemoved(logger, group, e.Member, e.Reason?.ToString() ?? "decided by the leader", e.Index, e.Members);
+                GroupsLog.VoterRemoved(logger, group, e.Member, e.Reason?.ToString() ?? "decided by the leader", e.Index, e.VoterCount);
                 break;
         }
     }

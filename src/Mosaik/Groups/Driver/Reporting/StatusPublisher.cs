@@ -9,7 +9,7 @@ internal sealed class StatusPublisher
 {
     private readonly GroupContext _context;
     private readonly LogGauge? _logGauge;
-    private readonly LeadershipSource _leadership = new();
+    private readonly LeadershipTokenSource _leadership = new();
     private readonly TaskSet _tasks;
     private (int Voters, int Others) _memberCounts;
     private bool _hasQuorumWithoutDisks;
@@ -56,24 +56,24 @@ internal sealed class StatusPublisher
                 GroupsLog.Diverged(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
             else if (!divergence.IsRebuilt)
                 GroupsLog.MachineNotRebuildable(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
-            _context.Metrics.Reverted();
+            _context.Metrics.RecordRollback();
             if (!isReplaced)
                 _context.Statistics.OnRollback(divergence);
             var before = Status.Current;
-            Status.Publish(before.Next(before.Core with { Committed = divergence.To, IsOnline = false }));
+            Status.Publish(before.WithCoreStatus(before.Core with { Committed = divergence.To, IsOnline = false }));
             Divergences.Post(divergence);
         }
     }
 
     /// <summary>Publishes the status at the end of an iteration of the group's event loop.</summary>
     /// <param name="current">The status of the Raft core.</param>
-    /// <param name="bonds">The number of connected members.</param>
-    public void Publish(in RaftStatus current, int bonds)
+    /// <param name="bondCount">The number of connected members.</param>
+    public void Publish(in RaftStatus current, int bondCount)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
-        RecordMemberCounts(current.CommitteeSize, bonds);
+        RecordMemberCounts(current.VotingMemberCount, bondCount);
         var before = Status.Current;
-        var after = before.Next(current);
+        var after = before.WithCoreStatus(current);
         if (ReferenceEquals(after, before))
             return;
         if (after.IsOnline && !before.IsOnline)
@@ -81,11 +81,11 @@ internal sealed class StatusPublisher
         if (after.IsLeader != before.IsLeader)
             ChangeLeadership(after.IsLeader);
         if (after.Committed != before.Committed)
-            _context.Metrics.Committed(after.Committed.Index);
+            _context.Metrics.RecordCommitIndex(after.Committed.Index);
         if (after.Log != before.Log)
             _logGauge?.OnLogChanged();
-        if (!ReferenceEquals(current.VoterRecords, before.Core.VoterRecords) || current.TargetVoters != before.Core.TargetVoters)
-            CheckDisks(current);
+        if (!ReferenceEquals(current.VoterRecords, before.Core.VoterRecords) || current.TargetVoterCount != before.Core.TargetVoterCount)
+            WarnIfQuorumIsDiskless(current);
         _context.Statistics.OnStatusChanged(before, after);
         Status.Publish(after);
     }
@@ -97,7 +97,7 @@ internal sealed class StatusPublisher
             ChangeLeadership(isLeader: false);
         if (error.InnerException is { } cause)
             _context.Statistics.OnFailed(cause);
-        Status.Publish(last.Next(last.Core with
+        Status.Publish(last.WithCoreStatus(last.Core with
         {
             State = RaftState.Terminated,
             Leader = null,
@@ -106,32 +106,32 @@ internal sealed class StatusPublisher
             IsVoterSetComplete = false,
         }));
         Status.Fail(error);
-        Divergences.End();
+        Divergences.Complete();
     }
 
     /// <summary>Waits for the application's cancellation callbacks.</summary>
     public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
 
-    private void RecordMemberCounts(int voters, int bonds)
+    private void RecordMemberCounts(int voters, int bondCount)
     {
-        var others = voters == 0 ? 0 : Math.Max(0, bonds + 1 - voters);
-        if ((voters, others) == _memberCounts)
+        var nonVoters = voters == 0 ? 0 : Math.Max(0, bondCount + 1 - voters);
+        if ((voters, nonVoters) == _memberCounts)
             return;
-        _memberCounts = (voters, others);
-        _context.Metrics.RecordMemberCounts(voters, others);
+        _memberCounts = (voters, nonVoters);
+        _context.Metrics.RecordMemberCounts(voters, nonVoters);
     }
 
     // Warns if a majority of the voters has no data directory. Only nodes that have a data directory warn, because their configuration
     // shows that durability is expected. The check is skipped while the voter set is changing.
-    private void CheckDisks(in RaftStatus status)
+    private void WarnIfQuorumIsDiskless(in RaftStatus status)
     {
         var voters = status.VoterRecords;
-        if (voters.Count != status.TargetVoters)
+        if (voters.Count != status.TargetVoterCount)
             return;
-        var diskless = voters.Count(static voter => voter.HasDisk == false);
-        var isAtRisk = diskless > voters.Count / 2 && voters.Any(voter => voter.HasDisk == true && voter.Member.PeerId == _context.LocalId);
+        var disklessCount = voters.Count(static voter => voter.HasDisk == false);
+        var isAtRisk = disklessCount > voters.Count / 2 && voters.Any(voter => voter.HasDisk == true && voter.Member.PeerId == _context.LocalId);
         if (isAtRisk && !_hasQuorumWithoutDisks)
-            GroupsLog.QuorumWithoutDisks(_context.Logger, _context.GroupId, diskless, voters.Count);
+            GroupsLog.QuorumWithoutDisks(_context.Logger, _context.GroupId, disklessCount, voters.Count);
         _hasQuorumWithoutDisks = isAtRisk;
     }
 
@@ -139,7 +139,7 @@ internal sealed class StatusPublisher
     {
         if (isLeader)
         {
-            _leadership.Begin();
+            _leadership.OnBecameLeader();
         }
         else if (_leadership.Detach() is { } source)
         {

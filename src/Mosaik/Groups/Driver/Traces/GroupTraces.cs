@@ -13,19 +13,19 @@ namespace Mosaik.Groups.Driver.Traces;
 internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func<bool> isLeader)
 {
     private readonly TraceCorrelator _correlator = new();
-    private TagList _labels; // the tags that all spans share, created on first use
-    private long _dropped;
+    private TagList _commonTags; // the tags that all spans share, created on first use
+    private long _reportedDropCount;
 
     /// <summary>The type of the state machine. It is set when the group is joined.</summary>
-    public Type? Machine { get; set; }
+    public Type? StateMachineType { get; set; }
 
     /// <inheritdoc cref="TraceCorrelator.NextDeadline"/>
     public TimeSpan NextDeadline => _correlator.NextDeadline;
 
-    public void OnApplied(LogRange range, Term term, DateTimeOffset from, DateTimeOffset to)
+    public void OnApplied(LogRange range, Term term, DateTimeOffset startedAt, DateTimeOffset endedAt)
     {
         Invariant.Holds(context.Loop.IsCurrent);
-        _correlator.OnApplied(new AppliedBatch(term, range, from, to, isLeader()), context.Now);
+        _correlator.OnApplied(new AppliedBatch(term, range, startedAt, endedAt, isLeader()), context.Now);
         EmitSpans();
     }
 
@@ -35,19 +35,19 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         Invariant.Holds(context.Loop.IsCurrent);
         if (_correlator.Find(range.End) is not { } batch)
             return; // the listener was attached after the batch was applied
-        call.Committed(range, batch.Term, batch.From);
-        ShareContext(call, range, batch.Term);
+        call.OnCommitted(range, batch.Term, batch.StartedAt);
+        PropagateContext(call, range, batch.Term);
     }
 
     /// <summary>
     /// Records that the leader has appended the commands of a local <c>FeedAsync</c> call. Such a call completes before its commands are
     /// applied.
     /// </summary>
-    public void OnFed(CallTrace call, LogRange range, Term term)
+    public void OnFeedAppended(CallTrace call, LogRange range, Term term)
     {
         Invariant.Holds(context.Loop.IsCurrent);
         call.SetPosition(range, term);
-        ShareContext(call, range, term);
+        PropagateContext(call, range, term);
     }
 
     /// <summary>Adds the trace contexts that other nodes have sent for their commands.</summary>
@@ -77,13 +77,13 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         EmitSpans();
     }
 
-    private void ShareContext(CallTrace call, LogRange range, Term term)
+    private void PropagateContext(CallTrace call, LogRange range, Term term)
     {
         var record = new TraceRecord(context.GroupId, term, range, call.Context);
         _correlator.Add(record, context.Now);
         EmitSpans();
         if (call.Context.TraceFlags.HasFlag(ActivityTraceFlags.Recorded) && context.Node.Traces is { } sender)
-            context.Metrics.TraceRecordsDropped(sender.Send(members, record));
+            context.Metrics.RecordDroppedTraceRecords(sender.Send(members, record));
     }
 
     private void EmitSpans()
@@ -91,27 +91,27 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         foreach (var (parent, batch) in _correlator.Spans)
             EmitSpan(parent, batch);
         _correlator.Spans.Clear();
-        context.Metrics.TraceRecordsDropped(_correlator.Dropped - _dropped);
-        _dropped = _correlator.Dropped;
+        context.Metrics.RecordDroppedTraceRecords(_correlator.DroppedCount - _reportedDropCount);
+        _reportedDropCount = _correlator.DroppedCount;
     }
 
     private void EmitSpan(ActivityContext parent, in AppliedBatch batch)
     {
-        if (_labels.Count == 0)
+        if (_commonTags.Count == 0)
         {
-            _labels.Add("mosaik.network", context.NetworkId.ToString("S", null));
-            _labels.Add("mosaik.group", context.GroupId.ToString("S", null));
-            _labels.Add("mosaik.node", context.LocalId.ToString("S", null));
-            _labels.Add("mosaik.node.name", context.Node.LocalName);
+            _commonTags.Add("mosaik.network", context.NetworkId.ToString("S", null));
+            _commonTags.Add("mosaik.group", context.GroupId.ToString("S", null));
+            _commonTags.Add("mosaik.node", context.LocalId.ToString("S", null));
+            _commonTags.Add("mosaik.node.name", context.Node.LocalName);
             if (context.GroupId.Name is { } name)
-                _labels.Add("mosaik.name", name);
+                _commonTags.Add("mosaik.name", name);
         }
 
-        var labels = _labels;
-        labels.Add("mosaik.leader", batch.IsLeader);
-        labels.Add("mosaik.term", (long)batch.Term.Value);
-        labels.Add("mosaik.index.first", (long)batch.Range.Start.Value);
-        labels.Add("mosaik.index.last", (long)batch.Range.End.Value);
-        Tracing.Add($"apply {Machine?.Name}", parent, batch.From, batch.To, labels);
+        var tags = _commonTags;
+        tags.Add("mosaik.leader", batch.IsLeader);
+        tags.Add("mosaik.term", (long)batch.Term.Value);
+        tags.Add("mosaik.index.first", (long)batch.Range.Start.Value);
+        tags.Add("mosaik.index.last", (long)batch.Range.End.Value);
+        Tracing.RecordSpan($"apply {StateMachineType?.Name}", parent, batch.StartedAt, batch.FinishedAt, tags);
     }
 }

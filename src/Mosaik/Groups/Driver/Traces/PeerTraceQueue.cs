@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Driver.Traces;
 /// <summary>Queues trace context records for one peer, and sends them over a link that is closed when idle.</summary>
 internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<PeerId, CancellationToken, ValueTask<Link>> openAsync)
 {
-    public const int Capacity = 4096;
+    public const int MaxQueuedRecords = 4096;
 
     /// <summary>The delay between messages, during which records are batched.</summary>
     private static readonly TimeSpan BatchDelay = TimeSpan.FromMilliseconds(50);
@@ -22,9 +22,9 @@ internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<Pe
 
     private static readonly TimeSpan OperationTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly Mailbox<TraceRecord> _records = new(Capacity, context.Scheduler);
-    private readonly Signal _added = new(context.Scheduler, context.TimeProvider);
-    private readonly Signal _pause = new(context.Scheduler, context.TimeProvider);
+    private readonly Mailbox<TraceRecord> _records = new(MaxQueuedRecords, context.Scheduler);
+    private readonly Signal _recordSignal = new(context.Scheduler, context.TimeProvider);
+    private readonly Signal _delaySignal = new(context.Scheduler, context.TimeProvider);
     private bool _isBackingOff;
     private bool _isFinishing;
 
@@ -39,7 +39,7 @@ internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<Pe
             return true; // the peer does not accept records, so this is not counted as a drop
         if (!_records.TryPost(record))
             return false;
-        _added.Set();
+        _recordSignal.Set();
         return true;
     }
 
@@ -47,21 +47,21 @@ internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<Pe
     public void Finish()
     {
         Volatile.Write(ref _isFinishing, true);
-        _added.Set();
-        _pause.Set();
+        _recordSignal.Set();
+        _delaySignal.Set();
     }
 
     /// <summary>Sends records until the idle timeout. It does not throw.</summary>
-    public async Task RunAsync(CancellationToken stop)
+    public async Task RunAsync(CancellationToken cancellationToken)
     {
         try
         {
-            await SendAsync(stop).ConfigureAwait(false);
+            await SendAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (MosaikException error)
         {
             GroupsLog.TraceContextNotSent(context.Logger, peer, error.Message);
-            await BackOffAsync(stop).ConfigureAwait(false);
+            await BackOffAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -69,24 +69,24 @@ internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<Pe
         }
     }
 
-    private async Task SendAsync(CancellationToken stop)
+    private async Task SendAsync(CancellationToken cancellationToken)
     {
-        var link = await Deadline.RunAsync(context.TimeProvider, OperationTimeout, "Connecting", peer, token => openAsync(peer, token), stop).ConfigureAwait(false);
-        await using var closing = link.ConfigureAwait(false);
+        var link = await Deadline.RunAsync(context.TimeProvider, OperationTimeout, "Connecting", peer, token => openAsync(peer, token), cancellationToken).ConfigureAwait(false);
+        await using var linkScope = link.ConfigureAwait(false);
         do
         {
             while (HasRecords)
             {
-                using var deadline = new Deadline(context.TimeProvider, OperationTimeout, "Sending trace context", peer, null, stop);
+                using var deadline = new Deadline(context.TimeProvider, OperationTimeout, "Sending trace context", peer, null, cancellationToken);
                 await link.SendRawAsync(DequeueMessage(), deadline).ConfigureAwait(false);
                 if (!Volatile.Read(ref _isFinishing))
-                    await _pause.WaitAsync(BatchDelay, stop).ConfigureAwait(false);
+                    await _delaySignal.WaitAsync(BatchDelay, cancellationToken).ConfigureAwait(false);
             }
         }
-        while (!Volatile.Read(ref _isFinishing) && await _added.WaitAsync(IdleTimeout, stop).ConfigureAwait(false));
+        while (!Volatile.Read(ref _isFinishing) && await _recordSignal.WaitAsync(IdleTimeout, cancellationToken).ConfigureAwait(false));
 
         // Closing the link would discard unacknowledged data.
-        using var flushDeadline = new Deadline(context.TimeProvider, OperationTimeout, "Sending the remaining trace context", peer, null, stop);
+        using var flushDeadline = new Deadline(context.TimeProvider, OperationTimeout, "Sending the remaining trace context", peer, null, cancellationToken);
         await link.WaitAllAcknowledgedAsync(flushDeadline.Token).ConfigureAwait(false);
     }
 
@@ -98,12 +98,12 @@ internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<Pe
         return TraceRecordCodec.Encode(CollectionsMarshal.AsSpan(records));
     }
 
-    private async Task BackOffAsync(CancellationToken stop)
+    private async Task BackOffAsync(CancellationToken cancellationToken)
     {
         Volatile.Write(ref _isBackingOff, true);
         try
         {
-            await _pause.WaitAsync(RetryDelay, stop).ConfigureAwait(false);
+            await _delaySignal.WaitAsync(RetryDelay, cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {

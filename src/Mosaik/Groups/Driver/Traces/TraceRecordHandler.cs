@@ -16,7 +16,7 @@ internal sealed class TraceRecordHandler(GroupsContext context, NetworkGroups gr
     {
         using var initialDeadline = inbound.StartDeadline(termination);
         var link = await inbound.AcceptLinkAsync(initialDeadline, termination).ConfigureAwait(false);
-        await using var closing = link.ConfigureAwait(false);
+        await using var linkScope = link.ConfigureAwait(false);
         if (context.Discovery.Catalog.GetSigned(link.RemoteId) is null)
         {
             await link.CloseAsync(CloseCode.UnknownPeer).ConfigureAwait(false);
@@ -28,7 +28,7 @@ internal sealed class TraceRecordHandler(GroupsContext context, NetworkGroups gr
         {
             if (!TraceRecordCodec.TryDecode(message.Span, out var records))
                 throw link.Receiver.AbortUndecodable(new DecodeError("not a valid trace context message", 0));
-            if (Tracing.IsOn)
+            if (Tracing.IsEnabled)
                 await DispatchAsync(records).ConfigureAwait(false);
             using var deadline = new Deadline(context.TimeProvider, IdleTimeout, "Receiving trace context", link.RemoteId, null, termination);
             message = await link.ReceiveAsync(deadline).ConfigureAwait(false);
@@ -37,7 +37,7 @@ internal sealed class TraceRecordHandler(GroupsContext context, NetworkGroups gr
 
     private async ValueTask DispatchAsync(TraceRecord[] records)
     {
-        foreach (var batch in records.GroupBy(static n => n.Group))
+        foreach (var batch in records.GroupBy(static record => record.Group))
         {
             if (groups.Find(batch.Key) is { } group)
                 await group.Loop.PostAsync(() => group.Traces.Add(batch)).ConfigureAwait(false);

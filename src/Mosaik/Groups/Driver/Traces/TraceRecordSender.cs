@@ -11,28 +11,28 @@ namespace Mosaik.Groups.Driver.Traces;
 /// delivery is best effort.
 /// </summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class TraceRecordSender(LocalNode local, GroupsContext context) : IAsyncDisposable
+internal sealed class TraceRecordSender(LocalNode node, GroupsContext context) : IAsyncDisposable
 {
     private static readonly TimeSpan FlushTimeout = TimeSpan.FromMilliseconds(250);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, PeerTraceQueue> _queues = [];
     private readonly TaskSet _tasks = new(context.Scheduler);
-    private readonly CancellationTokenSource _stop = new(); // not disposed, because the flush deadline may cancel it late
+    private readonly CancellationTokenSource _cancellation = new(); // not disposed, because the flush deadline may cancel it late
     private bool _isLeaving;
 
     /// <summary>Queues a record for the other members of a group.</summary>
     /// <returns>The number of members for which the record was dropped because the member's queue was full.</returns>
     public int Send(GroupBonds members, in TraceRecord record)
     {
-        var dropped = 0;
+        var droppedCount = 0;
         foreach (var member in members)
         {
             if (member.IsExtended && !TryEnqueue(member.PeerId, record)) // Rust nodes do not know the protocol
-                dropped++;
+                droppedCount++;
         }
 
-        return dropped;
+        return droppedCount;
     }
 
     /// <summary>Briefly tries to send the queued records before the node leaves, and ignores new records.</summary>
@@ -47,7 +47,7 @@ internal sealed class TraceRecordSender(LocalNode local, GroupsContext context) 
 
         // A member that does not receive the records in time reports the affected commands as separate traces.
         using var deadline = new Deadline(context.TimeProvider, FlushTimeout, "Sending trace context", null, null, cancellationToken);
-        using var registration = deadline.Token.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), _stop); // the state is _cancellation
+        using var registration = deadline.Token.UnsafeRegister(static state => ((CancellationTokenSource)state!).Cancel(), _cancellation); // the state is _cancellation
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
@@ -56,7 +56,7 @@ internal sealed class TraceRecordSender(LocalNode local, GroupsContext context) 
     {
         lock (_lock)
             _isLeaving = true;
-        _stop.Cancel();
+        _cancellation.Cancel();
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
@@ -78,17 +78,17 @@ internal sealed class TraceRecordSender(LocalNode local, GroupsContext context) 
     }
 
     private ValueTask<Link> OpenAsync(PeerId peer, CancellationToken cancellationToken) =>
-        local.OpenLinkAsync(WireProtocol.Traces, peer, local.Termination, cancellationToken);
+        node.OpenLinkAsync(WireProtocol.Traces, peer, node.Termination, cancellationToken);
 
     private async Task RunAsync(PeerTraceQueue queue)
     {
         bool isFinished;
         do
         {
-            await queue.RunAsync(_stop.Token).ConfigureAwait(false);
+            await queue.RunAsync(_cancellation.Token).ConfigureAwait(false);
             lock (_lock)
             {
-                isFinished = _stop.IsCancellationRequested || !queue.HasRecords;
+                isFinished = _cancellation.IsCancellationRequested || !queue.HasRecords;
                 if (isFinished)
                     _queues.Remove(queue.Peer);
             }

@@ -16,7 +16,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// is no seed group.
 /// </param>
 /// <param name="RelatedGroups">The ids of all other stored groups with the same key.</param>
-internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
+internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> Groups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
 {
     /// <summary>Reads the directory. The call blocks.</summary>
     /// <param name="data">The data directory.</param>
@@ -34,8 +34,8 @@ internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadO
         if (conflicting.TrueForAll(r => r.Id == own.Id))
             return new DirectoryScan([], [], others);
         var groups = conflicting.ConvertAll(r => Inspect(data, r.Id, r.File));
-        var seed = groups.FindIndex(g => g.Id == own.BaseId && g.Has(SightingFacts.Stored));
-        if (own.Safety is not Safety.MajorityProfile || seed < 0 || groups.Exists(g => g.Id != own.BaseId && g.Has(SightingFacts.Stored) && own.IsVariant(g)))
+        var seed = groups.FindIndex(g => g.Id == own.BaseId && g.HasFlags(GroupStateFlags.Stored));
+        if (own.Safety is not Safety.MajorityProfile || seed < 0 || groups.Exists(g => g.Id != own.BaseId && g.HasFlags(GroupStateFlags.Stored) && own.IsVariant(g)))
             return new DirectoryScan(groups, [], others);
         var (log, restored) = SeedConversion.Read(data.Groups.Open($"{own.BaseId}"), own.BaseId, context.Random);
         groups[seed] = groups[seed] with { Seed = log.Last };
@@ -63,12 +63,12 @@ internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadO
             : file.Definition == metadata.Definition || (metadata.Identity is not null && file.Identity == metadata.Identity);
     }
 
-    private static GroupSighting Inspect(DataFolder data, GroupId id, GroupFile file)
+    private static DiscoveredGroup Inspect(DataFolder data, GroupId id, GroupFile file)
     {
         var (probe, safety) = (FolderProbe.Of(data.Groups.Open($"{id}"), file), Safety.TryParse(file.Safety));
-        var facts = (probe.HasEntries ? SightingFacts.Bootstrapped | SightingFacts.Stored : SightingFacts.None)
-            | (probe.HasTerm && safety == Safety.Available ? SightingFacts.Bootstrapped : SightingFacts.None)
-            | (file.ConvertedFrom is null ? SightingFacts.None : SightingFacts.Converted);
-        return new GroupSighting(id, safety, facts) { Description = GroupFile.DescriptionOf(file.Label) };
+        var facts = (probe.HasEntries ? GroupStateFlags.Bootstrapped | GroupStateFlags.Stored : GroupStateFlags.None)
+            | (probe.HasTerm && safety == Safety.Available ? GroupStateFlags.Bootstrapped : GroupStateFlags.None)
+            | (file.ConvertedFrom is null ? GroupStateFlags.None : GroupStateFlags.Converted);
+        return new DiscoveredGroup(id, safety, facts) { Description = GroupFile.DescriptionOf(file.Label) };
     }
 }

@@ -92,6 +92,6 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
         if (!_isFailing)
             LayoutsLog.NotRecorded(context.Logger, error, context.GroupId);
         _isFailing = true;
-        _retry.Schedule();
+        _retry.ScheduleRetry();
     }
 }

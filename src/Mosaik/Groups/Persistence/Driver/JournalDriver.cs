@@ -73,7 +73,7 @@ internal sealed class JournalDriver
     /// <summary>
     /// Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened instead.
     /// </summary>
-    public HistoryYield? DiscardedHistory { get; init; }
+    public HistoryDiscard? DiscardedHistory { get; init; }
 
     /// <summary>The history that new entries belong to. Each bootstrap, restore or recovery of a group starts a new history.</summary>
     public GroupHistory? History { get; set; }
@@ -134,13 +134,13 @@ internal sealed class JournalDriver
 
         if (TakeOpened() is not { } opened)
             return null;
-        var limits = _data.Limits with { SuffixBytes = _context.Node.Memory.CheckpointBytes };
+        var limits = _data.Limits with { SuffixBytes = _context.Node.Memory.MaxLogBytesDuringSnapshot };
         _journal = (new JournalCore(opened, _log, machine, settings.IsDurable, limits), new JournalWriter(opened));
         _recorder?.Start(opened.Log.Last, History = opened.History);
         if (opened.Damage is { } damage)
             StorageLog.Quarantined(_context.Logger, _id, Path, damage);
         else if (!opened.IsNew)
-            StorageLog.Restored(_context.Logger, _id, opened.Log.Last, opened.HardState.Committed, opened.HardState.Term);
+            StorageLog.Restored(_context.Logger, _id, opened.Log.Last, opened.HardState.CommitIndex, opened.HardState.Term);
         foreach (var name in opened.Files.SkippedSnapshots)
             StorageLog.SnapshotSkipped(_context.Logger, _id, name, Path);
         settings.AllowBootstrap &= !opened.IsReplacement;
@@ -277,7 +277,7 @@ internal sealed class JournalDriver
     {
         var disk = _data.Groups.Open($"{_id}");
         _data.Groups.FlushDirectory(); // a killed process may have created the directory without an fsync
-        if (_context.Layouts is { } layouts && !(layouts.Admits(disk) && (seed is null || layouts.Admits(_data.Groups.Open($"{seed}")))))
+        if (_context.Layouts is { } layouts && !(layouts.CheckCompatibility(disk) && (seed is null || layouts.CheckCompatibility(_data.Groups.Open($"{seed}")))))
             return null;
         if (converts && seed is { } source)
         {
@@ -293,20 +293,20 @@ internal sealed class JournalDriver
         settings.StoredVoters = VotersFile.Read(disk);
         _voters = new VoterRecorder(_context, _jobs, disk, settings.StoredVoters);
 
-        var record = _context.Layouts?.RecordAtOpen(disk);
+        var record = _context.Layouts?.GetInitialRecord(disk);
         var metadata = _context.Metadata with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
-        var folder = new GroupFolder(disk, _id, metadata, settings.Voters) { MaxLevel = settings.MaxLevel };
+        var folder = new GroupFolder(disk, _id, metadata, settings.InitialVoterCount) { MaxLevel = settings.MaxLevel };
         _folder = folder;
         _recorder = new GroupFileRecorder(_context, _jobs, folder, record);
         if (DiscardedHistory is { } yield)
         {
             var empty = folder.Replace(yield, new StoredLog(disk), _context.Random, _data.Limits.Segments, out var suffix);
-            HistoriesLog.SetAside(_context.Logger, _id, Path, suffix);
+            HistoriesLog.FilesArchived(_context.Logger, _id, Path, suffix);
             return empty;
         }
 
         // A sole voter has no peer to fetch its data from, so its corrupted journal is never replaced by an empty one.
-        var isOnlyVoter = settings is { Voters: 1, DesiredVoters: 1, IsVoter: true };
+        var isOnlyVoter = settings is { InitialVoterCount: 1, DesiredVoters: 1, IsVoter: true };
         return folder.Open(new StoredLog(disk), mayQuarantine: !isOnlyVoter, _context.Random, _data.Limits.Segments);
     }
 
@@ -348,7 +348,7 @@ internal sealed class JournalDriver
         if (_data.ToStorageException(Path, error) is { Problem: not StorageProblem.Full } failure)
             throw failure;
         Outage = Full;
-        _retry.Schedule();
+        _retry.ScheduleRetry();
     }
 
     private void Recover()

@@ -14,24 +14,24 @@ internal sealed class EntrySnapshot(ILogStore log, LogIndex last) : ISnapshotRea
     private readonly JournalBatch _batch = new();
     private LogIndex _next = LogIndex.One;
 
-    public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
+    public SnapshotReadResult ReadNext(out ReadOnlyMemory<byte> chunk)
     {
-        piece = default;
+        chunk = default;
         if (_next > last)
-            return SnapshotPiece.End;
+            return SnapshotReadResult.End;
         _batch.Clear();
         for (; _next <= last && _batch.MaxBytes < PieceBytes; _next = _next.Next)
         {
             if (!log.TryGet(_next, out var entry))
-                return SnapshotPiece.Failed;
+                return SnapshotReadResult.Failed;
             _batch.Append(_next, entry.Term, entry.Bytes);
         }
 
         var bytes = new byte[_batch.MaxBytes];
         var writer = new PostcardWriter(bytes);
         _batch.Write(ref writer);
-        piece = bytes.AsMemory(0, writer.Position);
-        return SnapshotPiece.Piece;
+        chunk = bytes.AsMemory(0, writer.Position);
+        return SnapshotReadResult.Chunk;
     }
 
     public void Dispose() => _batch.Clear();

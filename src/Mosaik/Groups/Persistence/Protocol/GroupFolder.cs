@@ -74,9 +74,9 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     {
         if (last.IsZero)
             throw new InvalidOperationException("This member has no data for the group.");
-        var (member, term) = (new GroupMember(self, files.Incarnation), RaftCore.RecoveryTermAfter(current));
+        var (member, term) = (new GroupMember(self, files.Incarnation), RaftCore.GetRecoveryTerm(current));
         var (index, batch) = (last.Next, new JournalBatch());
-        batch.Append(index, term, ConfigEntry.Recovery(member, previous).Encode());
+        batch.Append(index, term, ConfigEntry.CreateRecovery(member, previous).Encode());
         files.Write(batch, term, member, index);
         files.Write(new JournalBatch(), term, member, index);
     }
@@ -87,12 +87,12 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     /// </summary>
     public void StartHistory(OpenedJournal journal, bool isRestore, RandomSource random, DateTimeOffset time)
     {
-        var history = GroupHistory.SuccessorOf(journal.History, UniqueId.Random(random), RaftCore.RecoveryTermAfter(journal.HardState.Term), time);
+        var history = GroupHistory.CreateSuccessor(journal.History, UniqueId.Random(random), RaftCore.GetRecoveryTerm(journal.HardState.Term), time);
         Record(layout: null, history with { IsUnconfirmedRestore = isRestore });
     }
 
     /// <summary>Renames the files of a log that has lost a split-brain conflict, and opens an empty journal in their place.</summary>
-    public OpenedJournal Replace(HistoryYield yield, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)
+    public OpenedJournal Replace(HistoryDiscard yield, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)
     {
         // The same history can be discarded twice, so append "+" until the suffix is unused. When resuming an interrupted attempt, reuse
         // that attempt's suffix.

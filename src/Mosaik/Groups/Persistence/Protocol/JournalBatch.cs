@@ -67,8 +67,8 @@ internal sealed partial class JournalBatch
     /// </summary>
     public void AddMetadata(in HardState state, in HardState since)
     {
-        if (state.Lineage != since.Lineage || state.IsMixed != since.IsMixed)
-            Lineage(state.Lineage, state.IsMixed);
+        if (state.Lineage != since.Lineage || state.HasHadLegacyPeer != since.HasHadLegacyPeer)
+            Lineage(state.Lineage, state.HasHadLegacyPeer);
         if (!ReferenceEquals(state.KnownPeers, since.KnownPeers) && !state.KnownPeers.SequenceEqual(since.KnownPeers))
             KnownPeers(state.KnownPeers);
         if (!ReferenceEquals(state.Watermarks, since.Watermarks) && !state.Watermarks.SequenceEqual(since.Watermarks))
@@ -98,10 +98,10 @@ internal sealed partial class JournalBatch
 
         // Earlier releases cannot read the configuration entry of a resized group. Add a marker record that they do not recognize, so that
         // they reject the journal with a "newer format" error.
-        if (HasEntryKinds && ConfigEntry.IsSized(bytes.Span))
+        if (HasEntryKinds && ConfigEntry.HasTargetSize(bytes.Span))
             _records.Add(new Record(Kind.Resized, default, default, 0));
         if (HasEntryKinds)
-            MarkLevel(ConfigEntry.LevelOf(bytes.Span));
+            MarkLevel(ConfigEntry.ReadLevel(bytes.Span));
     }
 
     /// <summary>

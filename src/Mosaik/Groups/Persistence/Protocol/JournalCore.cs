@@ -95,7 +95,7 @@ internal sealed partial class JournalCore
         _pending.Add(request);
         _saver?.Add(request);
         _requested = request.HardState;
-        _applied = request.Applied;
+        _applied = request.AppliedPosition;
         for (var i = 0; i < request.Entries.Count; i++)
             _entryBytes += request.Entries[i].Bytes.Length;
     }

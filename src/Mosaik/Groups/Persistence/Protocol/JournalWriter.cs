@@ -57,7 +57,7 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
         _files.Dispose();
     }
 
-    private void Write(JournalJob.Batch batch) => _files.Write(batch.Changes, batch.HardState.Term, batch.HardState.Vote, batch.HardState.Committed);
+    private void Write(JournalJob.Batch batch) => _files.Write(batch.Changes, batch.HardState.Term, batch.HardState.Vote, batch.HardState.CommitIndex);
 
     private void Checkpoint(JournalJob.Checkpoint job)
     {
@@ -66,7 +66,7 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
         if (!job.Changes.IsEmpty)
             Write(job);
         var (state, configIndex) = (job.HardState, job.Point.VoterSet?.Index ?? LogIndex.Zero);
-        _obsolete = _files.Checkpoint(snapshot, job.Point.Cursor, configIndex, job.Suffix, state.Term, state.Vote, state.Committed, job.IsEntries);
+        _obsolete = _files.Checkpoint(snapshot, job.Point.Cursor, configIndex, job.Suffix, state.Term, state.Vote, state.CommitIndex, job.IsEntries);
         EndBatch(snapshot.Length);
     }
 

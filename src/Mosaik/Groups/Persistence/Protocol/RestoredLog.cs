@@ -37,7 +37,7 @@ internal sealed class RestoredLog : IJournalReader
     public bool IsEmpty => Snapshot is null && HardState.Term.IsZero && _log.Last.IsZero;
 
     /// <summary>Applies the term, vote and commit index of a batch header. The last header wins.</summary>
-    public void ApplyHeader(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, Committed = batch.Committed };
+    public void ApplyHeader(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, CommitIndex = batch.Committed };
 
     /// <summary>Replays the body of the batch at the given file offset. Returns false if the record format is unknown.</summary>
     public bool TryRead(ReadOnlySpan<byte> body, string file, long offset)
@@ -73,11 +73,11 @@ internal sealed class RestoredLog : IJournalReader
         _log.Truncate(cursor.Index.Next);
 
         // Reset the hard state fields that are not in the batch header. The first batch after a snapshot records them again.
-        HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, Committed = HardState.Committed };
+        HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, CommitIndex = HardState.CommitIndex };
     }
 
     /// <inheritdoc/>
-    public void Lineage(UniqueId? lineage, bool isMixed) => HardState = HardState with { Lineage = lineage, IsMixed = isMixed };
+    public void Lineage(UniqueId? lineage, bool isMixed) => HardState = HardState with { Lineage = lineage, HasHadLegacyPeer = isMixed };
 
     /// <inheritdoc/>
     public void KnownPeers(IReadOnlyList<PeerId> peers) => HardState = HardState with { KnownPeers = peers };

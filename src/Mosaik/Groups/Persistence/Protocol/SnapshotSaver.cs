@@ -78,10 +78,10 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
         List<byte[]> taken = _lastJob is null && point.VoterSet is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
         for (var bytes = 0; _pieces is not null && bytes < BytesPerJob && taken.Count < PiecesPerJob;)
         {
-            var found = _pieces.TakeNext(out var piece);
-            if (found == SnapshotPiece.Failed)
+            var found = _pieces.ReadNext(out var piece);
+            if (found == SnapshotReadResult.Failed)
                 Fail(new InvalidOperationException("The state machine failed to save a snapshot."));
-            else if (found == SnapshotPiece.End)
+            else if (found == SnapshotReadResult.End)
                 ReleasePieces();
             else
                 taken.Add(piece.ToArray()); // The state machine may reuse the memory for the next piece.

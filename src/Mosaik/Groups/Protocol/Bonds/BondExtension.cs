@@ -36,12 +36,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public const ulong IsNew = 4;
 
     /// <summary>The sender is new, and bootstraps the group as soon as all known members are bonded.</summary>
-    public const ulong IsEager = 8;
+    public const ulong BootstrapsEarly = 8;
 
     /// <summary>
     /// When several groups share a connection, the sender uses one heartbeat for all of them, and lets idle groups stop sending messages.
     /// </summary>
-    public const ulong Pulses = 16;
+    public const ulong SharedHeartbeats = 16;
 
     /// <summary>
     /// The sender notifies its peers before it leaves. As the leader, it also tells a departing member when that member may disconnect.
@@ -52,7 +52,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public const ulong PreVote = 64;
 
     /// <summary>The sender supports the quorum rules for a voter set that is temporarily smaller than its configured size.</summary>
-    public const ulong Reduction = 128;
+    public const ulong ReducedVoterSets = 128;
 
     /// <summary>The sender answers requests for its wall-clock time. Only groups that timestamp their commands set this bit.</summary>
     public const ulong ReportsClock = 256;
@@ -60,7 +60,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint Version = 1;
     private const uint RoleType = 1;
     private const uint IncarnationType = 2;
-    private const uint StartType = 3;
+    private const uint StartIdType = 3;
     private const uint DesiredVotersType = 4;
     private const uint ZoneType = 5;
     private const uint NameType = 9;
@@ -87,18 +87,18 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public HistoryClaim? History { get; init; }
 
     /// <summary>An id that changes whenever the sender restarts, with or without a data directory.</summary>
-    public Incarnation? Process => StartId ?? Incarnation;
+    public Incarnation? ProcessId => StartId ?? Incarnation;
 
     /// <summary>The flags that the Raft core needs.</summary>
     public BondTraits Traits => (StartId is null ? BondTraits.None : BondTraits.Durable)
-        | TraitOf(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager)
-        | TraitOf(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | TraitOf(PreVote, BondTraits.PreVote) | TraitOf(Reduction, BondTraits.Reduction);
+        | MapCapability(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | MapCapability(IsNew, BondTraits.New) | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly)
+        | MapCapability(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | MapCapability(PreVote, BondTraits.PreVote) | MapCapability(ReducedVoterSets, BondTraits.Reduction);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 
     /// <summary>Returns the capability bits that describe a member's bootstrap state.</summary>
-    public static ulong CapabilitiesOf(BondTraits traits) =>
-        (traits.HasFlag(BondTraits.New) ? IsNew : 0) | (traits.HasFlag(BondTraits.Eager) ? IsEager : 0);
+    public static ulong ToCapabilities(BondTraits traits) =>
+        (traits.HasFlag(BondTraits.New) ? IsNew : 0) | (traits.HasFlag(BondTraits.BootstrapsEarly) ? BootstrapsEarly : 0);
 
     public void Write(ref PostcardWriter writer)
     {
@@ -113,7 +113,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         }
 
         Write(ref tlvs, IncarnationType, Incarnation);
-        Write(ref tlvs, StartType, StartId);
+        Write(ref tlvs, StartIdType, StartId);
         Write(ref tlvs, Profile);
         if (Layouts is not null)
         {
@@ -150,11 +150,11 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
     private static void Write(ref PostcardWriter tlvs, uint type, Incarnation? value)
     {
-        if (value is not { } known)
+        if (value is not { } incarnation)
             return;
         tlvs.WriteUInt32(type);
         tlvs.WriteCount(Groups.Incarnation.Length);
-        known.CopyTo(tlvs.Take(Groups.Incarnation.Length));
+        incarnation.CopyTo(tlvs.Take(Groups.Incarnation.Length));
     }
 
     private static void Write(ref PostcardWriter tlvs, MemberProfile profile)
@@ -188,15 +188,15 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private static bool TryReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities, out BondExtension? extension)
     {
         extension = null;
-        var (role, incarnation, start) = ((GroupRole?)null, (Incarnation?)null, (Incarnation?)null);
+        var (role, incarnation, startId) = ((GroupRole?)null, (Incarnation?)null, (Incarnation?)null);
         MemberProfile profile = default;
         LayoutClaim? layouts = null;
         HistoryClaim? history = null;
-        var seen = new HashSet<ulong>();
+        var seenTypes = new HashSet<ulong>();
         var reader = new PostcardReader(bytes);
         while (!reader.IsAtEnd)
         {
-            if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value) || !seen.Add(type))
+            if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value) || !seenTypes.Add(type))
                 return false;
             switch (type)
             {
@@ -206,8 +206,8 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 case IncarnationType when value.Length == Groups.Incarnation.Length:
                     incarnation = Groups.Incarnation.FromRaw(value);
                     break;
-                case StartType when value.Length == Groups.Incarnation.Length:
-                    start = Groups.Incarnation.FromRaw(value);
+                case StartIdType when value.Length == Groups.Incarnation.Length:
+                    startId = Groups.Incarnation.FromRaw(value);
                     break;
                 case DesiredVotersType when value.Length == sizeof(int)
                     && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters:
@@ -233,9 +233,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
             }
         }
 
-        extension = new BondExtension(capabilities, role, incarnation) { StartId = start, Profile = profile, Layouts = layouts, History = history };
+        extension = new BondExtension(capabilities, role, incarnation) { StartId = startId, Profile = profile, Layouts = layouts, History = history };
         return true;
     }
 
-    private BondTraits TraitOf(ulong capability, BondTraits trait) => (Capabilities & capability) != 0 ? trait : BondTraits.None;
+    private BondTraits MapCapability(ulong capability, BondTraits trait) => (Capabilities & capability) != 0 ? trait : BondTraits.None;
 }

@@ -23,39 +23,39 @@ internal static class BondHandshake
     /// </summary>
     private const int MinimumEntrySize = 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
-    public static byte[] EncodeStart(
+    public static byte[] EncodeRequest(
         NetworkId network, GroupId group, UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
     {
         var writer = new PostcardWriter(default);
         writer.WriteRaw(network.AsSpan());
         writer.WriteRaw(group.AsSpan());
         WriteBody(ref writer, proof, entries, extension);
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
-    public static byte[] EncodeEnd(UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
+    public static byte[] EncodeResponse(UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
     {
         var writer = new PostcardWriter(default);
         WriteBody(ref writer, proof, entries, extension);
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
-    public static bool TryReadStart(ReadOnlyMemory<byte> payload, out Start start)
+    public static bool TryReadRequest(ReadOnlyMemory<byte> payload, out Request request)
     {
-        start = default;
+        request = default;
         var reader = new PostcardReader(payload.Span);
         if (!reader.TryReadRaw(UniqueId.Length, out var network) || !reader.TryReadRaw(UniqueId.Length, out var group))
             return false;
         var (networkId, groupId) = (NetworkId.FromRaw(network), GroupId.FromRaw(group));
-        if (!TryReadEnd(payload[reader.Position..], out var body))
+        if (!TryReadResponse(payload[reader.Position..], out var body))
             return false;
-        start = new Start(networkId, groupId, body);
+        request = new Request(networkId, groupId, body);
         return true;
     }
 
-    public static bool TryReadEnd(ReadOnlyMemory<byte> payload, out End end)
+    public static bool TryReadResponse(ReadOnlyMemory<byte> payload, out Response response)
     {
-        end = default;
+        response = default;
         var reader = new PostcardReader(payload.Span);
         if (!reader.TryReadRaw(UniqueId.Length, out var bytes))
             return false;
@@ -74,7 +74,7 @@ internal static class BondHandshake
 
         if (!BondExtension.TryRead(ref reader, out var extension))
             return false;
-        end = new End(proof, entries, extension);
+        response = new Response(proof, entries, extension);
         return true;
     }
 
@@ -92,8 +92,8 @@ internal static class BondHandshake
     /// <param name="Proof">The proof that the sender has the group key.</param>
     /// <param name="Entries">The unverified peer entries of the sender's bonded members, as slices of the message.</param>
     /// <param name="Extension">The extension block, or null if the peer does not support the .NET extensions.</param>
-    internal readonly record struct End(UniqueId Proof, IReadOnlyList<ParsedPeerEntry> Entries, BondExtension? Extension);
+    internal readonly record struct Response(UniqueId Proof, IReadOnlyList<ParsedPeerEntry> Entries, BondExtension? Extension);
 
     /// <summary>The initiator's message.</summary>
-    internal readonly record struct Start(NetworkId Network, GroupId Group, End Body);
+    internal readonly record struct Request(NetworkId Network, GroupId Group, Response Body);
 }

@@ -19,39 +19,39 @@ internal static class BondMessage
     public const int MaxPayload = 64 * 1024 * 1024;
 
     /// <summary>Acknowledges that parts of a large message are arriving. Peers that do not support it see an ordinary Pong.</summary>
-    public static ReadOnlySpan<byte> Receipt => [Pong, 1];
+    public static ReadOnlySpan<byte> ProgressAck => [Pong, 1];
 
     /// <summary>
     /// The heartbeat that all groups on a connection share. It is an unsolicited Pong that also confirms receipt of the peer's messages.
     /// </summary>
-    public static ReadOnlySpan<byte> Pulse => [Pong, 2];
+    public static ReadOnlySpan<byte> SharedHeartbeat => [Pong, 2];
 
-    /// <summary>The variant of <see cref="Pulse"/> that a node sends if it has not received the peer's last heartbeat.</summary>
-    public static ReadOnlySpan<byte> PulseWithoutAck => [Pong, 3];
+    /// <summary>The variant of <see cref="SharedHeartbeat"/> that a node sends if it has not received the peer's last heartbeat.</summary>
+    public static ReadOnlySpan<byte> SharedHeartbeatWithoutAck => [Pong, 3];
 
     // These frames are reference-counted. Their initial reference is never released, so they are never returned to the pool.
-    public static SharedFrame PingFrame { get; } = OfTag(Ping);
+    public static SharedFrame PingFrame { get; } = CreateEmptyFrame(Ping);
 
-    public static SharedFrame PongFrame { get; } = OfTag(Pong);
+    public static SharedFrame PongFrame { get; } = CreateEmptyFrame(Pong);
 
-    public static SharedFrame ReceiptFrame { get; } = OfEntry(Pong, Receipt[1..].ToArray());
+    public static SharedFrame ProgressAckFrame { get; } = CreateFrame(Pong, ProgressAck[1..].ToArray());
 
-    public static SharedFrame PulseFrame { get; } = OfEntry(Pong, Pulse[1..].ToArray());
+    public static SharedFrame SharedHeartbeatFrame { get; } = CreateFrame(Pong, SharedHeartbeat[1..].ToArray());
 
-    public static SharedFrame PulseWithoutAckFrame { get; } = OfEntry(Pong, PulseWithoutAck[1..].ToArray());
+    public static SharedFrame SharedHeartbeatWithoutAckFrame { get; } = CreateFrame(Pong, SharedHeartbeatWithoutAck[1..].ToArray());
 
-    public static SharedFrame DepartureFrame { get; } = OfTag(Departure);
+    public static SharedFrame DepartureFrame { get; } = CreateEmptyFrame(Departure);
 
-    public static SharedFrame OfEntry(byte tag, ReadOnlyMemory<byte> entry)
+    public static SharedFrame CreateFrame(byte tag, ReadOnlyMemory<byte> payload)
     {
-        var frame = SharedFrame.Rent(1 + entry.Length);
+        var frame = SharedFrame.Rent(1 + payload.Length);
         frame.FreeSpan[0] = tag;
-        entry.Span.CopyTo(frame.FreeSpan[1..]);
-        frame.Seal(1 + entry.Length);
+        payload.Span.CopyTo(frame.FreeSpan[1..]);
+        frame.Seal(1 + payload.Length);
         return frame;
     }
 
-    private static SharedFrame OfTag(byte tag)
+    private static SharedFrame CreateEmptyFrame(byte tag)
     {
         var frame = SharedFrame.Rent(1);
         frame.FreeSpan[0] = tag;

@@ -9,10 +9,10 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// </summary>
 internal static class BondProof
 {
-    public static UniqueId Of(GroupKey key, UniqueId exporter, PeerId prover) =>
+    public static UniqueId Compute(GroupKey key, UniqueId exporter, PeerId prover) =>
         key.Secret.Derive(exporter).Derive(prover.AsSpan());
 
     /// <summary>Checks a proof in constant time.</summary>
     public static bool Verify(UniqueId proof, GroupKey key, UniqueId exporter, PeerId prover) =>
-        CryptographicOperations.FixedTimeEquals(proof.AsSpan(), Of(key, exporter, prover).AsSpan());
+        CryptographicOperations.FixedTimeEquals(proof.AsSpan(), Compute(key, exporter, prover).AsSpan());
 }

@@ -19,18 +19,18 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// <see cref="SetTarget"/>, reports the outcomes of dials and bonds, and calls <see cref="Advance"/> at <see cref="NextDeadline"/>. After
 /// each input it calls <see cref="TakeEffects"/>.</para>
 /// </remarks>
-internal sealed class BondTableCore(PeerId self, RandomSource random)
+internal sealed class BondTableCore(PeerId localId, RandomSource random)
 {
     private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan MaxDelay = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan FirstBackoff = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan InitialBackoff = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan HealthyAfter = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan BackoffResetInterval = TimeSpan.FromSeconds(10);
 
     // Sorted, so that the order of effects does not depend on hash codes.
-    private readonly SortedList<PeerId, Peer> _peers = [];
+    private readonly SortedList<PeerId, PeerState> _peers = [];
     private List<BondEffect> _effects = [];
-    private long _lastDial;
+    private long _lastDialNumber;
 
     public IReadOnlyList<BondEffect> TakeEffects()
     {
@@ -49,8 +49,8 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
             TimeSpan? next = null;
             for (var i = 0; i < _peers.Count; i++) // an enumerator would allocate in every iteration of the group's event loop
             {
-                if (_peers.GetValueAtIndex(i) is { Phase: DialPhase.Delayed or DialPhase.Backoff } peer && !(next <= peer.Until))
-                    next = peer.Until;
+                if (_peers.GetValueAtIndex(i) is { Phase: DialPhase.Delayed or DialPhase.Backoff } peer && !(next <= peer.NextDialAt))
+                    next = peer.NextDialAt;
             }
 
             return next;
@@ -60,20 +60,20 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     /// <summary>Whether any target peer rejected the last dial because of its connection limit.</summary>
     public bool IsRejectedForCapacity => _peers.Values.Any(static peer => peer is { IsTarget: true, IsAtCapacity: true });
 
-    public DialPhase PhaseOf(PeerId peer) => _peers.TryGetValue(peer, out var state) ? state.Phase : DialPhase.Idle;
+    public DialPhase GetPhase(PeerId peer) => _peers.TryGetValue(peer, out var state) ? state.Phase : DialPhase.Idle;
 
     /// <summary>Whether a dial is in flight and has not been aborted or replaced.</summary>
-    public bool IsCurrentDial(PeerId peer, long dial) =>
-        _peers.TryGetValue(peer, out var state) && state.Phase == DialPhase.Dialling && state.Dial == dial;
+    public bool IsCurrentDial(PeerId peer, long dialNumber) =>
+        _peers.TryGetValue(peer, out var state) && state.Phase == DialPhase.Dialling && state.Dial == dialNumber;
 
     /// <summary>Sets whether this node should connect to a peer.</summary>
     public void SetTarget(PeerId peer, bool isTarget, bool entryChanged, TimeSpan now)
     {
         if (!_peers.TryGetValue(peer, out var state))
         {
-            if (!isTarget || peer == self)
+            if (!isTarget || peer == localId)
                 return;
-            _peers[peer] = state = new Peer();
+            _peers[peer] = state = new PeerState();
         }
 
         state.IsTarget = isTarget;
@@ -106,7 +106,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
             return;
         foreach (var (peer, state) in _peers)
         {
-            if (state.Phase is DialPhase.Delayed or DialPhase.Backoff && state.Until <= now)
+            if (state.Phase is DialPhase.Delayed or DialPhase.Backoff && state.NextDialAt <= now)
                 Dial(peer, state);
         }
 
@@ -114,14 +114,14 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     }
 
     /// <summary>
-    /// Records that a dial is about to send its handshake request. Pass false for <paramref name="sent"/> to clear that state before a
+    /// Records that a dial is about to send its handshake request. Pass false for <paramref name="isSent"/> to clear that state before a
     /// retry. Returns false if the dial is obsolete.
     /// </summary>
-    public bool OnStartSent(PeerId peer, long dial, bool sent = true)
+    public bool OnRequestSent(PeerId peer, long dialNumber, bool isSent = true)
     {
-        if (!IsCurrentDial(peer, dial))
+        if (!IsCurrentDial(peer, dialNumber))
             return false;
-        _peers[peer].IsStartSent = sent;
+        _peers[peer].IsRequestSent = isSent;
         return true;
     }
 
@@ -131,38 +131,38 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     /// The initiator's incarnation id, which reveals a restart; null if the initiator does not support the .NET extensions.
     /// </param>
     /// <param name="hasMissedHeartbeat">Whether the existing bond, if any, has missed a heartbeat.</param>
-    public InboundVerdict CheckInbound(PeerId peer, Incarnation? incarnation, bool hasMissedHeartbeat)
+    public InboundBondDecision CheckInbound(PeerId peer, Incarnation? incarnation, bool hasMissedHeartbeat)
     {
         if (!_peers.TryGetValue(peer, out var state))
-            return InboundVerdict.Accept;
+            return InboundBondDecision.Accept;
         return state.Phase switch
         {
-            DialPhase.Bonded when state.Incarnation != incarnation || hasMissedHeartbeat => InboundVerdict.Replace,
-            DialPhase.Bonded => InboundVerdict.AlreadyBonded,
-            DialPhase.Dialling when state.IsStartSent && self < peer => InboundVerdict.AlreadyBonded,
-            _ => InboundVerdict.Accept,
+            DialPhase.Bonded when state.Incarnation != incarnation || hasMissedHeartbeat => InboundBondDecision.Replace,
+            DialPhase.Bonded => InboundBondDecision.AlreadyBonded,
+            DialPhase.Dialling when state.IsRequestSent && localId < peer => InboundBondDecision.AlreadyBonded,
+            _ => InboundBondDecision.Accept,
         };
     }
 
     /// <summary>Registers a validated incoming connection as the peer's bond, and closes any competing bond or dial.</summary>
-    public void AcceptInbound(PeerId peer, long bond, Incarnation? incarnation, TimeSpan now)
+    public void AcceptInbound(PeerId peer, long bondNumber, Incarnation? incarnation, TimeSpan now)
     {
         if (!_peers.TryGetValue(peer, out var state))
-            _peers[peer] = state = new Peer();
+            _peers[peer] = state = new PeerState();
         if (state.Phase == DialPhase.Bonded)
-            _effects.Add(new BondEffect.CloseBond(peer, state.Bond, CloseCode.Cancelled));
+            _effects.Add(new BondEffect.CloseBond(peer, state.BondNumber, CloseCode.Cancelled));
         else if (state.Phase == DialPhase.Dialling)
-            Abort(peer, state, state.IsStartSent ? CloseCode.AlreadyBonded : CloseCode.Cancelled);
-        SetBonded(state, bond, incarnation, now);
+            Abort(peer, state, state.IsRequestSent ? CloseCode.AlreadyBonded : CloseCode.Cancelled);
+        SetBonded(state, bondNumber, incarnation, now);
         CheckInvariants();
     }
 
     /// <summary>Records a successful dial. Returns false if its connection must be discarded.</summary>
-    public bool OnDialCompleted(PeerId peer, long dial, long bond, Incarnation? incarnation, TimeSpan now)
+    public bool OnDialSucceeded(PeerId peer, long dialNumber, long bondNumber, Incarnation? incarnation, TimeSpan now)
     {
-        if (!IsCurrentDial(peer, dial))
+        if (!IsCurrentDial(peer, dialNumber))
             return false;
-        SetBonded(_peers[peer], bond, incarnation, now);
+        SetBonded(_peers[peer], bondNumber, incarnation, now);
         CheckInvariants();
         return true;
     }
@@ -179,12 +179,12 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
 
     /// <summary>Records a failed dial, and schedules a retry.</summary>
     /// <param name="peer">The peer.</param>
-    /// <param name="dial">The dial.</param>
+    /// <param name="dialNumber">The dial.</param>
     /// <param name="isRefused">Whether the rejection will persist until the peer entry changes.</param>
     /// <param name="now">The current time.</param>
-    public void OnDialFailed(PeerId peer, long dial, bool isRefused, TimeSpan now)
+    public void OnDialFailed(PeerId peer, long dialNumber, bool isRefused, TimeSpan now)
     {
-        if (!IsCurrentDial(peer, dial))
+        if (!IsCurrentDial(peer, dialNumber))
             return;
         var state = _peers[peer];
         if (isRefused)
@@ -194,11 +194,11 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     }
 
     /// <summary>Records a closed bond and schedules a reconnect, unless the bond was already replaced.</summary>
-    public void OnBondLost(PeerId peer, long bond, TimeSpan now)
+    public void OnBondLost(PeerId peer, long bondNumber, TimeSpan now)
     {
-        if (!_peers.TryGetValue(peer, out var state) || state.Phase != DialPhase.Bonded || state.Bond != bond)
+        if (!_peers.TryGetValue(peer, out var state) || state.Phase != DialPhase.Bonded || state.BondNumber != bondNumber)
             return;
-        if (now - state.BondedAt >= HealthyAfter)
+        if (now - state.BondedAt >= BackoffResetInterval)
             state.Backoff = TimeSpan.Zero;
         BackOff(peer, state, now);
         CheckInvariants();
@@ -232,10 +232,10 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         CheckInvariants();
     }
 
-    private static void SetBonded(Peer state, long bond, Incarnation? incarnation, TimeSpan now)
+    private static void SetBonded(PeerState state, long bondNumber, Incarnation? incarnation, TimeSpan now)
     {
         state.Phase = DialPhase.Bonded;
-        state.Bond = bond;
+        state.BondNumber = bondNumber;
         state.Incarnation = incarnation;
         state.BondedAt = now;
         state.IsAtCapacity = false;
@@ -248,36 +248,36 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         {
             Invariant.Holds(state.IsTarget || state.Phase is DialPhase.Bonded or DialPhase.Idle);
             Invariant.Holds(!state.IsTarget || state.Phase != DialPhase.Idle);
-            Invariant.Holds(state.Phase != DialPhase.Delayed || peer < self);
-            Invariant.Holds(state.Phase != DialPhase.Dialling || (state.Dial > 0 && state.Dial <= _lastDial));
+            Invariant.Holds(state.Phase != DialPhase.Delayed || peer < localId);
+            Invariant.Holds(state.Phase != DialPhase.Dialling || (state.Dial > 0 && state.Dial <= _lastDialNumber));
             Invariant.Holds(state.Phase != DialPhase.Bonded || !state.IsAtCapacity);
             Invariant.Holds(state.Backoff <= MaxBackoff);
         }
     }
 
-    private void ScheduleDial(PeerId peer, Peer state, TimeSpan now)
+    private void ScheduleDial(PeerId peer, PeerState state, TimeSpan now)
     {
-        if (self < peer)
+        if (localId < peer)
         {
             Dial(peer, state);
             return;
         }
 
         state.Phase = DialPhase.Delayed;
-        state.Until = now + MinDelay + ((MaxDelay - MinDelay) * random.NextDouble());
+        state.NextDialAt = now + MinDelay + ((MaxDelay - MinDelay) * random.NextDouble());
     }
 
-    private void Dial(PeerId peer, Peer state)
+    private void Dial(PeerId peer, PeerState state)
     {
         state.Phase = DialPhase.Dialling;
-        state.Dial = ++_lastDial;
-        state.IsStartSent = false;
+        state.Dial = ++_lastDialNumber;
+        state.IsRequestSent = false;
         _effects.Add(new BondEffect.StartDial(peer, state.Dial));
     }
 
-    private void Abort(PeerId peer, Peer state, CloseCode code) => _effects.Add(new BondEffect.AbortDial(peer, state.Dial, code));
+    private void Abort(PeerId peer, PeerState state, CloseCode code) => _effects.Add(new BondEffect.AbortDial(peer, state.Dial, code));
 
-    private void BackOff(PeerId peer, Peer state, TimeSpan now)
+    private void BackOff(PeerId peer, PeerState state, TimeSpan now)
     {
         if (!state.IsTarget)
         {
@@ -286,29 +286,29 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         }
 
         state.Phase = DialPhase.Backoff;
-        state.Backoff = state.Backoff == TimeSpan.Zero ? FirstBackoff
+        state.Backoff = state.Backoff == TimeSpan.Zero ? InitialBackoff
             : state.Backoff >= MaxBackoff / 2 ? MaxBackoff : state.Backoff * 2;
-        state.Until = now + (state.Backoff * (0.8 + (0.4 * random.NextDouble())));
+        state.NextDialAt = now + (state.Backoff * (0.8 + (0.4 * random.NextDouble())));
     }
 
-    private sealed class Peer
+    private sealed class PeerState
     {
         public bool IsTarget { get; set; }
 
         public DialPhase Phase { get; set; }
 
-        public TimeSpan Until { get; set; }
+        public TimeSpan NextDialAt { get; set; }
 
         /// <summary>The duration of the last backoff. It is zero initially and after a reset.</summary>
         public TimeSpan Backoff { get; set; }
 
         public long Dial { get; set; }
 
-        public bool IsStartSent { get; set; }
+        public bool IsRequestSent { get; set; }
 
         public bool IsAtCapacity { get; set; }
 
-        public long Bond { get; set; }
+        public long BondNumber { get; set; }
 
         public Incarnation? Incarnation { get; set; }
 

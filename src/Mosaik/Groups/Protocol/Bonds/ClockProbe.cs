@@ -7,7 +7,7 @@ internal sealed class ClockProbe
 {
     private const byte RequestTag = 4, ResponseTag = 5;
 
-    public static readonly TimeSpan AgreeingInterval = TimeSpan.FromSeconds(15), DisagreeingInterval = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan InSyncInterval = TimeSpan.FromSeconds(15), SkewedInterval = TimeSpan.FromSeconds(1);
 
     private TimeSpan? _sentAt;
     private bool _isInFlight;
@@ -17,21 +17,21 @@ internal sealed class ClockProbe
 
     public ClockSample? Sample { get; private set; }
 
-    public static byte[] ResponseOf(long wall)
+    public static byte[] EncodeResponse(long wallTime)
     {
         var response = new byte[1 + sizeof(long)];
         response[0] = ResponseTag;
-        BinaryPrimitives.WriteInt64LittleEndian(response.AsSpan(1), wall);
+        BinaryPrimitives.WriteInt64LittleEndian(response.AsSpan(1), wallTime);
         return response;
     }
 
     /// <summary>
     /// Returns true if a request is due, and marks it as in flight. Requests are more frequent while the last sample disagrees with
-    /// <paramref name="own"/>, the local clock's offset (Unix time minus monotonic time).
+    /// <paramref name="localOffset"/>, the local clock's offset (Unix time minus monotonic time).
     /// </summary>
-    public bool TakeRequest(long own, TimeSpan now)
+    public bool TryStartRequest(long localOffset, TimeSpan now)
     {
-        if (_isInFlight || now - _sentAt < (Sample?.Confirms(own) == true ? AgreeingInterval : DisagreeingInterval))
+        if (_isInFlight || now - _sentAt < (Sample?.AgreesWith(localOffset) == true ? InSyncInterval : SkewedInterval))
             return false;
         (_sentAt, _isInFlight) = (now, true);
         return true;
@@ -40,12 +40,12 @@ internal sealed class ClockProbe
     /// <summary>
     /// Records the sample from a response. Returns false if the bytes are not a valid response, or if no request is in flight.
     /// </summary>
-    public bool TryAccept(ReadOnlySpan<byte> response, TimeSpan now)
+    public bool TryAcceptResponse(ReadOnlySpan<byte> response, TimeSpan now)
     {
-        if (!_isInFlight || _sentAt is not { } sentAt || response is not [ResponseTag, .. var time] || !BinaryPrimitives.TryReadInt64LittleEndian(time, out var wall))
+        if (!_isInFlight || _sentAt is not { } sentAt || response is not [ResponseTag, .. var time] || !BinaryPrimitives.TryReadInt64LittleEndian(time, out var wallTime))
             return false;
-        wall = Math.Clamp(wall, 0, AgreedClock.MaxTimestamp);
-        (Sample, _isInFlight) = (new(QuorumClock.OffsetOf(wall, now), QuorumClock.OffsetOf(wall, sentAt)), false);
+        wallTime = Math.Clamp(wallTime, 0, AgreedClock.MaxTimestamp);
+        (Sample, _isInFlight) = (new(QuorumClock.ToOffset(wallTime, now), QuorumClock.ToOffset(wallTime, sentAt)), false);
         return true;
     }
 }

@@ -20,7 +20,7 @@ internal sealed class HeartbeatCore
     private readonly TimeSpan _jitter;
     private readonly uint _maxMissed;
     private readonly RandomSource _random;
-    private TimeSpan _lastSeen;
+    private TimeSpan _lastReceivedAt;
 
     public HeartbeatCore(ConsensusOptions options, RandomSource random, TimeSpan now)
     {
@@ -28,7 +28,7 @@ internal sealed class HeartbeatCore
         _jitter = options.HeartbeatJitter;
         _maxMissed = options.MaxMissedHeartbeats;
         _random = random;
-        _lastSeen = NextTick = now;
+        _lastReceivedAt = NextTickAt = now;
     }
 
     /// <summary>The action that a tick requests.</summary>
@@ -43,38 +43,38 @@ internal sealed class HeartbeatCore
     }
 
     /// <summary>When <see cref="Tick"/> must be called next.</summary>
-    public TimeSpan NextTick { get; private set; }
+    public TimeSpan NextTickAt { get; private set; }
 
     /// <summary>The number of missed heartbeats since data was last received.</summary>
-    public uint Missed { get; private set; }
+    public uint MissedCount { get; private set; }
 
     /// <summary>Runs a tick if one is due.</summary>
     /// <param name="now">The current time.</param>
-    /// <param name="lastReceived">When data was last received.</param>
-    /// <param name="lastSent">When data was last written.</param>
+    /// <param name="lastReceivedAt">When data was last received.</param>
+    /// <param name="lastSentAt">When data was last written.</param>
     /// <param name="isIdle">Whether the send queue is empty.</param>
     /// <param name="hasRaftTraffic">
     /// Whether the last received message was a Raft message from a peer with the .NET extensions. If so, another message is expected within
     /// one interval.
     /// </param>
-    public Action Tick(TimeSpan now, TimeSpan lastReceived, TimeSpan lastSent, bool isIdle, bool hasRaftTraffic = false)
+    public Action Tick(TimeSpan now, TimeSpan lastReceivedAt, TimeSpan lastSentAt, bool isIdle, bool hasRaftTraffic = false)
     {
-        if (lastReceived > _lastSeen)
+        if (lastReceivedAt > _lastReceivedAt)
         {
-            _lastSeen = lastReceived;
-            Missed = 0;
-            NextTick = lastReceived + NextInterval();
-            if (lastSent + _interval < NextTick)
-                NextTick = lastSent + _interval;
+            _lastReceivedAt = lastReceivedAt;
+            MissedCount = 0;
+            NextTickAt = lastReceivedAt + GetJitteredInterval();
+            if (lastSentAt + _interval < NextTickAt)
+                NextTickAt = lastSentAt + _interval;
         }
 
-        if (now < NextTick)
+        if (now < NextTickAt)
             return Action.None;
-        NextTick = now + NextInterval();
-        Invariant.Holds(NextTick > now && NextTick <= now + _interval);
-        if (IsMissedTooOften(now))
+        NextTickAt = now + GetJitteredInterval();
+        Invariant.Holds(NextTickAt > now && NextTickAt <= now + _interval);
+        if (CountMissAndCheckLimit(now))
             return Action.Disconnect;
-        if (hasRaftTraffic && now - _lastSeen < _interval && now - lastSent < _interval)
+        if (hasRaftTraffic && now - _lastReceivedAt < _interval && now - lastSentAt < _interval)
             return Action.None;
         return isIdle ? Action.Ping : Action.None;
     }
@@ -83,16 +83,16 @@ internal sealed class HeartbeatCore
     /// Returns whether the peer has timed out. When several groups share one heartbeat, this method is called once per interval instead of
     /// <see cref="Tick"/>.
     /// </summary>
-    public bool CheckTimeout(TimeSpan now, TimeSpan lastReceived)
+    public bool CheckTimeout(TimeSpan now, TimeSpan lastReceivedAt)
     {
-        if (lastReceived > _lastSeen)
-            (_lastSeen, Missed) = (lastReceived, 0);
-        return IsMissedTooOften(now);
+        if (lastReceivedAt > _lastReceivedAt)
+            (_lastReceivedAt, MissedCount) = (lastReceivedAt, 0);
+        return CountMissAndCheckLimit(now);
     }
 
-    private bool IsMissedTooOften(TimeSpan now) => now - _lastSeen > _interval + _jitter && ++Missed >= _maxMissed;
+    private bool CountMissAndCheckLimit(TimeSpan now) => now - _lastReceivedAt > _interval + _jitter && ++MissedCount >= _maxMissed;
 
-    private TimeSpan NextInterval()
+    private TimeSpan GetJitteredInterval()
     {
         var jitter = _jitter.Ticks / TimeSpan.TicksPerMillisecond;
         return jitter == 0 ? _interval : _interval - TimeSpan.FromMilliseconds(_random.NextBelow((ulong)jitter));

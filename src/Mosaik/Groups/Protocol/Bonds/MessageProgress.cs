@@ -15,8 +15,8 @@ internal sealed class MessageProgress(ConsensusOptions options)
     public bool OnChunk(TimeSpan now)
     {
         // After an idle period, report the first chunk immediately. The election timeout could expire before the second chunk arrives.
-        var endsSilence = _reportedAt is null && now - _completedAt >= options.HeartbeatInterval;
-        var isDue = now - (_reportedAt ??= now) >= options.HeartbeatInterval / ReportsPerHeartbeat || endsSilence;
+        var followsIdlePeriod = _reportedAt is null && now - _completedAt >= options.HeartbeatInterval;
+        var isDue = now - (_reportedAt ??= now) >= options.HeartbeatInterval / ReportsPerHeartbeat || followsIdlePeriod;
         if (isDue)
             _reportedAt = now;
         return isDue;

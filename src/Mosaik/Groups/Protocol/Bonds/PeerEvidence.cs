@@ -14,10 +14,10 @@ internal sealed class PeerEvidence
     public bool IsHinted { get; set; }
 
     /// <summary>Whether all ticket validators accept the peer; null until the first validation has completed.</summary>
-    public bool? IsValid { get; set; }
+    public bool? HasValidTickets { get; set; }
 
     /// <summary>When the tickets must be validated again.</summary>
-    public Expiration Expires { get; set; }
+    public Expiration TicketsExpireAt { get; set; }
 
     public bool IsMember => Entry is not null && (IsListed || IsHinted);
 }

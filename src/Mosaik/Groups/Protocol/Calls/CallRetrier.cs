@@ -27,15 +27,15 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     private readonly List<RetriedCall> _commands = [], _queries = [];
     private RaftCore _core = core;
-    private long _lastNumber;
+    private long _lastSequenceNumber;
 
     // The sequence number of the latest call that was or may have been executed.
-    private long _lastExecuted;
+    private long _lastExecutedNumber;
 
     // The number of calls in flight in the Raft core. All of them were submitted in the same term.
-    private int _submitted;
-    private Term _submittedIn;
-    private int _inDoubt;
+    private int _submittedCount;
+    private Term _submissionTerm;
+    private int _inDoubtCount;
     private bool _hasCallWithoutTimeout;
     private TimeSpan _inDoubtSince;
     private TimeSpan? _stalledSince;
@@ -53,19 +53,19 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     /// Whether a call without a timeout is waiting for a leader. Such a call may never free its queue slot, so later calls must not block
     /// on that slot.
     /// </summary>
-    public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.IsMinority || _core.IsSealed);
+    public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.IsBelowMajority || _core.IsSealed);
 
-    private bool HasLeader => _core.Online && !_core.HoldsCalls;
+    private bool HasLeader => _core.IsOnline && !_core.ShouldPauseCalls;
 
-    private bool CanResumeCommands => !_core.IsSealed && _commands.Count > 0 && _submitted == 0 && HasLeader && HasAppliedEarlierTerms
-        && (_inDoubt == 0 || IsSameLeaderAlive || _core.SurvivorsOf(_submittedIn) is not null);
+    private bool CanResumeCommands => !_core.IsSealed && _commands.Count > 0 && _submittedCount == 0 && HasLeader && HasAppliedEarlierTerms
+        && (_inDoubtCount == 0 || IsSameLeaderAlive || _core.FindSurvivingEntries(_submissionTerm) is not null);
 
     // Retries wait until all entries from earlier terms are applied, which reveals whether a deduplicated call survived the leader change.
     // A retry sent sooner could be applied after the call's id was evicted from the deduplication table.
     private bool HasAppliedEarlierTerms => !isCommitFinal || _core.Committed.Term == _core.Term;
 
     // Whether the leader that received the in-doubt calls is still active. It may yet append them, so their outcome cannot be determined.
-    private bool IsSameLeaderAlive => _core.Term == _submittedIn && _core.LeaderHeardAt > _inDoubtSince;
+    private bool IsSameLeaderAlive => _core.Term == _submissionTerm && _core.LastLeaderContactAt > _inDoubtSince;
 
     /// <summary>Switches to a new Raft core. The previous core must already have failed all its calls.</summary>
     public void Attach(RaftCore next, RaftEffects effects)
@@ -74,17 +74,17 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.InDoubt))
             Complete(call, call.Failure, effects);
         _commands.RemoveAll(static call => call.Phase == RetryPhase.Completed);
-        (_core, _inDoubt) = (next, 0);
+        (_core, _inDoubtCount) = (next, 0);
     }
 
     /// <summary>Submits the commands of a new call, or queues them after the calls that are waiting.</summary>
     public void Submit(RetriedCall call, TimeSpan now, RaftEffects effects)
     {
-        call.Number = ++_lastNumber;
+        call.SequenceNumber = ++_lastSequenceNumber;
         if (_core.IsSealed)
             call.Failure = call.Failure with { Reason = OfflineReason.MigrationPending };
-        if (_commands.Count > 0 || (_submitted > 0 && _core.Term != _submittedIn))
-            Hold(_commands, call, _stalledSince ??= now, now);
+        if (_commands.Count > 0 || (_submittedCount > 0 && _core.Term != _submissionTerm))
+            EnqueueForRetry(_commands, call, _stalledSince ??= now, now);
         else
             Send(call, now, effects);
     }
@@ -97,20 +97,20 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         if (call.Phase == RetryPhase.Completed)
             return true;
-        _submitted--;
+        _submittedCount--;
         if (completion.Failure is not { } failure)
         {
-            (call.Phase, _lastExecuted, _stalledSince) = (RetryPhase.Completed, Math.Max(_lastExecuted, call.Number), null);
+            (call.Phase, _lastExecutedNumber, _stalledSince) = (RetryPhase.Completed, Math.Max(_lastExecutedNumber, call.SequenceNumber), null);
             return true;
         }
 
         call.Failure = call.Failure.Outcome == OfflineOutcome.Unknown ? failure with { Outcome = OfflineOutcome.Unknown } : failure;
         call.WasSent |= failure.Outcome != OfflineOutcome.NotSubmitted;
-        call.Assigned = completion.Assigned;
+        call.AssignedRange = completion.AssignedRange;
         call.Phase = RetryPhase.Waiting;
         if (failure.Outcome == OfflineOutcome.Unknown && call.Policy == RetryPolicy.IfNotExecuted)
-            (call.Phase, _inDoubt, _inDoubtSince) = (RetryPhase.InDoubt, _inDoubt + 1, now);
-        Hold(_commands, call, _stalledSince ??= now, now);
+            (call.Phase, _inDoubtCount, _inDoubtSince) = (RetryPhase.InDoubt, _inDoubtCount + 1, now);
+        EnqueueForRetry(_commands, call, _stalledSince ??= now, now);
         if (CannotRetry(call))
             NextDeadline = now;
         return false;
@@ -121,7 +121,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         if (now >= query.Deadline || query.IsAbandoned)
             return false;
-        Hold(_queries, query, TimeSpan.Zero, now);
+        EnqueueForRetry(_queries, query, TimeSpan.Zero, now);
         return true;
     }
 
@@ -133,7 +133,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         if (CanResumeCommands)
             ResumeCommands(now, effects);
         if (NextDeadline <= now)
-            Expire(now, effects);
+            FailExpiredCalls(now, effects);
         if (HasLeader || _core.State == RaftState.Diverged)
         {
             foreach (var query in _queries)
@@ -144,7 +144,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         _hasCallWithoutTimeout &= _commands.Count > 0;
         if (_commands.Count + _queries.Count == 0)
             NextDeadline = TimeSpan.MaxValue;
-        Invariant.Holds(_submitted >= 0 && _inDoubt >= 0 && _inDoubt <= _commands.Count);
+        Invariant.Holds(_submittedCount >= 0 && _inDoubtCount >= 0 && _inDoubtCount <= _commands.Count);
     }
 
     // An in-doubt call is kept even if its caller has abandoned it. Completing it with an unknown outcome would prevent retries of earlier
@@ -157,32 +157,32 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         // Use the local commit index as a lower bound for the call's position only if it is reliable. In Available mode, the log of an
         // offline member may have diverged from the leader's log.
-        call.IndexLowerBound = Math.Min(call.IndexLowerBound, isCommitFinal || _core.Online ? _core.Committed.Index.Value : 0);
+        call.IndexLowerBound = Math.Min(call.IndexLowerBound, isCommitFinal || _core.IsOnline ? _core.Committed.Index.Value : 0);
         call.Term = _core.Term;
         call.OnSubmitting();
         OnSubmitted(call);
-        _core.Submit(call.Token, call.Payload, SubmitMode.Execute, now, effects);
+        _core.Submit(call.Token, call.Payload, SubmitMode.AppendedCall, now, effects);
     }
 
-    private void OnSubmitted(RetriedCall call) => (call.Phase, _submitted, _submittedIn) = (RetryPhase.Submitted, _submitted + 1, _core.Term);
+    private void OnSubmitted(RetriedCall call) => (call.Phase, _submittedCount, _submissionTerm) = (RetryPhase.Submitted, _submittedCount + 1, _core.Term);
 
-    private void Hold(List<RetriedCall> waiting, RetriedCall call, TimeSpan stalledSince, TimeSpan now)
+    private void EnqueueForRetry(List<RetriedCall> queue, RetriedCall call, TimeSpan stalledSince, TimeSpan now)
     {
         call.StartWaiting(stalledSince);
-        waiting.Add(call);
-        _hasCallWithoutTimeout |= waiting == _commands && call.Deadline == TimeSpan.MaxValue;
+        queue.Add(call);
+        _hasCallWithoutTimeout |= queue == _commands && call.Deadline == TimeSpan.MaxValue;
         NextDeadline = Min(NextDeadline, Min(call.Deadline, now + MaxCheckInterval));
     }
 
     private void ResumeCommands(TimeSpan now, RaftEffects effects)
     {
-        _commands.Sort(static (one, other) => one.Number.CompareTo(other.Number));
-        var survivors = _core.SurvivorsOf(_submittedIn);
-        var lastExecuted = _lastExecuted;
+        _commands.Sort(static (left, right) => left.SequenceNumber.CompareTo(right.SequenceNumber));
+        var survivingEntries = _core.FindSurvivingEntries(_submissionTerm);
+        var lastExecuted = _lastExecutedNumber;
         foreach (var call in _commands)
         {
-            if (call.Phase == RetryPhase.InDoubt && !IsLost(call, survivors, effects))
-                lastExecuted = Math.Max(lastExecuted, call.Number);
+            if (call.Phase == RetryPhase.InDoubt && !ResolveInDoubtCall(call, survivingEntries, effects))
+                lastExecuted = Math.Max(lastExecuted, call.SequenceNumber);
         }
 
         var (commands, bytes) = (0L, 0L);
@@ -192,69 +192,69 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             commands += call.Payload.Length;
             foreach (var command in call.Payload)
                 bytes += command.Length;
-            if (_submitted > 0 && (commands > limit.Commands || bytes > limit.Bytes))
+            if (_submittedCount > 0 && (commands > limit.Commands || bytes > limit.Bytes))
                 break;
-            if (call.Veto?.Invoke() is { } reason)
+            if (call.GetRetryBlocker?.Invoke() is { } reason)
                 Complete(call, call.Failure with { Reason = reason }, effects);
-            else if ((call.Number < lastExecuted && call.Policy == RetryPolicy.IfNotExecuted) || CannotRetry(call) || (call.WasSent && now >= call.Deadline))
+            else if ((call.SequenceNumber < lastExecuted && call.Policy == RetryPolicy.IfNotExecuted) || CannotRetry(call) || (call.WasSent && now >= call.Deadline))
                 Complete(call, call.Failure, effects);
             else
                 Send(call, now, effects);
         }
 
         _commands.RemoveAll(static call => call.Phase != RetryPhase.Waiting);
-        _inDoubt = 0;
+        _inDoubtCount = 0;
     }
 
     /// <summary>
     /// Returns true if an in-doubt call is provably not in the log. Otherwise, completes the call or passes it to the core to await its
     /// commit.
     /// </summary>
-    private bool IsLost(RetriedCall call, EntrySearch? survivors, RaftEffects effects)
+    private bool ResolveInDoubtCall(RetriedCall call, EntrySearch? survivingEntries, RaftEffects effects)
     {
         // A call's commands are contiguous in the log. If the last command is present, all are. If the first command is absent, all are.
-        if (call.Assigned is { } assigned && survivors?.IsAt(new LogCursor(call.Term, assigned.End), call.Payload[^1]) == true)
+        if (call.AssignedRange is { } assignedRange && survivingEntries?.ContainsCommand(new LogCursor(call.Term, assignedRange.End), call.Payload[^1]) == true)
         {
-            if (assigned.End <= _core.Committed.Index)
+            if (assignedRange.End <= _core.Committed.Index)
             {
                 Complete(call, null, effects);
                 return false;
             }
 
             OnSubmitted(call);
-            _core.Await(call.Token, assigned, call.Term);
+            _core.TrackAppendedCall(call.Token, assignedRange, call.Term);
             return false;
         }
 
         // Finding identical bytes in the log does not prove success, because they may be an older command from another member.
-        if ((call.IsCumulative && !isCommitFinal) || survivors?.IsAbsent(new LogIndex(call.IndexLowerBound), call.Payload[0]) != true)
+        if ((call.IsCumulative && !isCommitFinal) || survivingEntries?.IsAbsent(new LogIndex(call.IndexLowerBound), call.Payload[0]) != true)
         {
             Complete(call, call.Failure, effects);
             return false;
         }
 
-        (call.Phase, call.Assigned) = (RetryPhase.Waiting, null);
+        (call.Phase, call.AssignedRange) = (RetryPhase.Waiting, null);
         if (isCommitFinal)
             call.Failure = call.Failure with { Outcome = OfflineOutcome.Lost };
         return true;
     }
 
-    private void Expire(TimeSpan now, RaftEffects effects)
+    private void FailExpiredCalls(TimeSpan now, RaftEffects effects)
     {
         foreach (var call in _commands.Concat(_queries))
-            call.Postpone(TimeoutsStartAt);
+            call.ExtendDeadline(TimeoutsStartAt);
         var next = now + MaxCheckInterval;
         var isDiverged = _core.State == RaftState.Diverged;
         foreach (var call in _commands.Where(call => isDiverged || IsExpired(call)))
         {
-            _inDoubt -= call.Phase == RetryPhase.InDoubt ? 1 : 0;
+            _inDoubtCount -= call.Phase == RetryPhase.InDoubt ? 1 : 0;
             Complete(call, isDiverged ? call.Failure with { Reason = OfflineReason.Diverged } : call.Failure, effects);
         }
 
         foreach (var query in _queries.Where(IsExpired))
         {
             query.Phase = RetryPhase.Completed;
-            effects.Queries.Add(new QueryCompletion(query.Token, QueryOutcome.Offline, default, default, null));
+            effects.QueryCompletions.Add(new QueryCompletion(query.Token, QueryOutcome.Offline, default, default, null));
         }
 
         _commands.RemoveAll(static call => call.Phase == RetryPhase.Completed);
@@ -270,7 +270,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         call.Phase = RetryPhase.Completed;
         if (failure is null or { Outcome: OfflineOutcome.Unknown })
-            _lastExecuted = Math.Max(_lastExecuted, call.Number);
-        effects.Commands.Add(new CommandCompletion(call.Token, failure, call.Assigned));
+            _lastExecutedNumber = Math.Max(_lastExecutedNumber, call.SequenceNumber);
+        effects.CommandCompletions.Add(new CommandCompletion(call.Token, failure, call.AssignedRange));
     }
 }

@@ -29,9 +29,9 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// A callback that runs before each retry. It returns null to allow the retry, or the reason why the current members cannot accept the
     /// commands.
     /// </summary>
-    public Func<OfflineReason?>? Veto { get; set; }
+    public Func<OfflineReason?>? GetRetryBlocker { get; set; }
 
-    public long Number { get; set; }
+    public long SequenceNumber { get; set; }
 
     public RetryPhase Phase { get; set; }
 
@@ -50,12 +50,12 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     public Term Term { get; set; }
 
     /// <summary>The indices that the leader has assigned to the last attempt, if it has reported them.</summary>
-    public LogRange? Assigned { get; set; }
+    public LogRange? AssignedRange { get; set; }
 
     /// <summary>The time at which the call stops waiting for a leader and fails.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
-    public void Release() => _payload = [];
+    public void ReleasePayload() => _payload = [];
 
     public void Rebuild() => _payload = _rebuild?.Invoke() ?? _payload;
 
@@ -75,7 +75,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     }
 
     /// <summary>Extends the deadline if necessary, so that the timeout starts no earlier than <paramref name="start"/>.</summary>
-    public void Postpone(TimeSpan start)
+    public void ExtendDeadline(TimeSpan start)
     {
         if (Deadline != TimeSpan.MaxValue && Deadline - _timeout < start)
             Deadline = _timeout < TimeSpan.MaxValue - start ? start + _timeout : TimeSpan.MaxValue;

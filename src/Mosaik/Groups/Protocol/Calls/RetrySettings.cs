@@ -20,7 +20,7 @@ internal readonly record struct RetrySettings(TimeSpan Timeout, RetryPolicy Poli
     /// <summary>
     /// Creates the settings for application-defined commands. Their semantics are unknown, so they are assumed to be cumulative.
     /// </summary>
-    public static RetrySettings Of(CallOptions options)
+    public static RetrySettings FromOptions(CallOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
         return new(options.Timeout, options.Retry, IsCumulative: true, options.Rebuild);

@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// </summary>
 /// <remarks>
 /// A session has one command (or batch) in flight, and submits it with <see cref="RetryPolicy.Idempotent"/>. When the call returns, the
-/// session reads <see cref="ReplyTo"/> from the local replica, which works even if the replica caught up from a snapshot. A session may
+/// session reads <see cref="FindReply"/> from the local replica, which works even if the replica caught up from a snapshot. A session may
 /// abandon a command and send the next. The abandoned command is then either applied before the next command or never applied.
 /// </remarks>
 /// <param name="capacity">
@@ -21,13 +21,13 @@ internal sealed class SessionTable(int capacity = 4096)
 {
     public const int MaxReplyBytes = 64 * 1024;
 
-    private const int SessionsPerPiece = 32;
+    private const int SessionsPerChunk = 32;
 
     private readonly Dictionary<ulong, SessionEntry> _sessions = [];
 
     // _position counts all recorded commands. _lastEvictedPosition is the position of the last evicted session's final command, so every
     // session with a later command is still in the table.
-    private ulong _position, _evicted;
+    private ulong _position, _lastEvictedPosition;
 
     /// <summary>
     /// Creates the id of a new command. The local replica should be up to date, because a command from an unknown session is rejected if
@@ -41,7 +41,7 @@ internal sealed class SessionTable(int capacity = 4096)
     /// Whether the command has provably not been applied yet. If the result is false, the state machine must ignore the command.
     /// </summary>
     public bool IsNew(CommandNumber command) =>
-        _sessions.TryGetValue(command.Session, out var last) ? command.Number > last.Number : command.After >= _evicted;
+        _sessions.TryGetValue(command.Session, out var lastCommand) ? command.Number > lastCommand.Number : command.After >= _lastEvictedPosition;
 
     /// <summary>Records a new command that the state machine has applied. The reply must not be modified afterwards.</summary>
     public void Record(CommandNumber command, byte[] reply)
@@ -51,7 +51,7 @@ internal sealed class SessionTable(int capacity = 4096)
         if (_sessions.Count > capacity && _sessions.Values.MinBy(static entry => entry.Position) is { } oldest)
         {
             _sessions.Remove(oldest.Session);
-            _evicted = oldest.Position;
+            _lastEvictedPosition = oldest.Position;
         }
     }
 
@@ -59,26 +59,26 @@ internal sealed class SessionTable(int capacity = 4096)
     /// Returns the reply if <paramref name="command"/> is its session's last applied command. Null after the call has returned means that
     /// the outcome is unknown.
     /// </summary>
-    public byte[]? ReplyTo(CommandNumber command) =>
-        _sessions.TryGetValue(command.Session, out var last) && last.Number == command.Number ? last.Reply : null;
+    public byte[]? FindReply(CommandNumber command) =>
+        _sessions.TryGetValue(command.Session, out var lastCommand) && lastCommand.Number == command.Number ? lastCommand.Reply : null;
 
     /// <summary>Takes a snapshot, which later commands do not change.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
-        var (position, evicted) = (_position, _evicted);
-        SessionEntry[][] chunks = [.. _sessions.Values.OrderBy(static entry => entry.Position).Chunk(SessionsPerPiece).DefaultIfEmpty([])];
+        var (position, evictedPosition) = (_position, _lastEvictedPosition);
+        SessionEntry[][] chunks = [.. _sessions.Values.OrderBy(static entry => entry.Position).Chunk(SessionsPerChunk).DefaultIfEmpty([])];
         return chunks.Select((chunk, i) =>
-            (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(new SavedSessions(position, evicted, chunk, IsLast: i == chunks.Length - 1)));
+            (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(new SavedSessions(position, evictedPosition, chunk, IsLast: i == chunks.Length - 1)));
     }
 
     /// <summary>Replaces the table with the first chunks of a snapshot, and returns how many chunks it has read.</summary>
     /// <exception cref="InvalidDataException">The snapshot is incomplete.</exception>
-    public int Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    public int Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks)
     {
         _sessions.Clear();
-        for (var i = 0; i < pieces.Count; i++)
+        for (var i = 0; i < chunks.Count; i++)
         {
-            (_position, _evicted, var entries, var isLast) = PostcardSerializer.Default.Decode<SavedSessions>(pieces[i].Span, PostcardForm.Canonical);
+            (_position, _lastEvictedPosition, var entries, var isLast) = PostcardSerializer.Default.Decode<SavedSessions>(chunks[i].Span, PostcardForm.Canonical);
             foreach (var entry in entries)
                 _sessions[entry.Session] = entry;
             if (isLast)

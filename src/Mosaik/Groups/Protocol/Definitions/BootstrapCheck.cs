@@ -9,19 +9,19 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// </summary>
 internal sealed record BootstrapCheck
 {
-    public required PeerId Self { get; init; }
+    public required PeerId LocalId { get; init; }
 
     public required GroupDefinition Definition { get; init; }
 
-    public required Resolution Group { get; init; }
+    public required ResolvedGroup Group { get; init; }
 
     /// <summary>The groups with the same name that peers have announced. Only peers that may still be alive are included.</summary>
-    public required IReadOnlyList<GroupSighting> Peers { get; init; }
+    public required IReadOnlyList<DiscoveredGroup> PeerGroups { get; init; }
 
-    public required IReadOnlyCollection<PeerId> Bonded { get; init; }
+    public required IReadOnlyCollection<PeerId> ConnectedVoters { get; init; }
 
     /// <summary>The peers that this node waits for, because they may have a newer seed.</summary>
-    public IReadOnlyCollection<PeerId> Awaited { get; init; } = [];
+    public IReadOnlyCollection<PeerId> AwaitedPeers { get; init; } = [];
 
     /// <summary>
     /// Whether <c>ClusterId</c> is set. If so, a bootstrapped group on a peer counts as existing even if the peer holds it only in memory.
@@ -32,12 +32,12 @@ internal sealed record BootstrapCheck
     public bool IsOutsideCluster { get; init; }
 
     /// <summary>Whether to wait for or restore a backup, or null if the group may start empty.</summary>
-    public BackupVerdict? Backup { get; init; }
+    public BackupLookupResult? Backup { get; init; }
 
     /// <summary>A connected voter whose handshake says that it has the group's data. Its announcement may arrive later than its handshake.</summary>
-    public PeerId? BondedHolder { get; init; }
+    public PeerId? ConnectedVoterWithData { get; init; }
 
-    private int RequiredVoters => BootstrapQuorum.SizeFor(Group.Safety.VoterCount, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
+    private int RequiredVoters => BootstrapQuorum.ComputeSize(Group.Safety.VoterCount, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
     /// <summary>
     /// Checks, in this order, whether the group already exists, whether enough voters are present, and whether this node must wait for a
@@ -45,81 +45,81 @@ internal sealed record BootstrapCheck
     /// </summary>
     public BootstrapDecision Evaluate()
     {
-        if (FindExisting() is { } existing)
-            return new(BootstrapPermit.Refuse, existing);
-        var members = Peers.Where(s => s.Id == Group.Id && s.Has(SightingFacts.Voter)).ToList();
+        if (DescribeExistingGroup() is { } refusalReason)
+            return new(BootstrapPermit.Refuse, refusalReason);
+        var members = PeerGroups.Where(s => s.Id == Group.Id && s.HasFlags(GroupStateFlags.Voter)).ToList();
         var isSeeded = Group.Seed is not null || members.Exists(static s => s.Seed is not null);
         if (Backup is { } backup && !isSeeded)
             return DecideRestore(backup, members);
         if (IsOutsideCluster && !isSeeded)
             return BootstrapDecision.OutsideCluster;
-        var waiting = isSeeded ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
-        if (Bonded.Count + 1 < RequiredVoters)
-            return new(waiting, null);
-        var expected = members.Select(static s => s.Peer).OfType<PeerId>().Union(Bonded).Union(Awaited).ToList();
-        var needsAll = isSeeded || expected.Count + 1 > (2 * RequiredVoters) - 1;
-        if ((FindBusyPeer() ?? (needsAll ? FindUnbonded(expected, isSeeded) : null)) is { } awaited)
-            return new(waiting, awaited);
+        var waitPermit = isSeeded ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
+        if (ConnectedVoters.Count + 1 < RequiredVoters)
+            return new(waitPermit, null);
+        var expectedVoters = members.Select(static s => s.Peer).OfType<PeerId>().Union(ConnectedVoters).Union(AwaitedPeers).ToList();
+        var needsAll = isSeeded || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
+        if ((DescribeBusyPeer() ?? (needsAll ? DescribeMissingVoters(expectedVoters, isSeeded) : null)) is { } waitReason)
+            return new(waitPermit, waitReason);
         return isSeeded
             ? new(BootstrapPermit.Refuse, "the replica with the latest data from the time without Replicas is converting it") { ConvertsSeed = HasLatestSeed(members) }
             : new(needsAll ? BootstrapPermit.Unanimous : BootstrapPermit.Bounded, null);
     }
 
-    private static string Names(List<PeerId> peers) =>
+    private static string FormatPeers(List<PeerId> peers) =>
         string.Join(", ", peers.Take(3).Select(static p => p.ToString("N", null))) + (peers.Count > 3 ? " and others" : "");
 
     /// <summary>
     /// Chooses the one voter that restores the group. A restore has no election in which a member with data could object, so all known
     /// voters must be connected and must have no data.
     /// </summary>
-    private BootstrapDecision DecideRestore(BackupVerdict backup, List<GroupSighting> members)
+    private BootstrapDecision DecideRestore(BackupLookupResult backup, List<DiscoveredGroup> members)
     {
-        if ((BondedHolder ?? members.Find(static s => s.Has(SightingFacts.Bootstrapped))?.Peer) is { } holder)
-            return new(BootstrapPermit.Refuse, $"it exists on {holder:N}, and this node waits for a leader that has its data");
-        var absent = members.Select(static s => s.Peer).OfType<PeerId>().Except(Bonded).ToList();
-        var reason = !backup.Restores ? backup.Reason
-            : absent.Count > 0 ? $"its restore waits for {Names(absent)}, which is downloading the backup or cannot be reached"
-            : Bonded.Count + 1 < RequiredVoters ? $"its restore starts when {RequiredVoters} replicas are connected"
-            : Bonded.Append(Self).Min() is var first && first != Self ? $"{first:N} restores it, and needs the same Mosaik:RestoreFrom as this node"
-            : FindBusyPeer();
-        return new(BootstrapPermit.Refuse, reason ?? backup.Reason) { AwaitsBackup = true, Restores = reason is null };
+        if ((ConnectedVoterWithData ?? members.Find(static s => s.HasFlags(GroupStateFlags.Bootstrapped))?.Peer) is { } dataOwner)
+            return new(BootstrapPermit.Refuse, $"it exists on {dataOwner:N}, and this node waits for a leader that has its data");
+        var absentVoters = members.Select(static s => s.Peer).OfType<PeerId>().Except(ConnectedVoters).ToList();
+        var reason = !backup.ShouldRestore ? backup.Reason
+            : absentVoters.Count > 0 ? $"its restore waits for {FormatPeers(absentVoters)}, which is downloading the backup or cannot be reached"
+            : ConnectedVoters.Count + 1 < RequiredVoters ? $"its restore starts when {RequiredVoters} replicas are connected"
+            : ConnectedVoters.Append(LocalId).Min() is var restorer && restorer != LocalId ? $"{restorer:N} restores it, and needs the same Mosaik:RestoreFrom as this node"
+            : DescribeBusyPeer();
+        return new(BootstrapPermit.Refuse, reason ?? backup.Reason) { AwaitsBackup = true, ShouldRestore = reason is null };
     }
 
-    private string? FindExisting()
+    private string? DescribeExistingGroup()
     {
-        var holder = Peers.Where(s => s.Id == Group.Id && IsHolder(s)).MaxBy(static s => s.Has(SightingFacts.Voter));
-        if (holder?.Has(SightingFacts.Voter) == false)
-            return $"{holder.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
-        return holder is not null || (Group.Id != Definition.Id && Group.Seed is null)
-            ? $"it exists on {holder?.Peer?.ToString("N", null) ?? "other nodes"}, and this node waits for a leader that has its data"
+        var dataOwner = PeerGroups.Where(s => s.Id == Group.Id && HasGroupData(s)).MaxBy(static s => s.HasFlags(GroupStateFlags.Voter));
+        if (dataOwner?.HasFlags(GroupStateFlags.Voter) == false)
+            return $"{dataOwner.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
+        return dataOwner is not null || (Group.Id != Definition.Id && Group.Seed is null)
+            ? $"it exists on {dataOwner?.Peer?.ToString("N", null) ?? "other nodes"}, and this node waits for a leader that has its data"
             : null;
     }
 
-    private bool IsHolder(GroupSighting s) => s.Has(SightingFacts.Stored | SightingFacts.Suspended)
-        || (s.Has(SightingFacts.Voter | SightingFacts.Bootstrapped) && (IsClusterConfigured || s.Has(SightingFacts.Stored)));
+    private bool HasGroupData(DiscoveredGroup s) => s.HasFlags(GroupStateFlags.Stored | GroupStateFlags.Suspended)
+        || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (IsClusterConfigured || s.HasFlags(GroupStateFlags.Stored)));
 
-    private string? FindBusyPeer() =>
-        Peers.FirstOrDefault(static s => s.Has(SightingFacts.Opening)) is { } opening ? $"{opening.Peer:N} is still reading its data directory"
-        : FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.Text}"
+    private string? DescribeBusyPeer() =>
+        PeerGroups.FirstOrDefault(static s => s.HasFlags(GroupStateFlags.Opening)) is { } opening ? $"{opening.Peer:N} is still reading its data directory"
+        : FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.SettingValue}"
         : null;
 
     /// <summary>
     /// Finds peers that can bootstrap the same group with a smaller configured voter count. They take precedence, and this node joins their
     /// group.
     /// </summary>
-    private GroupSighting? FindSmallerVariant() => Peers
-        .Where(s => s.Has(SightingFacts.Voter) && s.Safety is { VoterCount: > 0 and var size } && size < Group.Safety.VoterCount
-            && Definition.IsVariant(s) && !s.Has(SightingFacts.Bootstrapped))
+    private DiscoveredGroup? FindSmallerVariant() => PeerGroups
+        .Where(s => s.HasFlags(GroupStateFlags.Voter) && s.Safety is { VoterCount: > 0 and var size } && size < Group.Safety.VoterCount
+            && Definition.IsVariant(s) && !s.HasFlags(GroupStateFlags.Bootstrapped))
         .GroupBy(static s => s.Id)
         .FirstOrDefault(static g => g.Count() >= g.First().Safety?.VoterCount)?.First();
 
-    private string? FindUnbonded(List<PeerId> expected, bool isSeeded) => expected.Except(Bonded).ToList() is not [_, ..] missing ? null
-        : isSeeded ? $"this node waits for {Names(missing)}, which may have later data from the time without Replicas"
-        : $"{expected.Count + 1} replicas have it open, so bootstrapping needs all of them, and {Names(missing)} cannot be reached; restore "
-            + $"the connection, or set Safety to Majority:{Group.Safety.VoterCount}:{expected.Count + 1} so that more than half are enough";
+    private string? DescribeMissingVoters(List<PeerId> expectedVoters, bool isSeeded) => expectedVoters.Except(ConnectedVoters).ToList() is not [_, ..] missing ? null
+        : isSeeded ? $"this node waits for {FormatPeers(missing)}, which may have later data from the time without Replicas"
+        : $"{expectedVoters.Count + 1} replicas have it open, so bootstrapping needs all of them, and {FormatPeers(missing)} cannot be reached; restore "
+            + $"the connection, or set Safety to Majority:{Group.Safety.VoterCount}:{expectedVoters.Count + 1} so that more than half are enough";
 
-    private bool HasLatestSeed(List<GroupSighting> members) =>
-        Group.Seed?.Seed is { } own && members.TrueForAll(s => s.Seed is not { } seed || seed < own || (seed == own && s.Peer > Self));
+    private bool HasLatestSeed(List<DiscoveredGroup> members) =>
+        Group.Seed?.Seed is { } localSeed && members.TrueForAll(s => s.Seed is not { } seed || seed < localSeed || (seed == localSeed && s.Peer > LocalId));
 }
 
 /// <summary>The decision on whether a voter may bootstrap a group.</summary>
@@ -142,13 +142,13 @@ internal sealed record BootstrapDecision(BootstrapPermit Permit, string? Reason)
     public bool AwaitsBackup { get; init; }
 
     /// <summary>Whether this node restores the backup and becomes the first voter.</summary>
-    public bool Restores { get; init; }
+    public bool ShouldRestore { get; init; }
 }
 
 /// <summary>The result of looking up the backup of a group that must not start empty.</summary>
-/// <param name="Restores">Whether the backup can be restored. Otherwise the group waits.</param>
+/// <param name="ShouldRestore">Whether the backup can be restored. Otherwise the group waits.</param>
 /// <param name="Reason">A sentence fragment that explains why the group is not bootstrapped.</param>
-internal sealed record BackupVerdict(bool Restores, string Reason)
+internal sealed record BackupLookupResult(bool ShouldRestore, string Reason)
 {
-    public static BackupVerdict Restore { get; } = new(Restores: true, "it is being restored from its backup");
+    public static BackupLookupResult Restore { get; } = new(ShouldRestore: true, "it is being restored from its backup");
 }

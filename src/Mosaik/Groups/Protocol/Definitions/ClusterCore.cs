@@ -10,8 +10,8 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// A cluster can have several ids, because the leaders of different groups may create ids concurrently. Nodes keep all of these ids, so
 /// that any id that an operator has copied into the configuration stays valid. The oldest id is the one displayed.
 /// </remarks>
-/// <param name="configured">The value of <c>ClusterId</c>, or null.</param>
-internal sealed class ClusterCore(Guid? configured)
+/// <param name="configuredId">The value of <c>ClusterId</c>, or null.</param>
+internal sealed class ClusterCore(Guid? configuredId)
 {
     /// <summary>The maximum number of ids that a node keeps and announces.</summary>
     public const int MaxIds = 8;
@@ -25,7 +25,7 @@ internal sealed class ClusterCore(Guid? configured)
     public bool HasData { get; private set; }
 
     /// <summary>Whether the node has found the configured cluster, or none is configured.</summary>
-    public bool IsConfirmed => configured is not { } id || Ids.Contains(id);
+    public bool IsConfirmed => configuredId is not { } id || Ids.Contains(id);
 
     /// <summary>The id of the cluster that the node has found, if it differs from the configured id; otherwise null.</summary>
     public Guid? MismatchedId => IsConfirmed ? null : Ids.Count > 0 ? Ids[0] : _oldestOnPeers;
@@ -34,7 +34,7 @@ internal sealed class ClusterCore(Guid? configured)
     /// Whether the node may bootstrap a quorum-based group. If a cluster id is configured, the node must also hold data from that cluster.
     /// Seeing the id on a peer is not enough, because the only surviving peers may belong to a different service.
     /// </summary>
-    public bool AllowsBootstrap => configured is null || (IsConfirmed && HasData);
+    public bool AllowsBootstrap => configuredId is null || (IsConfirmed && HasData);
 
     /// <summary>Creates a version 7 UUID, so that ids sort by creation time.</summary>
     public static Guid NewId(DateTimeOffset now, ulong random)
@@ -49,7 +49,7 @@ internal sealed class ClusterCore(Guid? configured)
     /// Whether a peer with these ids belongs to another cluster. Always false if <c>ClusterId</c> is not set, so such clusters merge when
     /// they connect.
     /// </summary>
-    public bool IsForeign(IReadOnlyList<Guid> ids) => configured is { } wanted && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(wanted)).Any();
+    public bool IsForeign(IReadOnlyList<Guid> ids) => configuredId is { } expectedId && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(expectedId)).Any();
 
     /// <summary>Loads the ids from the data directory at startup.</summary>
     public void Restore(IEnumerable<Guid> ids, bool hasData)
@@ -59,40 +59,40 @@ internal sealed class ClusterCore(Guid? configured)
     }
 
     /// <summary>Merges the ids that the peers in the catalog announce.</summary>
-    public void OnPeers(IReadOnlyList<IReadOnlyList<Guid>> peers)
+    public void MergePeerIds(IReadOnlyList<IReadOnlyList<Guid>> peers)
     {
         _oldestOnPeers = peers.SelectMany(static ids => ids).Min(static id => (Guid?)id);
 
         // Adopt the configured id only from a peer that is not foreign. A node whose data belongs to another cluster must not join the
         // configured cluster just by connecting to it.
-        if (configured is { } wanted && peers.Any(ids => ids.Contains(wanted) && !IsForeign(ids)))
-            Add([wanted]);
+        if (configuredId is { } expectedId && peers.Any(ids => ids.Contains(expectedId) && !IsForeign(ids)))
+            Add([expectedId]);
 
         // A peer without a ClusterId setting announces the ids of every cluster that it sees, and could therefore bridge two configured
         // clusters. If a peer announces any foreign id, ignore all of its ids. Even an id that the peer created would become common to both
         // clusters.
-        HashSet<Guid> foreign = [.. peers.Where(IsForeign).SelectMany(static ids => ids)];
+        HashSet<Guid> foreignIds = [.. peers.Where(IsForeign).SelectMany(static ids => ids)];
         if (IsConfirmed && (HasData || Ids.Count > 0))
-            Add(peers.Where(ids => !foreign.Overlaps(ids)).SelectMany(static ids => ids));
+            Add(peers.Where(ids => !foreignIds.Overlaps(ids)).SelectMany(static ids => ids));
     }
 
     /// <summary>
-    /// Called when a quorum-based group is online on this node. <see cref="OnPeers"/> must already have received the ids announced by the
+    /// Called when a quorum-based group is online on this node. <see cref="MergePeerIds"/> must already have received the ids announced by the
     /// group's leader.
     /// </summary>
-    /// <param name="newId">Creates an id; null unless this node is the leader.</param>
-    public void OnGroupOnline(Func<Guid>? newId)
+    /// <param name="createId">Creates an id; null unless this node is the leader.</param>
+    public void OnGroupOnline(Func<Guid>? createId)
     {
         HasData |= MismatchedId is null;
 
         // Data and backups from earlier releases have no cluster id, so they adopt the configured id.
-        if (Ids.Count == 0 && _oldestOnPeers is null && (configured ?? newId?.Invoke()) is { } id)
+        if (Ids.Count == 0 && _oldestOnPeers is null && (configuredId ?? createId?.Invoke()) is { } id)
             Add([id]);
     }
 
     private void Add(IEnumerable<Guid> ids)
     {
-        Guid[] merged = [.. Ids.Union(ids).OrderBy(id => (id != configured, id)).Take(MaxIds).Order()];
+        Guid[] merged = [.. Ids.Union(ids).OrderBy(id => (id != configuredId, id)).Take(MaxIds).Order()];
         if (!merged.SequenceEqual(Ids))
             Ids = merged;
     }

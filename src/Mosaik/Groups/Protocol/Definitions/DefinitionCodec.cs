@@ -22,21 +22,21 @@ internal static class DefinitionCodec
     private const int IdBytes = 4;
     private const int ClusterIdBytes = 16;
     private const byte ConfirmedCluster = 0, UnconfirmedCluster = 1;
-    private const int AnnouncedFacts = 63 | (int)SightingFacts.Closed;
-    private const int HasSeed = 64;
-    private const int IsStrict = 128;
+    private const int AnnouncedFlagsMask = 63 | (int)GroupStateFlags.Closed;
+    private const int HasSeedFlag = 64;
+    private const int IsStrictFlag = 128;
     private const uint MaxVoters = 1 << 20;
 
     /// <summary>
     /// Returns the announced prefix of a <see cref="GroupDefinition.Family"/>, which is the id that all groups with the same name share.
     /// </summary>
-    public static ulong KeyOf(UniqueId family) => KeyOf(family.AsSpan());
+    public static ulong GetFamilyKey(UniqueId family) => GetFamilyKey(family.AsSpan());
 
     /// <summary>Encodes as many records as the limits allow.</summary>
-    public static byte[] Encode(IEnumerable<(UniqueId Family, GroupSighting Group)> records, IReadOnlyList<Guid>? cluster = null, bool isConfirmed = true)
+    public static byte[] Encode(IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? cluster = null, bool isConfirmed = true)
     {
         cluster ??= [];
-        var mark = isConfirmed ? ConfirmedCluster : UnconfirmedCluster;
+        var marker = isConfirmed ? ConfirmedCluster : UnconfirmedCluster;
         var writer = new PostcardWriter(default);
         var record = new PostcardWriter(default);
         try
@@ -44,7 +44,7 @@ internal static class DefinitionCodec
             // The cluster ids are sent in a record with a reserved family. Earlier releases either skip it or parse it as a group that
             // matches nothing.
             if (cluster.Count > 0)
-                writer.WriteBytes([mark, .. new byte[FamilyBytes - 1], .. cluster.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
+                writer.WriteBytes([marker, .. new byte[FamilyBytes - 1], .. cluster.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
             var textBytes = 0;
             foreach (var (family, group) in records.Take(MaxRecords - Math.Sign(cluster.Count)))
             {
@@ -68,17 +68,17 @@ internal static class DefinitionCodec
     /// <summary>
     /// Decodes a peer's records. Skips malformed records, and records for active groups that are not listed in the peer entry.
     /// </summary>
-    public static List<(ulong Family, GroupSighting Group)> Decode(ReadOnlySpan<byte> bytes, PeerEntry entry)
+    public static List<(ulong Family, DiscoveredGroup Group)> Decode(ReadOnlySpan<byte> bytes, PeerEntry entry)
     {
-        List<(ulong, GroupSighting)> records = [];
-        Dictionary<uint, GroupId> listed = [];
+        List<(ulong, DiscoveredGroup)> records = [];
+        Dictionary<uint, GroupId> listedGroups = [];
         foreach (var id in entry.Groups)
-            listed[BinaryPrimitives.ReadUInt32LittleEndian(id.AsSpan())] = id;
+            listedGroups[BinaryPrimitives.ReadUInt32LittleEndian(id.AsSpan())] = id;
         var reader = new PostcardReader(bytes);
         for (var i = 0; i < MaxRecords && !reader.IsAtEnd && reader.TryReadBytes(out var record); i++)
         {
-            if (record.Length > FamilyBytes && KeyOf(record) > UnconfirmedCluster && Read(record[FamilyBytes..], listed) is { } group)
-                records.Add((KeyOf(record), group with { Peer = entry.Id }));
+            if (record.Length > FamilyBytes && GetFamilyKey(record) > UnconfirmedCluster && Read(record[FamilyBytes..], listedGroups) is { } group)
+                records.Add((GetFamilyKey(record), group with { Peer = entry.Id }));
         }
 
         return records;
@@ -93,22 +93,22 @@ internal static class DefinitionCodec
         List<Guid> ids = [];
         var reader = new PostcardReader(bytes);
         if (!reader.TryReadBytes(out var record) || record.Length < FamilyBytes
-            || KeyOf(record) > (includesUnconfirmed ? UnconfirmedCluster : ConfirmedCluster))
+            || GetFamilyKey(record) > (includesUnconfirmed ? UnconfirmedCluster : ConfirmedCluster))
             return ids;
         for (record = record[FamilyBytes..]; record.Length >= ClusterIdBytes && ids.Count < ClusterCore.MaxIds; record = record[ClusterIdBytes..])
             ids.Add(new Guid(record[..ClusterIdBytes], bigEndian: true));
         return ids;
     }
 
-    private static ulong KeyOf(ReadOnlySpan<byte> family) =>
+    private static ulong GetFamilyKey(ReadOnlySpan<byte> family) =>
         BinaryPrimitives.ReadUInt32LittleEndian(family) | ((ulong)BinaryPrimitives.ReadUInt16LittleEndian(family[sizeof(uint)..]) << 32);
 
-    private static void Write(ref PostcardWriter writer, UniqueId family, GroupSighting group, bool hasText)
+    private static void Write(ref PostcardWriter writer, UniqueId family, DiscoveredGroup group, bool hasText)
     {
         var isStrict = group.Safety is null or Safety.StrictProfile;
         writer.WriteRaw(family.AsSpan()[..FamilyBytes]);
-        writer.WriteUInt32((uint)(((int)group.Facts & AnnouncedFacts) | (group.Seed is null ? 0 : HasSeed) | (isStrict ? IsStrict : 0)));
-        writer.WriteRaw(group.Id.AsSpan()[..(group.Has(SightingFacts.Suspended) ? UniqueId.Length : IdBytes)]);
+        writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | (group.Seed is null ? 0 : HasSeedFlag) | (isStrict ? IsStrictFlag : 0)));
+        writer.WriteRaw(group.Id.AsSpan()[..(group.HasFlags(GroupStateFlags.Suspended) ? UniqueId.Length : IdBytes)]);
         writer.WriteCount(group.Safety?.VoterCount ?? 0);
         writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);
         if (group.Seed is { } seed)
@@ -121,25 +121,25 @@ internal static class DefinitionCodec
     }
 
     // Bytes after the description are ignored, so that later releases can add fields.
-    private static GroupSighting? Read(ReadOnlySpan<byte> bytes, Dictionary<uint, GroupId> listed)
+    private static DiscoveredGroup? Read(ReadOnlySpan<byte> bytes, Dictionary<uint, GroupId> listedGroups)
     {
         var reader = new PostcardReader(bytes);
         var flags = reader.ReadUInt32();
-        var facts = (SightingFacts)(flags & AnnouncedFacts);
-        var isListed = !facts.HasFlag(SightingFacts.Suspended);
+        var stateFlags = (GroupStateFlags)(flags & AnnouncedFlagsMask);
+        var isListed = !stateFlags.HasFlag(GroupStateFlags.Suspended);
         if (!reader.TryReadRaw(isListed ? IdBytes : UniqueId.Length, out var raw))
             return null;
         GroupId id;
         if (!isListed)
             id = GroupId.FromRaw(raw);
-        else if (!listed.TryGetValue(BinaryPrimitives.ReadUInt32LittleEndian(raw), out id))
+        else if (!listedGroups.TryGetValue(BinaryPrimitives.ReadUInt32LittleEndian(raw), out id))
             return null;
         var (voters, members) = (reader.ReadUInt32(MaxVoters), reader.ReadUInt32(MaxVoters));
-        LogCursor? seed = (flags & HasSeed) != 0 ? new(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())) : null;
+        LogCursor? seed = (flags & HasSeedFlag) != 0 ? new(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())) : null;
         var description = reader.ReadString(MaxTextBytes);
         if (!reader.IsValid() || description.Any(char.IsControl))
             return null;
-        var safety = (flags & IsStrict) != 0 ? null : Safety.Of((int)voters, (int)members);
-        return new GroupSighting(id, safety, facts) { Seed = seed, Description = description };
+        var safety = (flags & IsStrictFlag) != 0 ? null : Safety.FromCounts((int)voters, (int)members);
+        return new DiscoveredGroup(id, safety, stateFlags) { Seed = seed, Description = description };
     }
 }

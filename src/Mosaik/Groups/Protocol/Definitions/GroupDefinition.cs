@@ -24,8 +24,8 @@ internal sealed record GroupDefinition(GroupId BaseId, UniqueId Family, Safety S
     /// <summary>
     /// Computes a collection's <see cref="Family"/> from its group key. The key depends only on the collection's name and secret.
     /// </summary>
-    public static UniqueId FamilyOfCollection(GroupKey key) => key.Secret.Hashed().Derive("collection");
+    public static UniqueId GetCollectionFamily(GroupKey key) => key.Secret.Hashed().Derive("collection");
 
     /// <summary>Whether another group matches this definition in everything except, possibly, its safety mode.</summary>
-    public bool IsVariant(GroupSighting other) => other.Safety is { } safety && GroupIdentity.WithSafety(BaseId, safety) == other.Id;
+    public bool IsVariant(DiscoveredGroup other) => other.Safety is { } safety && GroupIdentity.WithSafety(BaseId, safety) == other.Id;
 }

@@ -21,7 +21,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
 {
     public const int MaxSuperseded = 64;
 
-    private const int MaxGaps = 16;
+    private const int MaxSkippedRanges = 16;
 
     // The end of the year 9999. Later timestamps are rejected, because .NET cannot represent them.
     private const long MaxTime = 253_402_300_799_999;
@@ -35,16 +35,16 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// <summary>
     /// When the original history received its first write, in Unix milliseconds; <see cref="MaxTime"/> if no write is recorded.
     /// </summary>
-    public long WrittenAt { get; init; } = MaxTime;
+    public long FirstWriteAt { get; init; } = MaxTime;
 
     /// <summary>The term in which a restore or recovery started this history; 0 if it has no predecessor.</summary>
     public Term RecoveryTerm { get; init; }
 
     /// <summary>The histories that this history replaces: its predecessors, and conflicting histories that an operator has discarded.</summary>
-    public ImmutableArray<UniqueId> Superseded { get; init; } = [];
+    public ImmutableArray<UniqueId> SupersededIds { get; init; } = [];
 
     /// <summary>The ranges of revisions that the latest restores and recoveries have skipped, oldest first. Both bounds are exclusive.</summary>
-    public ImmutableArray<(ulong After, ulong Before)> Gaps { get; init; } = [];
+    public ImmutableArray<(ulong After, ulong Before)> SkippedRanges { get; init; } = [];
 
     /// <summary>
     /// The id of an older, conflicting history, or null. While it is set, this history is fenced: its members reject all calls.
@@ -64,12 +64,12 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     public bool HasRetroactiveId => CreatedAt == 0 && RecoveryTerm.IsZero;
 
     /// <summary>
-    /// Whether <see cref="WrittenAt"/> still has to be recorded. Always false for a group that predates history ids, whose first write time
+    /// Whether <see cref="FirstWriteAt"/> still has to be recorded. Always false for a group that predates history ids, whose first write time
     /// is unknown.
     /// </summary>
-    public bool AwaitsFirstWrite => CreatedAt != 0 && WrittenAt == MaxTime;
+    public bool AwaitsFirstWrite => CreatedAt != 0 && FirstWriteAt == MaxTime;
 
-    public static GroupHistory Bootstrapped(UniqueId id, DateTimeOffset time) => new(id, id, ToTimestamp(time), ToTimestamp(time));
+    public static GroupHistory CreateBootstrapped(UniqueId id, DateTimeOffset time) => new(id, id, ToTimestamp(time), ToTimestamp(time));
 
     public static GroupHistory WithRetroactiveId(UniqueId id, DateTimeOffset time) => new(id, id, 0, ToTimestamp(time));
 
@@ -77,13 +77,13 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// Creates the history for a restore or recovery. It keeps the predecessor's creation and first-write times, because it continues the
     /// same data.
     /// </summary>
-    public static GroupHistory SuccessorOf(GroupHistory? predecessor, UniqueId id, Term term, DateTimeOffset time) =>
+    public static GroupHistory CreateSuccessor(GroupHistory? predecessor, UniqueId id, Term term, DateTimeOffset time) =>
         new(id, predecessor?.Origin ?? id, predecessor?.CreatedAt ?? 0, ToTimestamp(time))
         {
-            WrittenAt = predecessor?.WrittenAt ?? MaxTime,
+            FirstWriteAt = predecessor?.FirstWriteAt ?? MaxTime,
             RecoveryTerm = term,
-            Gaps = predecessor?.Gaps ?? [],
-            Superseded = [.. (predecessor?.Superseded ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? NoId],
+            SkippedRanges = predecessor?.SkippedRanges ?? [],
+            SupersededIds = [.. (predecessor?.SupersededIds ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? NoId],
         };
 
     /// <summary>
@@ -94,12 +94,12 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         var reader = new PostcardReader(bytes);
         var history = new GroupHistory(reader.ReadId(), reader.ReadId(), (long)reader.ReadUInt64(MaxTime), (long)reader.ReadUInt64(MaxTime))
         {
-            WrittenAt = (long)reader.ReadUInt64(MaxTime),
-            RecoveryTerm = new Term(reader.ReadUInt64(RaftWire.NumberLimit - 1)),
-            Superseded = [.. reader.ReadList(MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length)],
+            FirstWriteAt = (long)reader.ReadUInt64(MaxTime),
+            RecoveryTerm = new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)),
+            SupersededIds = [.. reader.ReadList(MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length)],
             FencedBy = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             IsUnconfirmedRestore = reader.ReadBool(),
-            Gaps = reader.IsAtEnd ? [] : [.. reader.ReadList(MaxGaps, static (ref r) => (r.ReadUInt64(), r.ReadUInt64()))],
+            SkippedRanges = reader.IsAtEnd ? [] : [.. reader.ReadList(MaxSkippedRanges, static (ref r) => (r.ReadUInt64(), r.ReadUInt64()))],
         };
         return reader.Require(history.Id != NoId) ? history : null;
     }
@@ -111,23 +111,23 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         writer.WriteRaw(Origin.ToByteArray());
         writer.WriteUInt64((ulong)CreatedAt);
         writer.WriteUInt64((ulong)StartedAt);
-        writer.WriteUInt64((ulong)WrittenAt);
+        writer.WriteUInt64((ulong)FirstWriteAt);
         RecoveryTerm.Write(ref writer);
-        writer.WriteCount(Superseded.Length);
-        foreach (var id in Superseded)
+        writer.WriteCount(SupersededIds.Length);
+        foreach (var id in SupersededIds)
             writer.WriteRaw(id.ToByteArray());
         writer.WriteBool(FencedBy is not null);
         writer.WriteRaw(FencedBy?.ToByteArray());
         writer.WriteBool(IsUnconfirmedRestore);
-        if (!Gaps.IsEmpty)
-            writer.WriteCount(Gaps.Length);
-        foreach (var (after, before) in Gaps)
+        if (!SkippedRanges.IsEmpty)
+            writer.WriteCount(SkippedRanges.Length);
+        foreach (var (after, before) in SkippedRanges)
         {
             writer.WriteUInt64(after);
             writer.WriteUInt64(before);
         }
 
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
     /// <summary>
@@ -138,43 +138,43 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// The order of two nearly simultaneous bootstraps is arbitrary, so in that case the history with the earlier first write counts as
     /// older.
     /// </remarks>
-    public bool IsOlderThan(GroupHistory other) => Origin != other.Origin && Math.Abs(CreatedAt - other.CreatedAt) <= SimultaneousWindowMs && WrittenAt != other.WrittenAt
-        ? WrittenAt < other.WrittenAt
-        : (CreatedAt, StartedAt, Id, WrittenAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.WrittenAt)) < 0;
+    public bool IsOlderThan(GroupHistory other) => Origin != other.Origin && Math.Abs(CreatedAt - other.CreatedAt) <= SimultaneousWindowMs && FirstWriteAt != other.FirstWriteAt
+        ? FirstWriteAt < other.FirstWriteAt
+        : (CreatedAt, StartedAt, Id, FirstWriteAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.FirstWriteAt)) < 0;
 
-    public GroupHistory WithGap(ulong after, ulong before) =>
-        Gaps.Contains((after, before)) ? this : this with { Gaps = [.. Gaps.TakeLast(MaxGaps - 1), (after, before)] };
+    public GroupHistory WithSkippedRange(ulong after, ulong before) =>
+        SkippedRanges.Contains((after, before)) ? this : this with { SkippedRanges = [.. SkippedRanges.TakeLast(MaxSkippedRanges - 1), (after, before)] };
 
-    public bool HasSkipped(ulong revision) => Gaps.Any(gap => gap.After < revision && revision < gap.Before);
+    public bool HasSkipped(ulong revision) => SkippedRanges.Any(range => range.After < revision && revision < range.Before);
 
-    public GroupHistory WithWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { WrittenAt = ToTimestamp(time) } : this;
+    public GroupHistory WithWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { FirstWriteAt = ToTimestamp(time) } : this;
 
     /// <summary>Whether this history replaces <paramref name="other"/>, whose members must then discard their logs.</summary>
-    public bool Supersedes(UniqueId other) => Superseded.Contains(other) && FencedBy != other;
+    public bool Supersedes(UniqueId other) => SupersededIds.Contains(other) && FencedBy != other;
 
     public GroupHistory Fence(UniqueId older) =>
-        FencedBy is not null || (Superseded.Contains(older) && !IsUnconfirmedRestore) ? this : this with { FencedBy = older };
+        FencedBy is not null || (SupersededIds.Contains(older) && !IsUnconfirmedRestore) ? this : this with { FencedBy = older };
 
     /// <summary>
-    /// Applies an operator's decision to keep this history. Adds the discarded ids to <see cref="Superseded"/>, up to its limit, and clears
+    /// Applies an operator's decision to keep this history. Adds the discarded ids to <see cref="SupersededIds"/>, up to its limit, and clears
     /// <see cref="FencedBy"/> if it names a discarded history.
     /// </summary>
-    public GroupHistory Supersede(IEnumerable<UniqueId> discarded)
+    public GroupHistory Supersede(IEnumerable<UniqueId> discardedIds)
     {
-        var all = Superseded.AddRange(discarded.Except([Id, .. Superseded]).Take(MaxSuperseded - Superseded.Length));
-        return all.Length == Superseded.Length && !IsUnconfirmedRestore
+        var supersededIds = SupersededIds.AddRange(discardedIds.Except([Id, .. SupersededIds]).Take(MaxSuperseded - SupersededIds.Length));
+        return supersededIds.Length == SupersededIds.Length && !IsUnconfirmedRestore
             ? this
-            : this with { Superseded = all, IsUnconfirmedRestore = false, FencedBy = FencedBy is { } by && all.Contains(by) ? null : FencedBy };
+            : this with { SupersededIds = supersededIds, IsUnconfirmedRestore = false, FencedBy = FencedBy is { } fencingId && supersededIds.Contains(fencingId) ? null : FencedBy };
     }
 
     /// <summary>Merges another member's copy of this history's metadata. All members converge on the same value.</summary>
     public GroupHistory Merge(GroupHistory other)
     {
         var (older, younger) = other.IsOlderThan(this) ? (other, this) : (this, other);
-        var merged = younger.IsUnconfirmedRestore ? older : older.Supersede(younger.Superseded);
-        if (younger.Gaps.Length > merged.Gaps.Length) // earlier releases omit the skipped ranges when they forward a history
-            merged = merged with { Gaps = younger.Gaps };
-        return younger.FencedBy is { } by ? merged.Fence(by) : merged;
+        var merged = younger.IsUnconfirmedRestore ? older : older.Supersede(younger.SupersededIds);
+        if (younger.SkippedRanges.Length > merged.SkippedRanges.Length) // earlier releases omit the skipped ranges when they forward a history
+            merged = merged with { SkippedRanges = younger.SkippedRanges };
+        return younger.FencedBy is { } fencingId ? merged.Fence(fencingId) : merged;
     }
 
     public static long ToTimestamp(DateTimeOffset time) => Math.Max(1, time.ToUnixTimeMilliseconds());

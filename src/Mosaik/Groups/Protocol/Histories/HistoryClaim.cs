@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// they share a history, meaning that their logs began with the same bootstrap, restore or recovery (docs/protocol/histories.md#claims).
 /// </summary>
 /// <param name="History">The identity of the member's history, or null if it has no id yet.</param>
-/// <param name="Candidate">
+/// <param name="CandidateId">
 /// The id that the history will get if the member's uncommitted bootstrap entry commits. Null if there is no such entry.
 /// </param>
 /// <param name="HasWrites">Whether the history contains, or may contain, application data.</param>
@@ -18,7 +18,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// <param name="LastTerm">The term of the member's last log entry.</param>
 /// <param name="Voters">The member's last committed voter set.</param>
 internal sealed record HistoryClaim(
-    GroupHistory? History, UniqueId? Candidate, bool HasWrites, bool HasQuorum, Term LastTerm, IReadOnlyList<GroupMember> Voters)
+    GroupHistory? History, UniqueId? CandidateId, bool HasWrites, bool HasQuorum, Term LastTerm, IReadOnlyList<GroupMember> Voters)
 {
     private const int MaxVoters = 64;
 
@@ -46,7 +46,7 @@ internal sealed record HistoryClaim(
             reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             reader.ReadBool(),
             reader.ReadBool(),
-            new Term(reader.ReadUInt64(RaftWire.NumberLimit - 1)),
+            new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)),
             reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length))
         {
             ServingSince = (long)reader.ReadUInt64(long.MaxValue),
@@ -58,8 +58,8 @@ internal sealed record HistoryClaim(
     {
         var writer = new PostcardWriter([]);
         writer.WriteBytes(History?.Encode());
-        writer.WriteBool(Candidate is not null);
-        writer.WriteRaw(Candidate?.ToByteArray());
+        writer.WriteBool(CandidateId is not null);
+        writer.WriteRaw(CandidateId?.ToByteArray());
         writer.WriteBool(HasWrites);
         writer.WriteBool(HasQuorum);
         LastTerm.Write(ref writer);
@@ -67,15 +67,15 @@ internal sealed record HistoryClaim(
         foreach (var voter in Voters.Take(MaxVoters))
             voter.Write(ref writer);
         writer.WriteUInt64((ulong)ServingSince);
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
     public SharedFrame ToFrame()
     {
         var bytes = Encode();
         var frame = SharedFrame.Rent(RaftWire.Overhead + bytes.Length);
-        var writer = RaftFrames.Begin(frame, RaftMessageKind.History);
+        var writer = RaftFrames.BeginMessage(frame, RaftMessageKind.History);
         writer.WriteRaw(bytes);
-        return RaftFrames.Seal(frame, ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 }

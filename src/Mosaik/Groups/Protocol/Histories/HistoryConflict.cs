@@ -19,4 +19,4 @@ internal sealed record HistoryConflict(UniqueId OtherHistoryId, PeerId? Peer, bo
 /// Whether the winning history has writes. If so, this node must wait for that data when it rejoins, instead of bootstrapping an empty
 /// group.
 /// </param>
-internal sealed record HistoryYield(PeerId Peer, UniqueId History, bool HasWrites, bool AwaitsData);
+internal sealed record HistoryDiscard(PeerId Peer, UniqueId History, bool HasWrites, bool AwaitsData);

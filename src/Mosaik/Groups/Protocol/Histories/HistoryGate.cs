@@ -14,19 +14,19 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// </summary>
 /// <remarks>
 /// The driver routes all bond events and Raft messages through this class. In each iteration of its event loop (a step), the driver calls
-/// <see cref="EndStep"/> after flushing the core, and sends the result of <see cref="TakeClaims"/> before any other frame. A peer therefore
+/// <see cref="EndStep"/> after flushing the core, and sends the result of <see cref="TakeClaimFrames"/> before any other frame. A peer therefore
 /// always knows which history a message belongs to.
 /// </remarks>
-internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log, IRaftMachine machine, GroupHistory? stored)
+internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log, IRaftMachine machine, GroupHistory? storedHistory)
 {
     private readonly SortedList<PeerId, Peer> _peers = [];
-    private readonly WriteDetector _writes = new(log, machine);
+    private readonly WriteDetector _writeDetector = new(log, machine);
 
-    private GroupHistory? _history = stored;
-    private UniqueId? _candidate;
+    private GroupHistory? _history = storedHistory;
+    private UniqueId? _candidateId;
     private bool _hasWrites, _hasUnsentClaims;
     private long _servingSince;
-    private (Term Term, GroupMember Leader)? _followed;
+    private (Term Term, GroupMember Leader)? _followedLeader;
 
     // A leader that sends no claims, but whose Raft messages prove that it has a different history. Without history ids, neither side can
     // tell which history is older.
@@ -40,7 +40,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     public HistoryConflict? Conflict { get; private set; }
 
     /// <summary>Set when the local history has lost to another history. The driver must then discard this member's state and rejoin.</summary>
-    public HistoryYield? Yield { get; private set; }
+    public HistoryDiscard? PendingDiscard { get; private set; }
 
     /// <summary>Whether this member is the leader of a history without an id, so that the driver must call <see cref="AssignId"/>.</summary>
     /// <remarks>
@@ -48,17 +48,17 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// a second one.
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
-        && (_candidate is not null || (core.Committed.Term == core.Term && core.Voters.All(HasClaim)));
+        && (_candidateId is not null || (core.Committed.Term == core.Term && core.Voters.All(HasClaim)));
 
     /// <summary>Whether the driver must call <see cref="RecordTime"/>. This avoids reading the wall clock in every step.</summary>
     public bool NeedsTime => (_hasWrites && _history is { AwaitsFirstWrite: true }) || (_servingSince == 0 && IsServing);
 
-    private bool IsServing => core.Voters.Count > 0 && core.ReachesQuorum;
+    private bool IsServing => core.Voters.Count > 0 && core.CanReachQuorum;
 
     private bool IsFenced => _history?.FencedBy is not null || (_conflictingLeader is not null && !_isKeptByOperator);
 
     /// <summary>Whether Raft may exchange messages on a bond.</summary>
-    public bool IsOpen(PeerId peer, long bond) => Find(peer, bond) is { IsHidden: false };
+    public bool IsOpen(PeerId peer, long bond) => FindPeer(peer, bond) is { IsHidden: false };
 
     /// <summary>
     /// Registers a new bond and the claim from its handshake, which is null for earlier releases. Returns whether the bond may be passed to
@@ -73,7 +73,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return !peer.IsHidden;
     }
 
-    public void BondDown(PeerId peer, TimeSpan now, RaftEffects effects)
+    public void OnBondDown(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         _peers.Remove(peer);
         Reevaluate(now, effects);
@@ -82,7 +82,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// <summary>Handles a claim message. Other messages are passed to Raft if the sender is not hidden.</summary>
     public void Receive(PeerId from, long bond, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects)
     {
-        if (Find(from, bond) is not { } peer)
+        if (FindPeer(from, bond) is not { } peer)
             return;
         if (message.Span is [(byte)RaftMessageKind.History, .. var bytes] && peer.Claim is not null)
         {
@@ -95,14 +95,14 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         else if (!peer.IsHidden)
         {
             core.Receive(from, message, now, effects);
-            if (effects.OtherHistoryOf is not null)
-                OnSecondHistory(from, now, effects);
+            if (effects.ConflictingLeader is not null)
+                OnConflictingLeader(from, now, effects);
             else if (_history is null)
-                Refresh(now, effects); // a member without a history adopts the history of the first leader that it follows
+                RefreshClaim(now, effects); // a member without a history adopts the history of the first leader that it follows
         }
     }
 
-    public void Refresh(TimeSpan now, RaftEffects effects)
+    public void RefreshClaim(TimeSpan now, RaftEffects effects)
     {
         if (TryUpdateClaim())
             Reevaluate(now, effects);
@@ -114,14 +114,14 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// </summary>
     public void EndStep(TimeSpan now, RaftEffects effects)
     {
-        Refresh(now, effects);
+        RefreshClaim(now, effects);
         var leader = FindLeader();
         if (!IsServing)
             _servingSince = 0;
         else if (leader?.Claim is { ServingSince: > 0 and var since })
             _servingSince = since;
         if (_servingSince != Claim.ServingSince)
-            Refresh(now, effects);
+            RefreshClaim(now, effects);
         if (!core.IsVoter && leader is not null)
             CheckLeader(leader.Member, now, effects);
     }
@@ -133,12 +133,12 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             _history = _history?.WithWrite(time);
         if (_servingSince == 0 && IsServing)
             _servingSince = GroupHistory.ToTimestamp(time);
-        Refresh(now, effects);
+        RefreshClaim(now, effects);
     }
 
     public void AssignId(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
-        _history = _candidate is { } id ? GroupHistory.Bootstrapped(id, time) : GroupHistory.WithRetroactiveId(UniqueId.Random(random), time);
+        _history = _candidateId is { } id ? GroupHistory.CreateBootstrapped(id, time) : GroupHistory.WithRetroactiveId(UniqueId.Random(random), time);
         Reevaluate(now, effects);
     }
 
@@ -147,36 +147,36 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// </summary>
     public string? Recover(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
-        if (IsFenced || Yield is not null)
+        if (IsFenced || PendingDiscard is not null)
             return "its history conflicts with another one, which must be resolved first";
         if (!core.IsVoter || core.Voters.Count == 0 || core.State != RaftState.Running || core.IsUnloaded)
             return "this node is a learner or has no usable copy of the data";
-        if (core.ReachesQuorum)
+        if (core.CanReachQuorum)
             return "a quorum of its voters is reachable";
-        if (core.Stored < log.Last.Index)
+        if (core.DurableIndex < log.Last.Index)
             return "its disk has not stored the whole log yet, so try again";
-        _history = GroupHistory.SuccessorOf(_history, UniqueId.Random(random), RaftCore.RecoveryTermAfter(core.Term), time);
+        _history = GroupHistory.CreateSuccessor(_history, UniqueId.Random(random), RaftCore.GetRecoveryTerm(core.Term), time);
         Reevaluate(now, effects);
         core.Recover(now, effects, () => SkipDiscardedNumbers(now, effects));
-        Refresh(now, effects);
+        RefreshClaim(now, effects);
         return null;
     }
 
     /// <summary>Voluntarily discards the local copy of the log. The driver then restarts the member without data.</summary>
     public void Discard(TimeSpan now, RaftEffects effects)
     {
-        Yield = new HistoryYield(self.PeerId, Claim.Id, _hasWrites, AwaitsData: true);
+        PendingDiscard = new HistoryDiscard(self.PeerId, Claim.Id, _hasWrites, AwaitsData: true);
         Reevaluate(now, effects);
     }
 
     /// <summary>Makes this empty member the first voter of a history that was restored from a backup (<see cref="RaftCore.StartRestored"/>).</summary>
-    public void StartRestored(GroupHistory history, LogCursor applied, IEnumerable<LogEntry> entries, ConfigEntry recovery, TimeSpan now, RaftEffects effects)
+    public void StartRestored(GroupHistory history, LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry recovery, TimeSpan now, RaftEffects effects)
     {
-        core.StartRestored(applied, entries, recovery, history.RecoveryTerm, now, effects);
+        core.StartRestored(appliedPosition, entries, recovery, history.RecoveryTerm, now, effects);
         _history = history;
         SkipDiscardedNumbers(now, effects);
         core.RequireMajority(recovery, now, effects);
-        Refresh(now, effects);
+        RefreshClaim(now, effects);
     }
 
     /// <summary>
@@ -188,54 +188,54 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         if (_history is not { } history || !core.EndsWithRecovery(history.RecoveryTerm) || machine.Renumberable is not { } counters)
             return;
         var skip = new NumberSkip(log.Last, history.StartedAt);
-        _hasWrites = _hasWrites || _writes.FindsWrite(core.Committed.Index, leaderReportsWrites: false);
-        _writes.SkipTo(skip.Target);
+        _hasWrites = _hasWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: false);
+        _writeDetector.SkipTo(skip.Target);
         core.SkipLogTo(skip.Target, now, effects);
-        var revision = counters.Revision ?? skip.Last.Index.Previous.Value;
+        var revision = counters.Revision ?? skip.RecoveryEntry.Index.Previous.Value;
         counters.SkipNumbers(skip);
-        _history = history.WithGap(revision, counters.Revision ?? skip.Target.Index.Value);
+        _history = history.WithSkippedRange(revision, counters.Revision ?? skip.Target.Index.Value);
     }
 
     /// <summary>
-    /// Applies an operator's decision to keep the local history and discard <paramref name="discarded"/>. Returns null on success, or a
+    /// Applies an operator's decision to keep the local history and discard <paramref name="discardedIds"/>. Returns null on success, or a
     /// sentence fragment that explains the refusal.
     /// </summary>
-    public string? KeepLocalHistory(IReadOnlyCollection<UniqueId> discarded, RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
+    public string? KeepLocalHistory(IReadOnlyCollection<UniqueId> discardedIds, RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
-        if (!Claim.IsEstablished || Yield is not null || core.IsUnloaded)
+        if (!Claim.IsEstablished || PendingDiscard is not null || core.IsUnloaded)
             return "this node has no copy of the data";
 
         // Also supersede every history that the discarded histories had superseded, in case a node returns with such an old data directory.
-        var inherited = _peers.Values.Select(static peer => peer.Claim?.History).OfType<GroupHistory>()
-            .Where(history => discarded.Contains(history.Id)).SelectMany(static history => history.Superseded);
-        var kept = (_history ?? GroupHistory.WithRetroactiveId(UniqueId.Random(random), time)).Supersede(discarded);
-        if (!discarded.All(kept.Superseded.Contains))
+        var inheritedIds = _peers.Values.Select(static peer => peer.Claim?.History).OfType<GroupHistory>()
+            .Where(history => discardedIds.Contains(history.Id)).SelectMany(static history => history.SupersededIds);
+        var keptHistory = (_history ?? GroupHistory.WithRetroactiveId(UniqueId.Random(random), time)).Supersede(discardedIds);
+        if (!discardedIds.All(keptHistory.SupersededIds.Contains))
             return "a history cannot replace itself, or more than 64 others";
-        (_history, _isKeptByOperator) = (kept.Supersede(inherited), true);
+        (_history, _isKeptByOperator) = (keptHistory.Supersede(inheritedIds), true);
         Reevaluate(now, effects);
         return null;
     }
 
     /// <summary>Returns the frames that send the current claim to the peers that do not have it yet, or null if nothing has changed.</summary>
-    public List<OutgoingFrame>? TakeClaims()
+    public List<OutgoingFrame>? TakeClaimFrames()
     {
         if (!_hasUnsentClaims)
             return null;
         _hasUnsentClaims = false;
         List<OutgoingFrame> frames = [];
-        foreach (var peer in _peers.Values.Where(peer => peer.Claim is not null && !ReferenceEquals(peer.Sent, Claim)))
-            frames.Add(new OutgoingFrame(peer.Bond, IsForAll: false, (peer.Sent = Claim).ToFrame(), FrameKind.Message));
+        foreach (var peer in _peers.Values.Where(peer => peer.Claim is not null && !ReferenceEquals(peer.LastSentClaim, Claim)))
+            frames.Add(new OutgoingFrame(peer.Bond, IsBroadcast: false, (peer.LastSentClaim = Claim).ToFrame(), FrameKind.Message));
         return frames;
     }
 
     /// <summary>Handles a leader whose Raft messages prove that it has a different history, although the claims did not reveal this.</summary>
-    private void OnSecondHistory(PeerId leader, TimeSpan now, RaftEffects effects)
+    private void OnConflictingLeader(PeerId leader, TimeSpan now, RaftEffects effects)
     {
-        effects.OtherHistoryOf = null;
+        effects.ConflictingLeader = null;
         if (core.IsVoter)
             (_conflictingLeader, _isKeptByOperator) = (_peers[leader].Member, false);
         else
-            (effects.Termination, Yield) = (null, YieldTo(_peers[leader]));
+            (effects.TerminationReason, PendingDiscard) = (null, CreateDiscard(_peers[leader]));
         Reevaluate(now, effects);
     }
 
@@ -243,19 +243,19 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     // checks this without waiting to come online, because it may never do so if its log is longer than the new leader's log.
     private void CheckLeader(GroupMember leader, TimeSpan now, RaftEffects effects)
     {
-        if (_followed?.Term == core.Term && _followed?.Leader != leader)
-            OnSecondHistory(leader.PeerId, now, effects);
-        else if (core.Online)
-            _followed = (core.Term, leader);
+        if (_followedLeader?.Term == core.Term && _followedLeader?.Leader != leader)
+            OnConflictingLeader(leader.PeerId, now, effects);
+        else if (core.IsOnline)
+            _followedLeader = (core.Term, leader);
     }
 
-    private Peer? Find(PeerId id, long bond) => _peers.TryGetValue(id, out var peer) && peer.Bond == bond ? peer : null;
+    private Peer? FindPeer(PeerId id, long bond) => _peers.TryGetValue(id, out var peer) && peer.Bond == bond ? peer : null;
 
     // Compare the whole member identity, not just the peer id. A leader that restarts without its log can reconnect in the same term with
     // the same peer id, but is no longer the leader.
     private Peer? FindLeader() => core.FollowedLeader is { } leader && _peers.TryGetValue(leader.PeerId, out var peer) && peer.Member == leader ? peer : null;
 
-    private HistoryYield YieldTo(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasWrites, AwaitsData: winner.Claim?.HasWrites != false);
+    private HistoryDiscard CreateDiscard(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasWrites, AwaitsData: winner.Claim?.HasWrites != false);
 
     /// <summary>Whether a voter is this member, or is connected and supports history ids.</summary>
     public bool HasClaim(GroupMember voter) =>
@@ -274,16 +274,16 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             // Only a member without committed entries adopts the leader's history here. Other members need a shared voter as proof (see
             // ApplyClaim).
             _history ??= Claim.IsEstablished ? null : leader;
-            _hasWrites = _hasWrites || _writes.FindsWrite(core.Committed.Index, leaderReportsWrites: leader is not null);
+            _hasWrites = _hasWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leader is not null);
         }
 
         var isBootstrapping = _history is null && core.Voters.Count == 0;
         if (_history is null && !Claim.IsEstablished)
-            _candidate = isBootstrapping || core.Role == RaftRole.Leader ? IdOfBootstrapEntry() : null;
-        var candidate = isBootstrapping ? _candidate : null;
+            _candidateId = isBootstrapping || core.Role == RaftRole.Leader ? HashBootstrapEntry() : null;
+        var candidate = isBootstrapping ? _candidateId : null;
         var hasQuorum = !_hasWrites && IsServing;
         if (ReferenceEquals(_history, Claim.History) && ReferenceEquals(core.Voters, Claim.Voters) && _servingSince == Claim.ServingSince
-            && (candidate, _hasWrites, hasQuorum, log.Last.Term) == (Claim.Candidate, Claim.HasWrites, Claim.HasQuorum, Claim.LastTerm))
+            && (candidate, _hasWrites, hasQuorum, log.Last.Term) == (Claim.CandidateId, Claim.HasWrites, Claim.HasQuorum, Claim.LastTerm))
             return false;
         Claim = new HistoryClaim(_history, candidate, _hasWrites, hasQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSince };
         return _hasUnsentClaims = true;
@@ -292,7 +292,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     // Hashing the bootstrap entry gives every leader the same id. The id is unique, because the entry contains the voters' random
     // incarnation ids. The entry can be committed and compacted within one step. In that case, reuse the hash computed in the previous
     // step.
-    private UniqueId? IdOfBootstrapEntry() => !log.Available.Start.IsZero ? _candidate
+    private UniqueId? HashBootstrapEntry() => !log.Available.Start.IsZero ? _candidateId
         : log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
 
     private static bool IsConnectable(HistoryRelation relation) => relation is HistoryRelation.Compatible or HistoryRelation.Same;
@@ -308,20 +308,20 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         while (TryUpdateClaim());
 
         // If the local history has lost, fence the core immediately, so that it acknowledges nothing during the rest of this step.
-        Yield ??= _peers.Values.FirstOrDefault(MustYieldTo) is { } winner ? YieldTo(winner) : null;
-        var isStopped = IsFenced || Yield is not null;
+        PendingDiscard ??= _peers.Values.FirstOrDefault(LosesToPeer) is { } winner ? CreateDiscard(winner) : null;
+        var isStopped = IsFenced || PendingDiscard is not null;
         core.SetFenced(isStopped, now, effects);
         foreach (var peer in _peers.Values)
-            Connect(peer, !isStopped && IsConnectable(peer.Relation) && peer.Member != _conflictingLeader, now, effects);
+            UpdateVisibility(peer, !isStopped && IsConnectable(peer.Relation) && peer.Member != _conflictingLeader, now, effects);
 
-        var conflicting = _peers.Values.FirstOrDefault(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Older or HistoryRelation.Younger });
+        var conflictingPeer = _peers.Values.FirstOrDefault(static peer => peer is { IsVoter: true, Relation: HistoryRelation.LocalIsOlder or HistoryRelation.LocalIsYounger });
 
         // A learner adopts a restored history once it detects that its own voters are gone. If those voters are alive, they report the
         // conflict.
-        if (!core.IsVoter && conflicting?.Claim?.History?.Supersedes(Claim.Id) == true)
-            conflicting = null;
-        Conflict = Yield is null && (IsFenced || conflicting is not null)
-            ? new HistoryConflict(_history?.FencedBy ?? conflicting?.Claim?.Id ?? GroupHistory.NoId, (conflicting?.Member ?? _conflictingLeader)?.PeerId, IsFenced)
+        if (!core.IsVoter && conflictingPeer?.Claim?.History?.Supersedes(Claim.Id) == true)
+            conflictingPeer = null;
+        Conflict = PendingDiscard is null && (IsFenced || conflictingPeer is not null)
+            ? new HistoryConflict(_history?.FencedBy ?? conflictingPeer?.Claim?.Id ?? GroupHistory.NoId, (conflictingPeer?.Member ?? _conflictingLeader)?.PeerId, IsFenced)
             : null;
     }
 
@@ -335,21 +335,21 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             return;
         if (peer.Relation == HistoryRelation.Same)
             _history = _history?.Merge(history) ?? history;
-        else if (peer is { Relation: HistoryRelation.Younger, IsVoter: true })
+        else if (peer is { Relation: HistoryRelation.LocalIsYounger, IsVoter: true })
             _history = _history?.Fence(history.Id);
     }
 
     // Learners alone cannot serve a history. A learner's claim therefore counts only if it explicitly supersedes the local history, and a
     // learner that has no voter of its own history adopts the history of another voter.
-    private bool MustYieldTo(Peer peer) => peer.Relation == HistoryRelation.Superseded
-        || (peer.IsVoter && peer.Relation == HistoryRelation.Unused)
+    private bool LosesToPeer(Peer peer) => peer.Relation == HistoryRelation.LocalSuperseded
+        || (peer.IsVoter && peer.Relation == HistoryRelation.LocalHasNoWrites)
         || (peer.IsVoter && !core.IsVoter && IsOrphanedLearner(peer));
 
     private bool IsOrphanedLearner(Peer voter) => !IsConnectable(voter.Relation) && voter.Claim is { History.FencedBy: null } claim
-        && HistoryRule.Compare(claim, voter.Member, Claim, self) != HistoryRelation.Superseded
+        && HistoryRule.Compare(claim, voter.Member, Claim, self) != HistoryRelation.LocalSuperseded
         && !_peers.Values.Any(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Same });
 
-    private void Connect(Peer peer, bool isAllowed, TimeSpan now, RaftEffects effects)
+    private void UpdateVisibility(Peer peer, bool isAllowed, TimeSpan now, RaftEffects effects)
     {
         // Raft has missed the messages of a hidden bond, so such a bond is closed and reconnected instead of being made visible again. A
         // peer that sends no claims is disconnected instead of hidden, because it could not tell that it is being ignored.
@@ -362,13 +362,13 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private void Close(Peer peer, CloseCode code, TimeSpan now, RaftEffects effects)
     {
         Hide(peer, now, effects);
-        effects.Closes.Add((peer.Bond, code));
+        effects.BondsToClose.Add((peer.Bond, code));
     }
 
     private void Hide(Peer peer, TimeSpan now, RaftEffects effects)
     {
         peer.IsHidden = true;
-        core.BondDown(peer.Member.PeerId, departed: false, now, effects);
+        core.OnBondDown(peer.Member.PeerId, hasDeparted: false, now, effects);
     }
 
     private sealed class Peer(long bond, GroupMember member, bool isVoter)
@@ -382,7 +382,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         /// <summary>The peer's last claim, or null if the peer runs a release that sends no claims.</summary>
         public HistoryClaim? Claim { get; set; }
 
-        public HistoryClaim? Sent { get; set; }
+        public HistoryClaim? LastSentClaim { get; set; }
 
         public HistoryRelation Relation { get; set; }
 

@@ -6,36 +6,36 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// </summary>
 internal static class HistoryRule
 {
-    public static HistoryRelation Compare(HistoryClaim own, GroupMember self, HistoryClaim other, GroupMember peer)
+    public static HistoryRelation Compare(HistoryClaim local, GroupMember self, HistoryClaim other, GroupMember peer)
     {
-        if (!own.IsEstablished)
-            return CanJoin(own, self, other) ? HistoryRelation.Compatible : HistoryRelation.Unused;
+        if (!local.IsEstablished)
+            return CanJoin(local, self, other) ? HistoryRelation.Compatible : HistoryRelation.LocalHasNoWrites;
         if (!other.IsEstablished)
-            return CanJoin(other, peer, own) ? HistoryRelation.Compatible : HistoryRelation.Prevails;
-        if (own.Id == other.Id)
-            return own.History is null ? HistoryRelation.Compatible : HistoryRelation.Same;
+            return CanJoin(other, peer, local) ? HistoryRelation.Compatible : HistoryRelation.LocalWins;
+        if (local.Id == other.Id)
+            return local.History is null ? HistoryRelation.Compatible : HistoryRelation.Same;
 
         // Each voter has a random incarnation id that is used with only one log. A voter in both voter sets therefore proves that the logs
         // are related.
-        var sharesVoter = own.Voters.Intersect(other.Voters).Any();
-        var isOlder = own.History is null || (other.History is { } otherHistory && own.History.IsOlderThan(otherHistory));
-        var (wins, loses) = (Supersedes(own, other, sharesVoter), Supersedes(other, own, sharesVoter));
+        var sharesVoter = local.Voters.Intersect(other.Voters).Any();
+        var isOlder = local.History is null || (other.History is { } otherHistory && local.History.IsOlderThan(otherHistory));
+        var (wins, loses) = (Supersedes(local, other, sharesVoter), Supersedes(other, local, sharesVoter));
         if (wins || loses)
-            return (wins == loses ? isOlder : wins) ? HistoryRelation.Prevails : HistoryRelation.Superseded;
-        if (sharesVoter && (PredatesIds(own) || PredatesIds(other)))
+            return (wins == loses ? isOlder : wins) ? HistoryRelation.LocalWins : HistoryRelation.LocalSuperseded;
+        if (sharesVoter && (PredatesIds(local) || PredatesIds(other)))
             return HistoryRelation.Same;
 
         // A member that was offline when its upgraded group was assigned an id cannot prove that it shares the history. Allow it to rejoin
         // anyway.
-        if (PredatesIds(own) && PredatesIds(other) && (own.History is null || other.History is null))
+        if (PredatesIds(local) && PredatesIds(other) && (local.History is null || other.History is null))
             return HistoryRelation.Compatible;
-        if (own.HasWrites && other.HasWrites)
-            return isOlder ? HistoryRelation.Older : HistoryRelation.Younger;
+        if (local.HasWrites && other.HasWrites)
+            return isOlder ? HistoryRelation.LocalIsOlder : HistoryRelation.LocalIsYounger;
 
         // A history with writes wins. If neither has writes, the history with a quorum wins, so that a node with an old, unused data
         // directory cannot replace a running group. Otherwise the older history wins.
-        var prevails = own.HasWrites != other.HasWrites ? own.HasWrites : own.HasQuorum != other.HasQuorum ? own.HasQuorum : isOlder;
-        return prevails ? HistoryRelation.Prevails : HistoryRelation.Unused;
+        var localWins = local.HasWrites != other.HasWrites ? local.HasWrites : local.HasQuorum != other.HasQuorum ? local.HasQuorum : isOlder;
+        return localWins ? HistoryRelation.LocalWins : HistoryRelation.LocalHasNoWrites;
     }
 
     private static bool PredatesIds(HistoryClaim claim) => claim.History is null or { HasRetroactiveId: true };
@@ -45,13 +45,13 @@ internal static class HistoryRule
     // It is one of the group's voters, and another voter's concurrent bootstrap entry was committed instead. It cannot win an election, and
     // Raft will overwrite its entry.
     private static bool CanJoin(HistoryClaim joining, GroupMember member, HistoryClaim group) =>
-        joining.Candidate is not { } candidate || group.History is null || candidate == group.History.Origin
+        joining.CandidateId is not { } candidate || group.History is null || candidate == group.History.Origin
         || (joining.HasWrites && group.History.CreatedAt == 0)
         || (group.Voters.Contains(member) && (joining.LastTerm < group.LastTerm || PredatesIds(group)));
 
-    private static bool Supersedes(HistoryClaim one, HistoryClaim other, bool sharesVoter)
+    private static bool Supersedes(HistoryClaim claim, HistoryClaim other, bool sharesVoter)
     {
-        if (one.History is not { } history)
+        if (claim.History is not { } history)
             return false;
 
         // Restoring a backup while the original cluster is still serving, for example to test the backup, must not roll that cluster back.
@@ -61,10 +61,10 @@ internal static class HistoryRule
         // The history from before a recovery cannot be recognized by id if it never had one, or lost it in a downgrade. Compare terms
         // instead: a recovery jumps to a much higher term, so the earlier history's last term is below RecoveryTerm.
         var isBeforeRecovery = (history.CreatedAt == 0 || sharesVoter) && other.LastTerm < history.RecoveryTerm;
-        var supersedesNoId = history.Superseded.Contains(GroupHistory.NoId);
+        var supersedesNoId = history.SupersededIds.Contains(GroupHistory.NoId);
         return other.History is null
             ? isBeforeRecovery || (supersedesNoId && !sharesVoter && history.RecoveryTerm.IsZero)
-            : history.Superseded.Contains(other.Id) || ((supersedesNoId || sharesVoter) && isBeforeRecovery && other.History.HasRetroactiveId);
+            : history.SupersededIds.Contains(other.Id) || ((supersedesNoId || sharesVoter) && isBeforeRecovery && other.History.HasRetroactiveId);
     }
 }
 
@@ -81,17 +81,17 @@ internal enum HistoryRelation
     Same,
 
     /// <summary>The local history wins, and the peer must discard its log.</summary>
-    Prevails,
+    LocalWins,
 
     /// <summary>The local member must discard its log, because the peer's history explicitly replaces the local history.</summary>
-    Superseded,
+    LocalSuperseded,
 
     /// <summary>The local member must discard its log, because the log contains no writes.</summary>
-    Unused,
+    LocalHasNoWrites,
 
     /// <summary>Both histories have writes. The local history is older and keeps serving.</summary>
-    Older,
+    LocalIsOlder,
 
     /// <summary>Both histories have writes. The local history is younger and must stop serving (it is fenced).</summary>
-    Younger,
+    LocalIsYounger,
 }

@@ -8,33 +8,33 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// </summary>
 internal sealed class WriteDetector(ILogStore log, IRaftMachine machine)
 {
-    private LogCursor _last;
-    private LogIndex _checked;
+    private LogCursor _lastSeenPosition;
+    private LogIndex _lastCheckedIndex;
 
     /// <summary>Records that the log continues at a later index, so that the gap is not mistaken for compacted writes.</summary>
-    public void SkipTo(LogCursor target) => (_last, _checked) = (target, target.Index);
+    public void SkipTo(LogCursor target) => (_lastSeenPosition, _lastCheckedIndex) = (target, target.Index);
 
     /// <summary>
     /// Whether the entries added since the last call contain a write. Also true if unchecked entries were compacted into a snapshot.
     /// </summary>
-    /// <param name="committed">The commit index. Entries after it may still be replaced, so the next call checks them again.</param>
+    /// <param name="commitIndex">The commit index. Entries after it may still be replaced, so the next call checks them again.</param>
     /// <param name="leaderReportsWrites">
     /// Whether the leader tells this member if the group has writes. If so, a snapshot is not assumed to contain a write.
     /// </param>
-    public bool FindsWrite(LogIndex committed, bool leaderReportsWrites)
+    public bool ScanForWrite(LogIndex commitIndex, bool leaderReportsWrites)
     {
-        if (log.Last == _last)
+        if (log.Last == _lastSeenPosition)
             return false;
         var start = log.Available.Start;
-        if (start > _checked && !leaderReportsWrites)
+        if (start > _lastCheckedIndex && !leaderReportsWrites)
             return true;
-        for (var index = (start > _checked ? start : _checked).Next; log.TryGet(index, out var entry); index = index.Next)
+        for (var index = (start > _lastCheckedIndex ? start : _lastCheckedIndex).Next; log.TryGet(index, out var entry); index = index.Next)
         {
             if (entry.Bytes.Span is [(byte)EntryKind.Command, .. var command] && machine.IsWrite(command))
                 return true;
         }
 
-        (_last, _checked) = (log.Last, committed);
+        (_lastSeenPosition, _lastCheckedIndex) = (log.Last, commitIndex);
         return false;
     }
 }

@@ -29,23 +29,23 @@ internal sealed record GroupLayouts(Layout Data)
     /// Returns the layouts of a state machine's types, or null if the command type is <see cref="Unit"/> or uses a custom codec or
     /// converter.
     /// </summary>
-    public static GroupLayouts? Of<TCommand, TQuery, TResult>(IDatumCodec<TCommand> commands, IDatumCodec<TQuery> queries, IDatumCodec<TResult> results)
+    public static GroupLayouts? Create<TCommand, TQuery, TResult>(IDatumCodec<TCommand> commands, IDatumCodec<TQuery> queries, IDatumCodec<TResult> results)
     {
-        if (commands is ReadBackCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
-            return JsonLayout.Extend(null, json.Reader, MaxBytes) is { } layout ? new GroupLayouts(layout) : null;
+        if (commands is RoundTripVerifyingCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
+            return JsonLayout.Extend(null, json.ReadContract, MaxBytes) is { } layout ? new GroupLayouts(layout) : null;
         if (typeof(TCommand) == typeof(Unit) || commands is not PostcardDatumCodec<TCommand> postcard)
             return null;
         var builder = new LayoutBuilder();
         var data = builder.Build([(CommandRole, LayoutUse.Value, postcard.Converter)]);
         return data.Nodes[data.Roles[0].Type].Kind == NodeKind.Opaque
             ? null
-            : new GroupLayouts(data) { Converters = builder.Converters, Query = LayoutOf(queries), Result = LayoutOf(results) };
+            : new GroupLayouts(data) { Converters = builder.Converters, Query = GetLayout(queries), Result = GetLayout(results) };
     }
 
     /// <summary>
     /// Returns the parts of the local command type that an otherwise compatible member cannot read, or null if it can read everything.
     /// </summary>
-    public LayoutGap? FindGap(LayoutClaim member) => LayoutGap.Between(Data, Converters, member.Data, CommandRole);
+    public LayoutDifference? FindGap(LayoutClaim member) => LayoutDifference.Compute(Data, Converters, member.Data, CommandRole);
 
     /// <summary>
     /// Checks that the leader can read this node's queries, and that this node can read the leader's results. Returns a description of the
@@ -56,5 +56,5 @@ internal sealed record GroupLayouts(Layout Data)
         : Query is not null && leader.Query?.FindConflict(Query) is { } queries ? $"its query type is incompatible. As seen by the leader: {queries}"
         : null;
 
-    private static Layout? LayoutOf(object codec) => codec is ILayoutSource { Layout: { Encoded.Length: <= MaxBytes } layout } ? layout : null;
+    private static Layout? GetLayout(object codec) => codec is ILayoutSource { Layout: { Encoded.Length: <= MaxBytes } layout } ? layout : null;
 }

@@ -11,8 +11,8 @@ namespace Mosaik.Groups.Protocol.Layouts;
 /// The layout of the sender's log entries, including fields that the sender has learned from other versions of the application.
 /// </param>
 /// <param name="Progress">Whether the sender has bootstrapped and has log entries.</param>
-/// <param name="Members">The number of members that the sender is connected to, plus one for the sender.</param>
-internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Members)
+/// <param name="MemberCount">The number of members that the sender is connected to, plus one for the sender.</param>
+internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int MemberCount)
 {
     /// <inheritdoc cref="GroupLayouts.Query"/>
     public Layout? Query { get; init; }
@@ -40,10 +40,10 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     {
         var writer = new PostcardWriter([]);
         writer.WriteByte((byte)Progress);
-        writer.WriteCount(Members);
+        writer.WriteCount(MemberCount);
         foreach (var layout in (ReadOnlySpan<Layout?>)[Data, Query, Result])
             writer.WriteBytes(layout is null ? [] : layout.Encoded.Span);
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
     /// <summary>
@@ -51,6 +51,6 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     /// less progress is suspended. On a tie in Available mode, the side with fewer members is suspended. Quorum-based groups need no
     /// tie-break, because the smaller side cannot elect a leader.
     /// </summary>
-    public bool YieldsTo(LayoutClaim other, bool requiresQuorum) =>
-        Progress < other.Progress || (Progress == other.Progress && !requiresQuorum && Members < other.Members);
+    public bool LosesConflictWith(LayoutClaim other, bool requiresQuorum) =>
+        Progress < other.Progress || (Progress == other.Progress && !requiresQuorum && MemberCount < other.MemberCount);
 }

@@ -19,7 +19,7 @@ internal sealed record LayoutRecord(Layout Layout)
     /// <summary>
     /// Merges a compatible layout into the record. Returns this instance if there is nothing to add or the result would be too large.
     /// </summary>
-    public LayoutRecord With(Layout other) =>
+    public LayoutRecord Merge(Layout other) =>
         Layout.Merge(other) is var merged && !merged.Equals(Layout)
         && merged.Encoded.Length <= GroupLayouts.MaxBytes && Layout.Decode(merged.Encoded.Span) is not null
             ? new LayoutRecord(merged)

@@ -9,14 +9,14 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </summary>
 internal sealed class AcceptedLeader(GroupMember member, Term term)
 {
-    private (Response Response, TimeSpan At) _lastRequired;
+    private (Response Response, TimeSpan At) _lastSentResponse;
 
     public GroupMember Member { get; } = member;
 
     public Term Term { get; } = term;
 
     /// <summary>When the last message from the leader arrived, or <see cref="TimeSpan.MinValue"/> once the connection has closed.</summary>
-    public TimeSpan HeardAt { get; set; }
+    public TimeSpan LastContactAt { get; set; }
 
     /// <summary>In Majority mode, the highest ReadIndex round that the leader has sent.</summary>
     public ulong HighestRound { get; set; }
@@ -25,13 +25,13 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// Whether the leader lacks entries that this node has committed and not rolled back. A node that is eligible for leadership rejects
     /// such a leader.
     /// </summary>
-    public bool IsBehind { get; set; }
+    public bool LeaderLacksCommittedEntries { get; set; }
 
     /// <summary>Whether the local log is known to match the leader's log.</summary>
-    public bool IsVerified { get; set; }
+    public bool IsLogVerified { get; set; }
 
     /// <summary>Whether the most recent catch-up stage finished below the leader's commit index.</summary>
-    public bool IsLagging { get; set; }
+    public bool IsFollowerLagging { get; set; }
 
     /// <summary>
     /// Null unless the group is quiescent (idle, with Raft heartbeats paused). Otherwise, whether this follower last reported that it
@@ -43,10 +43,10 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     public CatchUp? CatchUp { get; set; }
 
     /// <summary>The time until which the last connection-level heartbeat counts as contact with the leader.</summary>
-    public TimeSpan? CoveredUntil { get; set; }
+    public TimeSpan? ContactExtendedUntil { get; set; }
 
     /// <summary>The response to send at the end of the current event loop iteration.</summary>
-    public Response? Pending { get; private set; }
+    public Response? PendingResponse { get; private set; }
 
     /// <summary>The index of the latest response. While the log is verified, this is the match index.</summary>
     public ulong ReportedIndex { get; private set; }
@@ -58,28 +58,28 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     public bool AwaitsResponse { get; set; }
 
     /// <summary>Queues <see cref="DeferredResponse"/> again after more entries have become durable.</summary>
-    public void SendDeferredResponse() => Pending ??= DeferredResponse;
+    public void RequeueDeferredResponse() => PendingResponse ??= DeferredResponse;
 
     /// <summary>Queues a response, replacing any unsent response. This is safe because responses are cumulative.</summary>
-    public void QueueResponse(BondView bond, ulong index, Vote vote) => Pending = new Response(bond, ReportedIndex = index, vote);
+    public void QueueResponse(BondView bond, ulong index, Vote vote) => PendingResponse = new Response(bond, ReportedIndex = index, vote);
 
-    public void OnResponseSent() => Pending = null;
+    public void OnResponseSent() => PendingResponse = null;
 
     /// <summary>Returns whether the driver must send a response or may drop it.</summary>
     /// <param name="response">The response, with the index that it reports.</param>
     /// <param name="now">The current time.</param>
     /// <param name="maxSilence">The time after which a repeated response is sent anyway, so that a slow fsync does not look like a failure.</param>
-    public FrameKind Classify(Response response, TimeSpan now, TimeSpan maxSilence)
+    public FrameKind ClassifyResponse(Response response, TimeSpan now, TimeSpan maxSilence)
     {
-        if (!AwaitsResponse && response.Vote == Vote.Granted && response == _lastRequired.Response && now < _lastRequired.At + maxSilence)
+        if (!AwaitsResponse && response.Vote == Vote.Granted && response == _lastSentResponse.Response && now < _lastSentResponse.At + maxSilence)
             return FrameKind.RedundantResponse;
-        (AwaitsResponse, _lastRequired) = (false, (response, now));
+        (AwaitsResponse, _lastSentResponse) = (false, (response, now));
         return FrameKind.Message;
     }
 
     /// <summary>Stops following the leader. Releases the catch-up state to free its memory, because this object may be retained.</summary>
-    public void End() => (CatchUp, IsVerified) = (null, false);
+    public void StopFollowing() => (CatchUp, IsLogVerified) = (null, false);
 
     [StructLayout(LayoutKind.Auto)]
-    internal readonly record struct Response(BondView To, ulong Index, Vote Vote);
+    internal readonly record struct Response(BondView Destination, ulong Index, Vote Vote);
 }

@@ -10,7 +10,7 @@ internal sealed class BondTable
     public int Count => _bonds.Count;
 
     /// <summary>The number of the most recently added bond, even if it has closed since.</summary>
-    public long Newest { get; private set; }
+    public long NewestBondNumber { get; private set; }
 
     /// <summary>Whether any connected member is known to have log entries.</summary>
     public bool AnyHasLog => _bonds.Exists(static bond => bond.HasLog);
@@ -22,11 +22,11 @@ internal sealed class BondTable
 
     public BondView? Find(PeerId peer)
     {
-        var at = Search(peer);
-        return at >= 0 ? _bonds[at] : null;
+        var index = BinarySearch(peer);
+        return index >= 0 ? _bonds[index] : null;
     }
 
-    public bool Contains(PeerId peer) => Search(peer) >= 0;
+    public bool Contains(PeerId peer) => BinarySearch(peer) >= 0;
 
     /// <summary>Finds the bond with this peer id and incarnation.</summary>
     public BondView? Find(GroupMember member) => Find(member.PeerId) is { } bond && bond.Member == member ? bond : null;
@@ -41,21 +41,21 @@ internal sealed class BondTable
 
     public void Add(BondView bond)
     {
-        _bonds.Insert(~Search(bond.Peer), bond);
-        Newest = bond.Number;
+        _bonds.Insert(~BinarySearch(bond.Peer), bond);
+        NewestBondNumber = bond.Number;
     }
 
     public BondView? Remove(PeerId peer)
     {
-        var at = Search(peer);
-        if (at < 0)
+        var index = BinarySearch(peer);
+        if (index < 0)
             return null;
-        var bond = _bonds[at];
-        _bonds.RemoveAt(at);
+        var bond = _bonds[index];
+        _bonds.RemoveAt(index);
         return bond;
     }
 
-    private int Search(PeerId peer)
+    private int BinarySearch(PeerId peer)
     {
         var low = 0;
         var high = _bonds.Count - 1;

@@ -6,18 +6,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>The Raft core's state for one bond, which is the authenticated connection to another member.</summary>
-internal sealed class BondView(long number, GroupMember member, bool isExtended, bool isVoter, BondTraits traits = BondTraits.None)
+internal sealed class BondView(long number, GroupMember member, bool supportsExtensions, bool isVoter, BondTraits traits = BondTraits.None)
 {
     /// <summary>The id used to address frames to this bond. It is unique in the group, and newer bonds have higher numbers.</summary>
     public long Number => number;
 
     public PeerId Peer => Member.PeerId;
 
-    /// <summary>The peer id and incarnation. The incarnation is set only if <see cref="IsExtended"/> is true.</summary>
+    /// <summary>The peer id and incarnation. The incarnation is set only if <see cref="SupportsExtensions"/> is true.</summary>
     public GroupMember Member { get; } = member;
 
     /// <summary>Whether the peer supports the .NET protocol extensions (extra fields at the end of messages). False for Rust nodes.</summary>
-    public bool IsExtended { get; } = isExtended;
+    public bool SupportsExtensions { get; } = supportsExtensions;
 
     /// <summary>In Majority mode, whether the peer announced the role Voter.</summary>
     public bool IsVoter { get; } = isVoter;
@@ -31,11 +31,11 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <inheritdoc cref="BondTraits.New"/>
     public bool IsNew => (traits & BondTraits.New) != BondTraits.None;
 
-    /// <inheritdoc cref="BondTraits.Eager"/>
-    public bool IsEager => (traits & BondTraits.Eager) != BondTraits.None;
+    /// <inheritdoc cref="BondTraits.BootstrapsEarly"/>
+    public bool BootstrapsEarly => (traits & BondTraits.BootstrapsEarly) != BondTraits.None;
 
-    /// <inheritdoc cref="BondTraits.Pulsed"/>
-    public bool IsPulsed => (traits & BondTraits.Pulsed) != BondTraits.None;
+    /// <inheritdoc cref="BondTraits.SharedHeartbeat"/>
+    public bool HasSharedHeartbeat => (traits & BondTraits.SharedHeartbeat) != BondTraits.None;
 
     /// <inheritdoc cref="BondTraits.AnnouncesDeparture"/>
     public bool AnnouncesDeparture => (traits & BondTraits.AnnouncesDeparture) != BondTraits.None;
@@ -69,10 +69,10 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     public DeparturePhase Departure { get; set; }
 
     /// <summary>When the peer announced that it is leaving.</summary>
-    public TimeSpan AnnouncedAt { get; set; }
+    public TimeSpan DepartureAnnouncedAt { get; set; }
 
     /// <summary>Whether the leaving peer has reported that its shutdown timeout is about to expire.</summary>
-    public bool IsUrgent { get; set; }
+    public bool IsDepartureUrgent { get; set; }
 
     /// <summary>Whether the peer has the role Voter and is not leaving.</summary>
     public bool IsStayingVoter => IsVoter && Departure == DeparturePhase.None;
@@ -103,7 +103,7 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     public bool HasDeparted { get; set; }
 
     /// <summary>For a closed bond, when data was last received. If null, the time of closing is used.</summary>
-    public TimeSpan? LastHeardAt { get; set; }
+    public TimeSpan? LastReceivedAt { get; set; }
 
     /// <summary>The peer's side of a partition, as described in its last heartbeat.</summary>
     public PartitionSide? Side { get; set; }
@@ -127,10 +127,10 @@ internal enum BondTraits
     New = 4,
 
     /// <summary>The peer is new, and starts an <see cref="Voting.EarlyElection"/> if it can.</summary>
-    Eager = 8,
+    BootstrapsEarly = 8,
 
     /// <summary>The connection has one heartbeat for all groups, which can replace Raft heartbeats and their responses.</summary>
-    Pulsed = 16,
+    SharedHeartbeat = 16,
 
     /// <summary>
     /// The peer notifies other members before it leaves. As the leader, it also tells a departing member when that member may disconnect.
@@ -140,6 +140,6 @@ internal enum BondTraits
     /// <summary>The peer understands the pre-vote messages.</summary>
     PreVote = 64,
 
-    /// <summary>The peer supports the quorum rules for a temporarily reduced voter set (see <see cref="Voting.Reduction"/>).</summary>
+    /// <summary>The peer supports the quorum rules for a temporarily reduced voter set (see <see cref="Voting.ReducedVoterSetRules"/>).</summary>
     Reduction = 128,
 }

@@ -18,43 +18,43 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
     /// Whether the group has ever had a legacy peer (one without the .NET extensions, such as a Rust node). If so, log matching does not
     /// hold.
     /// </summary>
-    public bool IsMixed { get; private set; }
+    public bool HasHadLegacyPeer { get; private set; }
 
     /// <summary>
     /// Whether log matching holds for entries of this term. Legacy peers break it in two ways: they increment terms by one, so two leaders
     /// can share a term, and they can keep conflicting entries that precede a matching entry.
     /// </summary>
-    public bool IsUnique(Term term) => hasSingleBootstrap || (term != Term.One && !IsMixed);
+    public bool HasLogMatching(Term term) => hasSingleBootstrap || (term != Term.One && !HasHadLegacyPeer);
 
     /// <summary>Whether the local entries of term 1 are known to equal the sender's entries.</summary>
     public bool AgreesWith(BondView sender, UniqueId? lineage) =>
 
         // Compare the lineage ids if both are known. Otherwise rely on an earlier byte-by-byte comparison of the entries.
-        !IsMixed && lineage is not null && Lineage is not null ? lineage == Lineage : sender.SharesBootstrap;
+        !HasHadLegacyPeer && lineage is not null && Lineage is not null ? lineage == Lineage : sender.SharesBootstrap;
 
     /// <summary>Whether a lineage is known to belong to a different bootstrap.</summary>
-    public bool IsOther(UniqueId? lineage) =>
-        !hasSingleBootstrap && !IsMixed && lineage is not null && Lineage is not null && lineage != Lineage;
+    public bool IsDifferentLineage(UniqueId? lineage) =>
+        !hasSingleBootstrap && !HasHadLegacyPeer && lineage is not null && Lineage is not null && lineage != Lineage;
 
-    public void Restore(UniqueId? lineage, bool isMixed) => (Lineage, IsMixed) = (lineage, isMixed);
+    public void Restore(UniqueId? lineage, bool hasHadLegacyPeer) => (Lineage, HasHadLegacyPeer) = (lineage, hasHadLegacyPeer);
 
     /// <summary>Starts a new lineage, because this node is the leader of term 1.</summary>
-    public void Begin(GroupMember self) => Lineage = hasSingleBootstrap ? null : Raft.Lineage.Of(self);
+    public void StartLineage(GroupMember self) => Lineage = hasSingleBootstrap ? null : Raft.Lineage.Compute(self);
 
     /// <summary>Records that the local entries of term 1 now match the leader's entries.</summary>
-    public void Adopt(BondView leader, UniqueId? lineage, Term term)
+    public void AdoptLineage(BondView leader, UniqueId? lineage, Term term)
     {
         if (hasSingleBootstrap)
             return;
         leader.SharesBootstrap = true;
-        if (leader.IsExtended)
+        if (leader.SupportsExtensions)
             Lineage = lineage;
         else
-            Lineage = term == Term.One ? Raft.Lineage.Of(leader.Member) : null;
+            Lineage = term == Term.One ? Raft.Lineage.Compute(leader.Member) : null;
     }
 
     /// <summary>Records that the local log now starts at a snapshot of the leader's log.</summary>
-    public void Install(BondView leader, UniqueId? lineage)
+    public void OnSnapshotInstalled(BondView leader, UniqueId? lineage)
     {
         if (hasSingleBootstrap)
             return;
@@ -76,13 +76,13 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
     /// <summary>
     /// Records that a legacy peer has joined. If the local log is already known to match the leader's log, it need not be compared again.
     /// </summary>
-    /// <param name="verified">The leader whose log is known to match the local one, or null.</param>
-    public void BecomeMixed(BondView? verified)
+    /// <param name="verifiedLeader">The leader whose log is known to match the local one, or null.</param>
+    public void OnLegacyPeerJoined(BondView? verifiedLeader)
     {
         if (hasSingleBootstrap)
             return;
-        if (!IsMixed && verified is not null)
-            verified.SharesBootstrap = true;
-        IsMixed = true;
+        if (!HasHadLegacyPeer && verifiedLeader is not null)
+            verifiedLeader.SharesBootstrap = true;
+        HasHadLegacyPeer = true;
     }
 }

@@ -46,14 +46,14 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     public bool IsSealed { get; init; }
 
     /// <summary>Creates the entry that makes one survivor the only voter after a permanent loss of quorum. Only an operator writes it.</summary>
-    public static ConfigEntry Recovery(GroupMember survivor, ConfigEntry? previous = null) =>
+    public static ConfigEntry CreateRecovery(GroupMember survivor, ConfigEntry? previous = null) =>
         new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], previous?.VoterSet.TargetSize)) { Level = previous?.Level ?? 1, IsSealed = previous?.IsSealed == true };
 
     /// <summary>Whether an entry is a configuration entry of a resized group, which earlier versions cannot read.</summary>
-    public static bool IsSized(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, SizedOperation, ..];
+    public static bool HasTargetSize(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, SizedOperation, ..];
 
     /// <summary>The feature level that an entry carries; 1 if it carries none.</summary>
-    public static int LevelOf(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, LevelOperation or SealedOperation, > 1 and var level, ..] ? level : 1;
+    public static int ReadLevel(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, LevelOperation or SealedOperation, > 1 and var level, ..] ? level : 1;
 
     /// <summary>
     /// Converts commands into log entries by prefixing the kind byte. The entries share buffers, because a call may have many small
@@ -65,10 +65,10 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         {
             // Avoid the copy if the byte before the command in its buffer is already the kind byte. This is safe because command buffers
             // are immutable.
-            if (MemoryMarshal.TryGetArray(commands[0], out var bytes) && bytes is { Array: { } array, Offset: > 0 and var at }
-                && array[at - 1] == (byte)EntryKind.Command)
+            if (MemoryMarshal.TryGetArray(commands[0], out var bytes) && bytes is { Array: { } array, Offset: > 0 and var offset }
+                && array[offset - 1] == (byte)EntryKind.Command)
             {
-                entries.Add(array.AsMemory(at - 1, 1 + bytes.Count));
+                entries.Add(array.AsMemory(offset - 1, 1 + bytes.Count));
                 commands = commands[1..];
                 continue;
             }
@@ -92,7 +92,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     }
 
     /// <summary>Whether an entry is valid for a group with the given voter count. Consistency with earlier entries is not checked.</summary>
-    public static bool IsWellFormed(ReadOnlySpan<byte> entry, int voters)
+    public static bool IsWellFormed(ReadOnlySpan<byte> entry, int voterCount)
     {
         if (entry.IsEmpty)
             return false;
@@ -100,7 +100,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         {
             EntryKind.Command => true,
             EntryKind.NoOp => entry.Length == 1,
-            EntryKind.Bootstrap or EntryKind.ConfigChange or EntryKind.Rebuild => TryRead(entry, voters, out _),
+            EntryKind.Bootstrap or EntryKind.ConfigChange or EntryKind.Rebuild => TryRead(entry, voterCount, out _),
             _ => false,
         };
     }
@@ -143,23 +143,23 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     }
 
     /// <summary>Decodes a configuration entry for a group with the given voter count.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> entry, int voters, out ConfigEntry? value)
+    public static bool TryRead(ReadOnlySpan<byte> entry, int voterCount, out ConfigEntry? value)
     {
         value = null;
-        var level = LevelOf(entry);
+        var level = ReadLevel(entry);
         var isSealed = level > 1 && entry[1] == SealedOperation;
         entry = level > 1 ? entry[LevelPrefixBytes..] : entry;
-        if (level > 1 && !IsSized(entry))
+        if (level > 1 && !HasTargetSize(entry))
             return false;
         var reader = new PostcardReader(entry, PostcardForm.Canonical);
         int? size = null;
-        if (!(IsSized(entry) ? TryReadSizedHead(ref reader, out var change, out var subject, out size) : TryReadHead(ref reader, out change, out subject)))
+        if (!(HasTargetSize(entry) ? TryReadSizedHeader(ref reader, out var change, out var subject, out size) : TryReadHeader(ref reader, out change, out subject)))
             return false;
         if (change is ConfigChangeKind.Activate or ConfigChangeKind.Seal && level == 1)
             return false;
-        var expected = change == ConfigChangeKind.Add ? voters + 1 : voters;
+        var expectedCount = change == ConfigChangeKind.Add ? voterCount + 1 : voterCount;
         if (!reader.TryReadCount(GroupMember.Length, out var count)
-            || (size is not null ? count == 0 : change == ConfigChangeKind.Rebuild ? count > expected : count != expected))
+            || (size is not null ? count == 0 : change == ConfigChangeKind.Rebuild ? count > expectedCount : count != expectedCount))
             return false;
         var members = new GroupMember[count];
         for (var i = 0; i < count; i++)
@@ -177,20 +177,20 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     }
 
     /// <summary>
-    /// Whether this entry is a valid transition from the voter set <paramref name="before"/>. An ordinary change either adds or removes
+    /// Whether this entry is a valid transition from the voter set <paramref name="previous"/>. An ordinary change either adds or removes
     /// exactly <see cref="Subject"/>, or keeps the same voters.
     /// </summary>
-    public bool Follows(VoterSet? before) => Change switch
+    public bool IsValidTransitionFrom(VoterSet? previous) => Change switch
     {
-        ConfigChangeKind.Bootstrap => before is null,
+        ConfigChangeKind.Bootstrap => previous is null,
         ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // also the first voter set of a group that had none before
-        ConfigChangeKind.Resize or ConfigChangeKind.Activate or ConfigChangeKind.Seal => before is not null && before.IsSameAs(VoterSet),
-        _ when before?.TargetSize != VoterSet.TargetSize => false,
-        ConfigChangeKind.Add or ConfigChangeKind.Rebuild => before is not null && before.Count == VoterSet.Count - 1 && before.With(Subject).IsSameAs(VoterSet),
-        _ => before is not null && before.Count == VoterSet.Count + 1 && before.Without(Subject).IsSameAs(VoterSet),
+        ConfigChangeKind.Resize or ConfigChangeKind.Activate or ConfigChangeKind.Seal => previous is not null && previous.HasSameMembers(VoterSet),
+        _ when previous?.TargetSize != VoterSet.TargetSize => false,
+        ConfigChangeKind.Add or ConfigChangeKind.Rebuild => previous is not null && previous.Count == VoterSet.Count - 1 && previous.With(Subject).HasSameMembers(VoterSet),
+        _ => previous is not null && previous.Count == VoterSet.Count + 1 && previous.Without(Subject).HasSameMembers(VoterSet),
     };
 
-    private static bool TryReadHead(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject)
+    private static bool TryReadHeader(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject)
     {
         (change, subject) = (ConfigChangeKind.Bootstrap, default);
         if (!reader.TryReadByte(out var kind))
@@ -209,12 +209,12 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         return GroupMember.TryRead(ref reader, out subject);
     }
 
-    private static bool TryReadSizedHead(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject, out int? size)
+    private static bool TryReadSizedHeader(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject, out int? size)
     {
         (change, subject, size) = (default, default, null);
-        if (!reader.TryReadRaw(3, out var head) || !GroupMember.TryRead(ref reader, out subject) || !reader.TryReadUInt32(out var target))
+        if (!reader.TryReadRaw(3, out var header) || !GroupMember.TryRead(ref reader, out subject) || !reader.TryReadUInt32(out var target))
             return false;
-        (change, size) = ((ConfigChangeKind)head[2], (int)target);
+        (change, size) = ((ConfigChangeKind)header[2], (int)target);
         return change is >= ConfigChangeKind.Add and <= ConfigChangeKind.Seal && target is > 0 and < int.MaxValue;
     }
 }

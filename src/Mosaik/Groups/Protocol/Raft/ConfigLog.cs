@@ -22,14 +22,14 @@ internal sealed class ConfigLog
 
     public ConfigEntry? Last => _entries.Count > 0 ? _entries[^1].Entry : null;
 
-    /// <inheritdoc cref="Reduction.IsReduced"/>
+    /// <inheritdoc cref="ReducedVoterSetRules.IsReduced"/>
     public bool IsReduced => Last?.IsReduced() == true;
 
-    /// <inheritdoc cref="Reduction.IsMinority"/>
-    public bool IsMinority => Last?.IsMinority() == true;
+    /// <inheritdoc cref="ReducedVoterSetRules.IsBelowMajority"/>
+    public bool IsBelowMajority => Last?.IsBelowMajority() == true;
 
-    /// <inheritdoc cref="Reduction.Quorum"/>
-    public int Quorum => Last?.Quorum() ?? 0;
+    /// <inheritdoc cref="ReducedVoterSetRules.GetQuorumSize"/>
+    public int QuorumSize => Last?.GetQuorumSize() ?? 0;
 
     /// <summary>The feature level of the last configuration entry, committed or not.</summary>
     public int Level => Last?.Level ?? 1;
@@ -41,7 +41,7 @@ internal sealed class ConfigLog
     public bool TryAppend(ulong index, ConfigEntry entry)
     {
         // Only the first entry of the log can be the bootstrap entry.
-        if (!entry.Follows(Current) || (entry.Change == ConfigChangeKind.Bootstrap && index != 1))
+        if (!entry.IsValidTransitionFrom(Current) || (entry.Change == ConfigChangeKind.Bootstrap && index != 1))
             return false;
         if (entry.Change == ConfigChangeKind.Activate ? entry.Level <= Level : entry.Level != Level)
             return false;
@@ -51,13 +51,13 @@ internal sealed class ConfigLog
         return true;
     }
 
-    public void Truncate(ulong at) => _entries.RemoveAll(e => e.Index >= at);
+    public void Truncate(ulong entryIndex) => _entries.RemoveAll(e => e.Index >= entryIndex);
 
-    public ConfigEntry? At(ulong index)
+    public ConfigEntry? FindEntry(ulong index)
     {
-        foreach ((var at, var entry) in _entries)
+        foreach ((var entryIndex, var entry) in _entries)
         {
-            if (at == index)
+            if (entryIndex == index)
                 return entry;
         }
 
@@ -73,16 +73,16 @@ internal sealed class ConfigLog
     }
 
     /// <summary>The last configuration entry at or before the commit index.</summary>
-    public (LogIndex Index, ConfigEntry Entry)? LastCommitted(ulong committed)
+    public (LogIndex Index, ConfigEntry Entry)? FindLastCommitted(ulong commitIndex)
     {
-        var last = LastUpTo(committed);
+        var last = FindLastPosition(commitIndex);
         return last < 0 ? null : (new LogIndex(_entries[last].Index), _entries[last].Entry);
     }
 
     /// <summary>Updates <see cref="Committed"/> for a new commit index, and drops older configurations.</summary>
-    public void Commit(ulong committed)
+    public void Commit(ulong commitIndex)
     {
-        var last = LastUpTo(committed);
+        var last = FindLastPosition(commitIndex);
         if (last > 0)
         {
             _entries.RemoveRange(0, last);
@@ -92,7 +92,7 @@ internal sealed class ConfigLog
         Committed = last < 0 ? null : _entries[last].Entry.VoterSet;
     }
 
-    private int LastUpTo(ulong index)
+    private int FindLastPosition(ulong index)
     {
         var last = _entries.Count - 1;
         while (last >= 0 && _entries[last].Index > index)

@@ -6,11 +6,11 @@ internal sealed class DeadlineExtension
     /// <summary>The longest extension. A lost request must time out even if other traffic keeps making progress.</summary>
     public static readonly TimeSpan MaxExtension = TimeSpan.FromMinutes(10);
 
-    private TimeSpan _until = TimeSpan.MinValue;
+    private TimeSpan _extendedUntil = TimeSpan.MinValue;
 
-    public void Extend(TimeSpan until) => _until = until;
+    public void Extend(TimeSpan until) => _extendedUntil = until;
 
     /// <summary>Returns <paramref name="deadline"/> with the current extension applied.</summary>
-    public TimeSpan Of(TimeSpan deadline) =>
-        _until <= deadline ? deadline : _until - deadline < MaxExtension ? _until : deadline + MaxExtension;
+    public TimeSpan Apply(TimeSpan deadline) =>
+        _extendedUntil <= deadline ? deadline : _extendedUntil - deadline < MaxExtension ? _extendedUntil : deadline + MaxExtension;
 }

@@ -6,37 +6,37 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </summary>
 /// <param name="log">The log to search.</param>
 /// <param name="end">The last index to search.</param>
-/// <param name="hasKinds">Whether entries start with their <see cref="EntryKind"/>.</param>
-internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
+/// <param name="hasKindPrefix">Whether entries start with their <see cref="EntryKind"/>.</param>
+internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKindPrefix)
 {
     // Maps each command to its last index. The map is filled lazily from the end of the log, so all searches together need only one pass.
-    private Dictionary<ReadOnlyMemory<byte>, ulong>? _lastIndexOf;
-    private ulong _unread = end.Value;
+    private Dictionary<ReadOnlyMemory<byte>, ulong>? _lastIndexByCommand;
+    private ulong _nextIndexToScan = end.Value;
 
     /// <summary>Whether the log has the command at the index and term that a leader assigned to it.</summary>
-    public bool IsAt(LogCursor cursor, ReadOnlyMemory<byte> command) =>
+    public bool ContainsCommand(LogCursor cursor, ReadOnlyMemory<byte> command) =>
         cursor.Index <= end && log.TryGet(cursor.Index, out var entry) && entry.Term == cursor.Term
-        && CommandOf(entry) is { } found && found.Span.SequenceEqual(command.Span);
+        && GetCommand(entry) is { } entryCommand && entryCommand.Span.SequenceEqual(command.Span);
 
     /// <summary>Whether the command provably does not appear after the index <paramref name="after"/>.</summary>
     public bool IsAbsent(LogIndex after, ReadOnlyMemory<byte> command)
     {
-        _lastIndexOf ??= new(new SameBytes());
-        for (; _unread > after.Value; _unread--)
+        _lastIndexByCommand ??= new(new ByteContentComparer());
+        for (; _nextIndexToScan > after.Value; _nextIndexToScan--)
         {
-            if (!log.TryGet(new LogIndex(_unread), out var entry))
+            if (!log.TryGet(new LogIndex(_nextIndexToScan), out var entry))
                 return false; // compacted, or covered by an installed snapshot
-            if (CommandOf(entry) is { } found)
-                _lastIndexOf.TryAdd(found, _unread);
+            if (GetCommand(entry) is { } entryCommand)
+                _lastIndexByCommand.TryAdd(entryCommand, _nextIndexToScan);
         }
 
-        return _lastIndexOf.GetValueOrDefault(command) <= after.Value;
+        return _lastIndexByCommand.GetValueOrDefault(command) <= after.Value;
     }
 
     /// <summary>
     /// Returns the index of the last entry whose term is at most <paramref name="term"/>, or null if that entry has been compacted.
     /// </summary>
-    public LogIndex? EndOf(Term term)
+    public LogIndex? FindLastIndex(Term term)
     {
         var index = end;
         while (log.TermAt(index) > term)
@@ -44,14 +44,14 @@ internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
         return log.TermAt(index) is null ? null : index;
     }
 
-    private ReadOnlyMemory<byte>? CommandOf(in LogEntry entry)
+    private ReadOnlyMemory<byte>? GetCommand(in LogEntry entry)
     {
-        if (!hasKinds)
+        if (!hasKindPrefix)
             return entry.Bytes;
         return entry.Bytes.Span is [(byte)EntryKind.Command, ..] ? entry.Bytes[1..] : default(ReadOnlyMemory<byte>?);
     }
 
-    private sealed class SameBytes : IEqualityComparer<ReadOnlyMemory<byte>>
+    private sealed class ByteContentComparer : IEqualityComparer<ReadOnlyMemory<byte>>
     {
         public bool Equals(ReadOnlyMemory<byte> x, ReadOnlyMemory<byte> y) => x.Span.SequenceEqual(y.Span);
 

@@ -33,8 +33,8 @@ internal interface IRaftMachine
 
     /// <summary>Passes the state machine's replies to a local call, immediately after the call's last command was applied.</summary>
     /// <param name="call">The token of the call.</param>
-    /// <param name="assigned">The log indices of the call's commands.</param>
-    void DeliverReplies(object call, LogRange assigned)
+    /// <param name="assignedRange">The log indices of the call's commands.</param>
+    void DeliverReplies(object call, LogRange assignedRange)
     {
         // Most state machines produce no replies.
     }
@@ -66,5 +66,5 @@ internal interface IRaftMachine
     bool IsWellFormed(ReadOnlySpan<byte> command);
 
     /// <summary>The minimum feature level (version of the state machine's behavior) that a command requires.</summary>
-    int LevelOf(ReadOnlySpan<byte> command) => 1;
+    int GetRequiredLevel(ReadOnlySpan<byte> command) => 1;
 }

@@ -9,13 +9,13 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal static class Lineage
 {
     /// <summary>Returns the lineage, given the leader of term 1. For a Rust node, the leader's incarnation id is all zeros.</summary>
-    public static UniqueId Of(GroupMember firstLeader)
+    public static UniqueId Compute(GroupMember firstLeader)
     {
-        Span<byte> hashed = stackalloc byte[GroupMember.Length];
-        firstLeader.PeerId.CopyTo(hashed);
-        firstLeader.Incarnation.CopyTo(hashed[PeerId.Length..]);
+        Span<byte> input = stackalloc byte[GroupMember.Length];
+        firstLeader.PeerId.CopyTo(input);
+        firstLeader.Incarnation.CopyTo(input[PeerId.Length..]);
         Span<byte> result = stackalloc byte[UniqueId.Length];
-        Blake3Hasher.Hash("mosaik.net/groups/lineage/1"u8, hashed, result);
+        Blake3Hasher.Hash("mosaik.net/groups/lineage/1"u8, input, result);
         return UniqueId.FromRaw(result);
     }
 }

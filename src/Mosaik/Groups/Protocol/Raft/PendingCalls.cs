@@ -15,51 +15,51 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bool isCommitFinal)
 {
     // Ordered by index. The items before the head have completed.
-    private readonly List<Execute> _appendedCalls = [];
+    private readonly List<AppendedCall> _appendedCalls = [];
     private int _head;
-    private readonly Dictionary<ulong, Forwarded> _forwarded = [];
+    private readonly Dictionary<ulong, ForwardedRequest> _forwardedRequests = [];
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _commandDeadlines = new();
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _queryDeadlines = new();
     private readonly DeadlineExtension _commandExtension = new();
     private readonly DeadlineExtension _queryExtension = new();
-    private long _sent;
+    private long _lastSequence;
 
-    public int Count => _appendedCalls.Count - _head + _forwarded.Count;
+    public int Count => _appendedCalls.Count - _head + _forwardedRequests.Count;
 
     /// <summary>When the next forwarded call or query times out.</summary>
     public TimeSpan NextDeadline
     {
         get
         {
-            var commands = _commandExtension.Of(Head(_commandDeadlines));
-            var queries = _queryExtension.Of(Head(_queryDeadlines));
+            var commands = _commandExtension.Apply(PeekDeadline(_commandDeadlines));
+            var queries = _queryExtension.Apply(PeekDeadline(_queryDeadlines));
             return commands < queries ? commands : queries;
         }
     }
 
     /// <summary>Adds a call that the leader has appended. The call succeeds when its last index is committed with the given term.</summary>
-    public void AddAppended(object token, LogRange assigned, Term term) => _appendedCalls.Add(new Execute(token, assigned, term));
+    public void AddAppended(object token, LogRange assignedRange, Term term) => _appendedCalls.Add(new AppendedCall(token, assignedRange, term));
 
     /// <summary>Adds a call that is forwarded to the leader, and returns its request id.</summary>
-    public ulong AddForward(object token, int count, SubmitMode mode, BondView bond, TimeSpan deadline)
+    public ulong AddForwardedCall(object token, int count, SubmitMode mode, BondView bond, TimeSpan deadline)
     {
-        var id = NewId();
-        _forwarded.Add(id, new Forwarded(token, count, mode, IsQuery: false, bond.Number, ++_sent));
+        var id = CreateRequestId();
+        _forwardedRequests.Add(id, new ForwardedRequest(token, count, mode, IsQuery: false, bond.Number, ++_lastSequence));
         _commandDeadlines.Enqueue((id, deadline));
         return id;
     }
 
     /// <summary>Adds a query that is forwarded to the leader, and returns its request id.</summary>
-    public ulong AddQuery(object token, BondView bond, TimeSpan deadline)
+    public ulong AddForwardedQuery(object token, BondView bond, TimeSpan deadline)
     {
-        var id = NewId();
-        _forwarded.Add(id, new Forwarded(token, 0, SubmitMode.Execute, IsQuery: true, bond.Number, ++_sent));
+        var id = CreateRequestId();
+        _forwardedRequests.Add(id, new ForwardedRequest(token, 0, SubmitMode.AppendedCall, IsQuery: true, bond.Number, ++_lastSequence));
         _queryDeadlines.Enqueue((id, deadline));
         return id;
     }
 
     /// <summary>The sequence number of a forwarded request in send order; null if no request with this id is pending.</summary>
-    public long? SequenceOf(ulong id) => _forwarded.TryGetValue(id, out var call) ? call.Sequence : null;
+    public long? FindSequence(ulong id) => _forwardedRequests.TryGetValue(id, out var call) ? call.Sequence : null;
 
     /// <summary>Extends the timeouts of forwarded commands after progress on their bond.</summary>
     /// <param name="bond">The bond that made progress.</param>
@@ -73,59 +73,59 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_queryDeadlines, _queryExtension, bond, sequence, until);
 
     /// <summary>Handles the leader's acknowledgement of a forwarded call. Returns false if the range does not match the call.</summary>
-    public bool TryAcknowledge(ulong id, LogRange assigned, Term term, RaftEffects effects)
+    public bool TryAcknowledge(ulong id, LogRange assignedRange, Term term, RaftEffects effects)
     {
-        if (!_forwarded.TryGetValue(id, out var call) || call.IsQuery)
+        if (!_forwardedRequests.TryGetValue(id, out var call) || call.IsQuery)
             return true;
-        if (assigned.Count != (ulong)call.Count)
+        if (assignedRange.Count != (ulong)call.Count)
             return false;
-        _forwarded.Remove(id);
+        _forwardedRequests.Remove(id);
         if (call.Mode == SubmitMode.Feed)
-            effects.Commands.Add(new CommandCompletion(call.Token, null, assigned));
+            effects.CommandCompletions.Add(new CommandCompletion(call.Token, null, assignedRange));
         else
-            AddAppended(call.Token, assigned, term);
+            AddAppended(call.Token, assignedRange, term);
         return true;
     }
 
-    public void Answer(ulong id, ReadOnlyMemory<byte> result, LogIndex position, RaftEffects effects)
+    public void CompleteQuery(ulong id, ReadOnlyMemory<byte> result, LogIndex position, RaftEffects effects)
     {
-        if (_forwarded.TryGetValue(id, out var call) && call.IsQuery && _forwarded.Remove(id))
-            effects.Queries.Add(new QueryCompletion(call.Token, QueryOutcome.Answered, result, position, null));
+        if (_forwardedRequests.TryGetValue(id, out var call) && call.IsQuery && _forwardedRequests.Remove(id))
+            effects.QueryCompletions.Add(new QueryCompletion(call.Token, QueryOutcome.Answered, result, position, null));
     }
 
     /// <summary>
     /// Returns the part of an index range that local calls are waiting for, or null. The result can also span commands from other nodes.
     /// </summary>
-    public LogRange? AwaitedIn(ulong first, ulong last)
+    public LogRange? GetAwaitedRange(ulong first, ulong last)
     {
         if (_head == _appendedCalls.Count)
             return null;
-        var start = Math.Max(first, _appendedCalls[_head].Assigned.Start.Value);
-        var end = Math.Min(last, _appendedCalls[^1].Assigned.End.Value);
-        return start <= end ? LogRange.Of(start, end) : null;
+        var start = Math.Max(first, _appendedCalls[_head].AssignedRange.Start.Value);
+        var end = Math.Min(last, _appendedCalls[^1].AssignedRange.End.Value);
+        return start <= end ? LogRange.FromBounds(start, end) : null;
     }
 
     /// <summary>Completes the calls whose last index is committed. A call fails if a different entry was committed at that index.</summary>
-    public void Commit(ILogStore log, LogIndex committed, RaftEffects effects)
+    public void CompleteCommitted(ILogStore log, LogIndex commitIndex, RaftEffects effects)
     {
-        while (_head < _appendedCalls.Count && _appendedCalls[_head].Assigned.End <= committed)
+        while (_head < _appendedCalls.Count && _appendedCalls[_head].AssignedRange.End <= commitIndex)
         {
             var call = _appendedCalls[_head];
-            var term = log.TermAt(call.Assigned.End);
+            var term = log.TermAt(call.AssignedRange.End);
 
             // The local entry at this index is from an older term and is about to be replaced by the leader's entry. Keep waiting.
-            if (term is { } own && own < call.Term)
+            if (term is { } localTerm && localTerm < call.Term)
                 break;
             _head++;
             if (term == call.Term)
-                machine.DeliverReplies(call.Token, call.Assigned);
+                machine.DeliverReplies(call.Token, call.AssignedRange);
 
             // The call is known to be lost only if its first entry was replaced too. A new leader may have kept part of the batch, which
             // must not be retried.
-            var isAbsent = term is not null && log.TermAt(call.Assigned.Start) is { } first && first != call.Term;
-            var lost = isCommitFinal && isAbsent ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
-            CommandFailure? failure = term == call.Term ? null : new(lost, OfflineReason.Overwritten);
-            effects.Commands.Add(new CommandCompletion(call.Token, failure, call.Assigned));
+            var isAbsent = term is not null && log.TermAt(call.AssignedRange.Start) is { } first && first != call.Term;
+            var outcome = isCommitFinal && isAbsent ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
+            CommandFailure? failure = term == call.Term ? null : new(outcome, OfflineReason.Overwritten);
+            effects.CommandCompletions.Add(new CommandCompletion(call.Token, failure, call.AssignedRange));
         }
 
         TrimCompleted();
@@ -136,16 +136,16 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// entries. A call whose entry has not been replicated to this node yet keeps waiting, because the truncation removes only an older
     /// entry at its index.
     /// </summary>
-    public void Truncate(ulong at, ILogStore log, RaftEffects effects)
+    public void FailTruncated(ulong fromIndex, ILogStore log, RaftEffects effects)
     {
-        for (var i = _appendedCalls.Count - 1; i >= _head && _appendedCalls[i].Assigned.End.Value >= at; i--)
+        for (var i = _appendedCalls.Count - 1; i >= _head && _appendedCalls[i].AssignedRange.End.Value >= fromIndex; i--)
         {
             var call = _appendedCalls[i];
-            if (log.TermAt(call.Assigned.End) != call.Term)
+            if (log.TermAt(call.AssignedRange.End) != call.Term)
                 continue;
             _appendedCalls.RemoveAt(i);
-            effects.Commands.Add(new CommandCompletion(
-                call.Token, new(OfflineOutcome.Unknown, OfflineReason.Overwritten), call.Assigned));
+            effects.CommandCompletions.Add(new CommandCompletion(
+                call.Token, new(OfflineOutcome.Unknown, OfflineReason.Overwritten), call.AssignedRange));
         }
     }
 
@@ -153,33 +153,33 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// Fails the calls whose indices are covered by an installed snapshot, because it is unknown whether the snapshot includes them. Later
     /// calls keep waiting, because their entries will be replicated again.
     /// </summary>
-    public void Install(LogIndex snapshotIndex, RaftEffects effects)
+    public void OnSnapshotInstalled(LogIndex snapshotIndex, RaftEffects effects)
     {
-        for (; _head < _appendedCalls.Count && _appendedCalls[_head].Assigned.End <= snapshotIndex; _head++)
+        for (; _head < _appendedCalls.Count && _appendedCalls[_head].AssignedRange.End <= snapshotIndex; _head++)
         {
             var call = _appendedCalls[_head];
-            effects.Commands.Add(new CommandCompletion(
-                call.Token, new(OfflineOutcome.Unknown, OfflineReason.Overwritten), call.Assigned));
+            effects.CommandCompletions.Add(new CommandCompletion(
+                call.Token, new(OfflineOutcome.Unknown, OfflineReason.Overwritten), call.AssignedRange));
         }
 
         TrimCompleted();
     }
 
-    public void Expire(TimeSpan now, RaftEffects effects)
+    public void FailExpired(TimeSpan now, RaftEffects effects)
     {
-        while (_commandDeadlines.TryPeek(out var oldest) && _commandExtension.Of(oldest.Deadline) <= now)
+        while (_commandDeadlines.TryPeek(out var oldest) && _commandExtension.Apply(oldest.Deadline) <= now)
         {
             _commandDeadlines.Dequeue();
-            if (_forwarded.Remove(oldest.Id, out var call))
-                effects.Commands.Add(new CommandCompletion(
+            if (_forwardedRequests.Remove(oldest.Id, out var call))
+                effects.CommandCompletions.Add(new CommandCompletion(
                     call.Token, new(OfflineOutcome.Unknown, OfflineReason.ForwardTimeout), null));
         }
 
-        while (_queryDeadlines.TryPeek(out var oldest) && _queryExtension.Of(oldest.Deadline) <= now)
+        while (_queryDeadlines.TryPeek(out var oldest) && _queryExtension.Apply(oldest.Deadline) <= now)
         {
             _queryDeadlines.Dequeue();
-            if (_forwarded.Remove(oldest.Id, out var call))
-                effects.Queries.Add(new QueryCompletion(call.Token, QueryOutcome.Offline, default, default, null));
+            if (_forwardedRequests.Remove(oldest.Id, out var call))
+                effects.QueryCompletions.Add(new QueryCompletion(call.Token, QueryOutcome.Offline, default, default, null));
         }
     }
 
@@ -187,23 +187,23 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     public void FailAll(RaftEffects effects)
     {
         foreach (var call in CollectionsMarshal.AsSpan(_appendedCalls)[_head..])
-            effects.Commands.Add(new CommandCompletion(
-                call.Token, new(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), call.Assigned));
+            effects.CommandCompletions.Add(new CommandCompletion(
+                call.Token, new(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), call.AssignedRange));
         _appendedCalls.Clear();
         _head = 0;
 
         // Iterate over the queues instead of the dictionary, to fail the requests in the order in which they were sent.
         foreach ((var id, _) in _commandDeadlines)
         {
-            if (_forwarded.Remove(id, out var call))
-                effects.Commands.Add(new CommandCompletion(
+            if (_forwardedRequests.Remove(id, out var call))
+                effects.CommandCompletions.Add(new CommandCompletion(
                     call.Token, new(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), null));
         }
 
         foreach ((var id, _) in _queryDeadlines)
         {
-            if (_forwarded.Remove(id, out var call))
-                effects.Queries.Add(new QueryCompletion(call.Token, QueryOutcome.Offline, default, default, null));
+            if (_forwardedRequests.Remove(id, out var call))
+                effects.QueryCompletions.Add(new QueryCompletion(call.Token, QueryOutcome.Offline, default, default, null));
         }
 
         _commandDeadlines.Clear();
@@ -215,8 +215,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     {
         while (_queryDeadlines.TryDequeue(out var next))
         {
-            if (_forwarded.Remove(next.Id, out var call))
-                effects.Queries.Add(QueryCompletion.Redirected(call.Token));
+            if (_forwardedRequests.Remove(next.Id, out var call))
+                effects.QueryCompletions.Add(QueryCompletion.Redirected(call.Token));
         }
     }
 
@@ -227,21 +227,21 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     {
         foreach ((var id, _) in _commandDeadlines)
         {
-            if (_forwarded.TryGetValue(id, out var call) && call.Bond == bond.Number && _forwarded.Remove(id))
-                effects.Commands.Add(new CommandCompletion(call.Token, CommandFailure.Redirected, null));
+            if (_forwardedRequests.TryGetValue(id, out var call) && call.Bond == bond.Number && _forwardedRequests.Remove(id))
+                effects.CommandCompletions.Add(new CommandCompletion(call.Token, CommandFailure.Redirected, null));
         }
     }
 
-    private static TimeSpan Head(Queue<(ulong Id, TimeSpan Deadline)> queue) =>
+    private static TimeSpan PeekDeadline(Queue<(ulong Id, TimeSpan Deadline)> queue) =>
         queue.TryPeek(out var oldest) ? oldest.Deadline : TimeSpan.MaxValue;
 
     // Extends the deadlines only if the oldest pending request can still be answered. If a later request was answered first, or the request
     // was sent on a previous bond, it has been lost and must time out.
-    private void ExtendDeadlines(Queue<(ulong Id, TimeSpan Deadline)> waiting, DeadlineExtension extension, BondView bond, long sequence, TimeSpan until)
+    private void ExtendDeadlines(Queue<(ulong Id, TimeSpan Deadline)> deadlines, DeadlineExtension extension, BondView bond, long sequence, TimeSpan until)
     {
-        for (; waiting.TryPeek(out var next); waiting.Dequeue())
+        for (; deadlines.TryPeek(out var next); deadlines.Dequeue())
         {
-            if (!_forwarded.TryGetValue(next.Id, out var call))
+            if (!_forwardedRequests.TryGetValue(next.Id, out var call))
                 continue;
             if (call.Bond == bond.Number && call.Sequence > sequence)
                 extension.Extend(until);
@@ -258,27 +258,27 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         _head = 0;
     }
 
-    private ulong NewId()
+    private ulong CreateRequestId()
     {
         ulong id;
         do
             id = random.NextUInt64();
-        while (_forwarded.ContainsKey(id));
+        while (_forwardedRequests.ContainsKey(id));
         return id;
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Execute(object Token, LogRange Assigned, Term Term);
+    private readonly record struct AppendedCall(object Token, LogRange AssignedRange, Term Term);
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Forwarded(object Token, int Count, SubmitMode Mode, bool IsQuery, long Bond, long Sequence);
+    private readonly record struct ForwardedRequest(object Token, int Count, SubmitMode Mode, bool IsQuery, long Bond, long Sequence);
 }
 
 /// <summary>What the caller of a command waits for.</summary>
 internal enum SubmitMode
 {
     /// <summary>The command is committed and applied on this node.</summary>
-    Execute,
+    AppendedCall,
 
     /// <summary>The leader has appended the command.</summary>
     Feed,

@@ -30,6 +30,6 @@ internal enum QueryOutcome
     /// <summary>The state machine threw an exception.</summary>
     Failed,
 
-    /// <summary>Leadership is being transferred. Resubmit the query when <see cref="RaftCore.HoldsCalls"/> is false.</summary>
+    /// <summary>Leadership is being transferred. Resubmit the query when <see cref="RaftCore.ShouldPauseCalls"/> is false.</summary>
     Redirected,
 }

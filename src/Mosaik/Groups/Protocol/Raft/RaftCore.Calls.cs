@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed partial class RaftCore
 {
     /// <summary>When this follower last received a message from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>
-    public TimeSpan LeaderHeardAt => _following?.HeardAt ?? TimeSpan.MinValue;
+    public TimeSpan LastLeaderContactAt => _acceptedLeader?.LastContactAt ?? TimeSpan.MinValue;
 
     /// <inheritdoc cref="ConfigLog.IsSealed"/>
     public bool IsSealed => _log.Configs.IsSealed;
@@ -18,20 +18,20 @@ internal sealed partial class RaftCore
     /// Returns a searchable view of the entries up to <paramref name="term"/> that survived a leader change. Returns null until the new
     /// leader's log is known. In Available mode, the other side of a partition may hold additional entries.
     /// </summary>
-    public EntrySearch? SurvivorsOf(Term term)
+    public EntrySearch? FindSurvivingEntries(Term term)
     {
         if (_settings.IsMajority)
-            return Committed.Term > term ? new EntrySearch(_log.Store, Committed.Index, hasKinds: true) : null;
-        if (!Online || _term <= term)
+            return Committed.Term > term ? new EntrySearch(_log.Store, Committed.Index, hasKindPrefix: true) : null;
+        if (!IsOnline || _term <= term)
             return null;
-        return new EntrySearch(_log.Store, _following is { } leader ? new LogIndex(leader.ReportedIndex) : _log.Last.Index, hasKinds: false);
+        return new EntrySearch(_log.Store, _acceptedLeader is { } leader ? new LogIndex(leader.ReportedIndex) : _log.Last.Index, hasKindPrefix: false);
     }
 
     /// <summary>Resumes waiting for uncommitted commands that an earlier leader appended.</summary>
     /// <param name="token">Identifies the call. Calls must be registered in log order.</param>
-    /// <param name="assigned">The log indices of the commands.</param>
+    /// <param name="assignedRange">The log indices of the commands.</param>
     /// <param name="term">The term in which they were appended.</param>
-    public void Await(object token, LogRange assigned, Term term) => _pending.AddAppended(token, assigned, term);
+    public void TrackAppendedCall(object token, LogRange assignedRange, Term term) => _pendingCalls.AddAppended(token, assignedRange, term);
 
     /// <summary>
     /// Proposes commands, which are appended contiguously and in order. The call produces exactly one <see cref="CommandCompletion"/>, now
@@ -50,32 +50,32 @@ internal sealed partial class RaftCore
     {
         if (commands.IsEmpty)
             throw new ArgumentException("At least one command is required.", nameof(commands));
-        Enter(now, effects);
+        BeginInput(now, effects);
         EndQuiescence();
-        if (!_authorized)
-            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Unauthorized);
-        else if (HoldsCalls)
-            effects.Commands.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
+        if (!_isAuthorized)
+            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.Unauthorized);
+        else if (ShouldPauseCalls)
+            effects.CommandCompletions.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
         else if (_election is not null)
-            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
-        else if (!_log.FitsLevel(commands, _log.ActiveLevel))
-            _step.Fail(token, OfflineOutcome.NotSubmitted, Online ? OfflineReason.UpgradePending : OfflineReason.NoLeader);
+            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
+        else if (!_log.AreSupportedByLevel(commands, _log.ActiveLevel))
+            _step.FailCall(token, OfflineOutcome.NotSubmitted, IsOnline ? OfflineReason.UpgradePending : OfflineReason.NoLeader);
         else if (IsSealed)
-            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.MigrationPending);
-        else if (IsMinority || !_provider.TryPrepare(commands[0]))
-            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
-        else if (_leading is { } leading)
-            leading.Submit(token, null, null, commands, mode);
+            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.MigrationPending);
+        else if (IsBelowMajority || !_syncProvider.TryPrepareCall(commands[0]))
+            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
+        else if (_leadership is { } leadership)
+            leadership.Submit(token, null, null, commands, mode);
         else if (State != RaftState.Running)
-            _step.Fail(token, OfflineOutcome.NotSubmitted, State == RaftState.Diverged ? OfflineReason.Diverged : OfflineReason.NoLeader);
-        else if (_following is not { } leader || _bonds.Find(leader.Member) is not { } bond)
-            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
-        else if (RaftFrames.SizeOf(commands) > _settings.MaxForwardBytes)
-            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.TooLarge);
+            _step.FailCall(token, OfflineOutcome.NotSubmitted, State == RaftState.Diverged ? OfflineReason.Diverged : OfflineReason.NoLeader);
+        else if (_acceptedLeader is not { } leader || _bonds.Find(leader.Member) is not { } bond)
+            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
+        else if (RaftFrames.GetEncodedSize(commands) > _settings.MaxForwardBytes)
+            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.TooLarge);
         else
-            _step.Send(bond, RaftFrames.ForwardCommand(
-                commands, _pending.AddForward(token, commands.Length, mode, bond, now + _settings.ForwardTimeout), bond.IsExtended ? _term : null));
-        Exit();
+            _step.Send(bond, RaftFrames.EncodeForwardCommand(
+                commands, _pendingCalls.AddForwardedCall(token, commands.Length, mode, bond, now + _settings.ForwardTimeout), bond.SupportsExtensions ? _term : null));
+        EndInput();
     }
 
     /// <summary>
@@ -84,69 +84,69 @@ internal sealed partial class RaftCore
     /// </summary>
     public void Query(object token, ReadOnlyMemory<byte> query, bool isStrong, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         if (isStrong)
             EndQuiescence();
         var deadline = now + _settings.QueryTimeout;
         if (State == RaftState.Diverged)
-            effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Diverged, default, Committed.Index, null));
+            effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Diverged, default, Committed.Index, null));
         else if (!isStrong)
-            _log.Answer(token, query);
-        else if (HoldsCalls)
-            effects.Queries.Add(QueryCompletion.Redirected(token));
-        else if (IsMinority)
-            effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
-        else if (_leading is { } leading)
-            leading.Submit(new Read(token, null, 0, query, deadline));
-        else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
-            _step.Send(bond, RaftFrames.ForwardQuery(query.Span, _pending.AddQuery(token, bond, deadline)));
+            _log.ExecuteQuery(token, query);
+        else if (ShouldPauseCalls)
+            effects.QueryCompletions.Add(QueryCompletion.Redirected(token));
+        else if (IsBelowMajority)
+            effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
+        else if (_leadership is { } leadership)
+            leadership.Submit(new QueuedRead(token, null, 0, query, deadline));
+        else if (_acceptedLeader is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
+            _step.Send(bond, RaftFrames.EncodeForwardQuery(query.Span, _pendingCalls.AddForwardedQuery(token, bond, deadline)));
         else
-            effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
-        Exit();
+            effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
+        EndInput();
     }
 
     /// <summary>
     /// Asks the leader to activate a feature level (state machine version), or returns what currently prevents that. The leader neither
     /// acknowledges nor stores the request, so the caller must repeat it until <see cref="RaftStatus.ActiveLevel"/> reaches the level.
     /// </summary>
-    public LevelObstacle? RequestLevel(int level, TimeSpan now, RaftEffects effects)
+    public FeatureLevelBlocker? RequestFeatureLevel(int level, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
-        var obstacle = LevelObstacle.Find(level, _settings, _bonds, _log.Configs);
-        if (obstacle is null && Online)
+        BeginInput(now, effects);
+        var blocker = FeatureLevelBlocker.Find(level, _settings, _bonds, _log.Configs);
+        if (blocker is null && IsOnline)
         {
-            _leading?.Activate(level, _settings);
+            _leadership?.ActivateLevel(level, _settings);
             if (LeaderBond is { } leader)
-                _step.Send(leader, RaftFrames.ActivateLevel(level));
+                _step.Send(leader, RaftFrames.EncodeActivateLevel(level));
         }
 
-        Exit();
-        return obstacle;
+        EndInput();
+        return blocker;
     }
 
     /// <summary>
     /// Asks the leader to seal the group (make it read-only), or reports that this node agrees to unseal it. The caller must repeat the
-    /// request, as with <see cref="RequestLevel"/>.
+    /// request, as with <see cref="RequestFeatureLevel"/>.
     /// </summary>
-    public LevelObstacle? RequestSeal(bool isSealed, TimeSpan now, RaftEffects effects)
+    public FeatureLevelBlocker? RequestSeal(bool isSealed, TimeSpan now, RaftEffects effects)
     {
         if (_log.ActiveLevel < ConfigEntry.SealLevel)
-            return isSealed ? RequestLevel(ConfigEntry.SealLevel, now, effects) : null;
-        Enter(now, effects);
-        _leading?.SetSealed(isSealed);
+            return isSealed ? RequestFeatureLevel(ConfigEntry.SealLevel, now, effects) : null;
+        BeginInput(now, effects);
+        _leadership?.SetSealed(isSealed);
         if (LeaderBond is { } leader)
-            _step.Send(leader, RaftFrames.SealRequest(isSealed));
-        Exit();
+            _step.Send(leader, RaftFrames.EncodeSealRequest(isSealed));
+        EndInput();
         return null;
     }
 
-    private bool OnSeal(BondView bond, ReadOnlySpan<byte> message)
+    private bool OnSealRequest(BondView bond, ReadOnlySpan<byte> message)
     {
         if (message is not [_, <= 1 and var isSealed, ..] || _settings.MaxLevel < ConfigEntry.SealLevel)
             return false;
         bond.UnsealRequestedAt = isSealed == 0 ? _step.Now : null;
         if (isSealed == 1)
-            _leading?.SetSealed(isSealed: true);
+            _leadership?.SetSealed(isSealed: true);
         return true;
     }
 
@@ -154,25 +154,25 @@ internal sealed partial class RaftCore
     {
         if (message is not [_, var level, ..] || level > _settings.MaxLevel)
             return false;
-        _leading?.Activate(level, _settings);
+        _leadership?.ActivateLevel(level, _settings);
         return true;
     }
 
-    private bool OnForward(BondView bond, ForwardMessage message)
+    private bool OnForwardMessage(BondView bond, ForwardMessage message)
     {
-        if (message is ForwardMessage.CommandAck && _carried.TermOfAcksOn(bond) is { } earlier)
-            return OnForwardResponse(bond, message, earlier);
-        if (_leading is { } leading)
-            return OnForwarded(leading, bond, message);
+        if (message is ForwardMessage.CommandAck && _carriedCalls.GetAwaitedAckTerm(bond) is { } previousTerm)
+            return OnForwardResponse(bond, message, previousTerm);
+        if (_leadership is { } leadership)
+            return OnForwardedRequest(leadership, bond, message);
 
         // A follower accepts responses only from its current leader.
-        return _following?.Member != bond.Member || OnForwardResponse(bond, message, _term);
+        return _acceptedLeader?.Member != bond.Member || OnForwardResponse(bond, message, _term);
     }
 
-    private bool OnForwarded(Leadership leading, BondView bond, ForwardMessage message)
+    private bool OnForwardedRequest(Leadership leadership, BondView bond, ForwardMessage message)
     {
         if (message is ForwardMessage.Query query)
-            leading.Submit(new Read(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout));
+            leadership.Submit(new QueuedRead(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout));
         if (message is not ForwardMessage.Command call)
             return true;
 
@@ -180,37 +180,37 @@ internal sealed partial class RaftCore
         if (call.Term is { } intendedTerm && intendedTerm != _term)
             return true;
         if (call.Term is not null)
-            leading.ProgressTracker.OnActivity(bond); // proves liveness: the follower's Raft responses may be queued behind its calls
+            leadership.ProgressTracker.OnActivity(bond); // proves liveness: the follower's Raft responses may be queued behind its calls
         foreach (var command in call.Commands)
         {
-            if (!_log.IsCommand(command.Span))
+            if (!_log.IsValidCommand(command.Span))
                 return false;
         }
 
         // Use the feature level of the last configuration entry, even if that entry is not yet known to be committed. The commands are
         // appended after that entry, so its level applies to them.
-        if (!_log.FitsLevel(CollectionsMarshal.AsSpan(call.Commands), _log.Configs.Level))
+        if (!_log.AreSupportedByLevel(CollectionsMarshal.AsSpan(call.Commands), _log.Configs.Level))
             return false;
-        leading.Submit(null, bond, call.RequestId, CollectionsMarshal.AsSpan(call.Commands), SubmitMode.Feed);
+        leadership.Submit(null, bond, call.RequestId, CollectionsMarshal.AsSpan(call.Commands), SubmitMode.Feed);
         return true;
     }
 
     private bool OnForwardResponse(BondView bond, ForwardMessage message, Term term)
     {
-        if (message is ForwardMessage.QueryResponse response && _pending.SequenceOf(response.RequestId) is { } querySequence)
+        if (message is ForwardMessage.QueryResponse response && _pendingCalls.FindSequence(response.RequestId) is { } querySequence)
         {
-            _pending.Answer(response.RequestId, response.Result, response.Position, _step.Effects);
-            ExtendDeadlines(bond, querySequence);
+            _pendingCalls.CompleteQuery(response.RequestId, response.Result, response.Position, _step.Effects);
+            ExtendRequestDeadlines(bond, querySequence);
         }
 
         if (message is not ForwardMessage.CommandAck ack)
             return true;
-        var sent = _pending.SequenceOf(ack.RequestId);
-        if (!_pending.TryAcknowledge(ack.RequestId, ack.Assigned, term, _step.Effects))
+        var requestSequence = _pendingCalls.FindSequence(ack.RequestId);
+        if (!_pendingCalls.TryAcknowledge(ack.RequestId, ack.AssignedRange, term, _step.Effects))
             return false;
-        if (sent is { } sequence)
-            ExtendDeadlines(bond, sequence);
-        _pending.Commit(_log.Store, Committed.Index, _step.Effects);
+        if (requestSequence is { } sequence)
+            ExtendRequestDeadlines(bond, sequence);
+        _pendingCalls.CompleteCommitted(_log.Store, Committed.Index, _step.Effects);
         return true;
     }
 }

@@ -8,13 +8,13 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed partial class RaftCore
 {
     /// <summary>The last durable index, which is the highest index that this node may acknowledge.</summary>
-    public LogIndex Stored => _log.Stored;
+    public LogIndex DurableIndex => _log.DurableIndex;
 
     /// <summary>In Majority mode, the last committed configuration entry and its index; null until the bootstrap entry is committed.</summary>
-    public (LogIndex Index, ConfigEntry Entry)? CommittedConfigEntry => _log.Configs.LastCommitted(Committed.Index.Value);
+    public (LogIndex Index, ConfigEntry Entry)? CommittedConfigEntry => _log.Configs.FindLastCommitted(Committed.Index.Value);
 
     /// <summary>Whether every member of the last committed voter set is known to have a disk.</summary>
-    private bool IsDurable
+    private bool AreAllVotersDurable
     {
         get
         {
@@ -22,7 +22,7 @@ internal sealed partial class RaftCore
                 return false;
             foreach (var member in voterSet.Members)
             {
-                if (!_rollbackDetector.HasDisk(member))
+                if (!_staleCopyDetector.HasDisk(member))
                     return false;
             }
 
@@ -38,42 +38,42 @@ internal sealed partial class RaftCore
     /// <param name="effects">Receives the effects.</param>
     public void Start(in HardState state, ILogStore log, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
 
         // Deconstruction makes the compiler reject a new field that is not restored here.
-        var (term, vote, committed, lineage, isMixed, knownPeers, watermarks) = state;
-        (_term, _vote) = (term, vote);
-        _history.Restore(lineage, isMixed);
-        _rollbackDetector.Restore(watermarks);
+        var (term, vote, commitIndex, lineage, hasHadLegacyPeer, knownPeers, watermarks) = state;
+        (_term, _votedFor) = (term, vote);
+        _history.Restore(lineage, hasHadLegacyPeer);
+        _staleCopyDetector.Restore(watermarks);
         _restartBarrier.Restore(knownPeers);
-        _log.Restore(log, committed, voterSet);
-        _timer.Start(knowsVoterSet: _log.Configs.Current is not null);
+        _log.Restore(log, commitIndex, voterSet);
+        _electionTimer.Start(knowsVoterSet: _log.Configs.Current is not null);
         if (!_term.IsZero)
             _earlyElection.OnHistoryRestored();
-        if (!_term.IsZero && (_settings.IsMajority || isMixed || knownPeers.Count > 0))
+        if (!_term.IsZero && (_settings.IsMajority || hasHadLegacyPeer || knownPeers.Count > 0))
             _earlyElection.Disable();   // other members may have state
-        Exit();
+        EndInput();
     }
 
-    /// <inheritdoc cref="RaftLog.Committing"/>
-    public void ObserveCommits(Action<ulong, ulong> observer) => _log.Committing = observer;
+    /// <inheritdoc cref="RaftLog.CommitObserver"/>
+    public void ObserveCommits(Action<ulong, ulong> observer) => _log.CommitObserver = observer;
 
     /// <summary>Fills an empty log from a backup, and commits the entry that makes this member the only voter.</summary>
-    /// <param name="applied">The last entry that the state machine has loaded, or zero.</param>
-    /// <param name="entries">The entries after <paramref name="applied"/>.</param>
+    /// <param name="appliedPosition">The last entry that the state machine has loaded, or zero.</param>
+    /// <param name="entries">The entries after <paramref name="appliedPosition"/>.</param>
     /// <param name="recovery">The entry that makes this member the only voter.</param>
     /// <param name="term">The term of that entry.</param>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
-    public void StartRestored(LogCursor applied, IEnumerable<LogEntry> entries, ConfigEntry recovery, Term term, TimeSpan now, RaftEffects effects)
+    public void StartRestored(LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry recovery, Term term, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         Invariant.Always(_log.Last.Index.IsZero, "only an empty log is restored");
         BecomeFollower(term > _term ? term : _term);
-        if (!applied.Index.IsZero)
-            _log.Install(_settings.Self, applied, null, (applied.Index, recovery), null);
+        if (!appliedPosition.Index.IsZero)
+            _log.InstallSnapshot(_settings.LocalId, appliedPosition, null, (appliedPosition.Index, recovery), null);
         AppendCommitted(entries.Append(new LogEntry(term, recovery.Encode())));
-        Exit();
+        EndInput();
     }
 
     /// <summary>
@@ -83,24 +83,24 @@ internal sealed partial class RaftCore
     /// </summary>
     public void RequireMajority(ConfigEntry recovery, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         var placeholder = _settings.Member with { Incarnation = Incarnation.Random(_random) };
-        var added = recovery with { Change = ConfigChangeKind.Add, Subject = placeholder, VoterSet = recovery.VoterSet.With(placeholder) };
-        var removed = recovery with { Change = ConfigChangeKind.Remove, Subject = placeholder };
+        var addEntry = recovery with { Change = ConfigChangeKind.Add, Subject = placeholder, VoterSet = recovery.VoterSet.With(placeholder) };
+        var removeEntry = recovery with { Change = ConfigChangeKind.Remove, Subject = placeholder };
         if (recovery.VoterSet.TargetSize > 1)
-            AppendCommitted([new LogEntry(_term, added.Encode()), new LogEntry(_term, removed.Encode())]);
+            AppendCommitted([new LogEntry(_term, addEntry.Encode()), new LogEntry(_term, removeEntry.Encode())]);
         _isExcluded = false;
         BecomeCandidate();
-        Exit();
+        EndInput();
     }
 
     /// <summary>Called by the storage when the log, as of the last write request, is durable up to <paramref name="upTo"/>.</summary>
     public void OnDurable(LogIndex upTo, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
-        if (_log.TryRaiseStored(upTo) && _following is { IsVerified: true } leader)
-            leader.SendDeferredResponse();
-        Exit();
+        BeginInput(now, effects);
+        if (_log.TryAdvanceDurableIndex(upTo) && _acceptedLeader is { IsLogVerified: true } leader)
+            leader.RequeueDeferredResponse();
+        EndInput();
     }
 
     private void AppendCommitted(IEnumerable<LogEntry> entries)
@@ -112,9 +112,9 @@ internal sealed partial class RaftCore
 
     private void IssueWriteRequest()
     {
-        if (_log.Writes is not { } writes)
+        if (_log.PendingWrite is not { } writes)
             return;
-        var state = new HardState(_term, _vote, Committed.Index, _history.Lineage, _history.IsMixed, _restartBarrier.KnownPeers, _rollbackDetector.Watermarks);
+        var state = new HardState(_term, _votedFor, Committed.Index, _history.Lineage, _history.HasHadLegacyPeer, _restartBarrier.KnownPeers, _staleCopyDetector.Watermarks);
         _step.Effects.Write = writes.Issue(state, _log.Last.Index, new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running, IsUnloaded));
     }
 
@@ -123,8 +123,8 @@ internal sealed partial class RaftCore
     /// </summary>
     private LogIndex LimitToDurable(AcceptedLeader leader, AcceptedLeader.Response response)
     {
-        var isEarly = response.Vote == Vote.Granted && response.Index > _log.Stored.Value;
-        leader.DeferredResponse = isEarly ? response : null;
-        return isEarly ? _log.Stored : new LogIndex(response.Index);
+        var exceedsDurableIndex = response.Vote == Vote.Granted && response.Index > _log.DurableIndex.Value;
+        leader.DeferredResponse = exceedsDurableIndex ? response : null;
+        return exceedsDurableIndex ? _log.DurableIndex : new LogIndex(response.Index);
     }
 }

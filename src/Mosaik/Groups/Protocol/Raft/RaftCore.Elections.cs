@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed partial class RaftCore
 {
     /// <summary>
-    /// The bootstrap flags, <see cref="BondTraits.New"/> and <see cref="BondTraits.Eager"/>, that this node announces in a handshake.
+    /// The bootstrap flags, <see cref="BondTraits.New"/> and <see cref="BondTraits.BootstrapsEarly"/>, that this node announces in a handshake.
     /// </summary>
     public BondTraits Traits => _earlyElection.Traits;
 
@@ -21,30 +21,30 @@ internal sealed partial class RaftCore
     /// <summary>
     /// In Majority mode, whether this node is connected to a quorum of voters, or is in contact with a leader that has a quorum.
     /// </summary>
-    public bool ReachesQuorum => !_quorum.QuorumStatus.LacksQuorum || (HasLeaderContact && !IsMinority);
+    public bool CanReachQuorum => !_quorum.QuorumStatus.LacksQuorum || (HasLeaderContact && !IsBelowMajority);
 
-    private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
+    private bool MayLead => State == RaftState.Running && _isAuthorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
 
     private bool MayCampaign => MayLead && _quorum.IsCandidate && !_isExcluded;
 
-    private bool HasLeaderContact => _following is { } leader && _bonds.Contains(leader.Member.PeerId)
-        && _step.Now < leader.HeardAt + _settings.ElectionTimeout;
+    private bool HasLeaderContact => _acceptedLeader is { } leader && _bonds.Contains(leader.Member.PeerId)
+        && _step.Now < leader.LastContactAt + _settings.ElectionTimeout;
 
     /// <summary>Reports whether all known members are connected. The driver calls it again whenever the connections change.</summary>
     public void SetAllMembersBonded(bool areAllBonded, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
-        _earlyElection.Plan(areAllBonded);
-        Exit();
+        BeginInput(now, effects);
+        _earlyElection.Schedule(areAllBonded);
+        EndInput();
     }
 
-    public void Permit(BootstrapPermit permit) => _quorum.Permit(permit);
+    public void SetBootstrapPermit(BootstrapPermit permit) => _quorum.SetBootstrapPermit(permit);
 
     /// <summary>
     /// Returns the term for a forced recovery. It is higher than any term that the lost voters can have reached, so that new entries never
     /// have the same term as entries on those voters.
     /// </summary>
-    public static Term RecoveryTermAfter(Term current) => new(current.Value + (1 << 20));
+    public static Term GetRecoveryTerm(Term current) => new(current.Value + (1 << 20));
 
     /// <summary>
     /// In Majority mode, makes this node the only voter after a permanent loss of quorum. It commits its whole log, and adds voters as they
@@ -52,47 +52,47 @@ internal sealed partial class RaftCore
     /// </summary>
     public void Recover(TimeSpan now, RaftEffects effects, Action? beforeElection = null)
     {
-        Enter(now, effects);
-        BecomeFollower(RecoveryTermAfter(_term));
-        var entry = ConfigEntry.Recovery(_settings.Member, _log.Configs.Last);
+        BeginInput(now, effects);
+        BecomeFollower(GetRecoveryTerm(_term));
+        var entry = ConfigEntry.CreateRecovery(_settings.Member, _log.Configs.Last);
         Invariant.Always(_log.TryAppend(new LogEntry(_term, entry.Encode())), "a recovery may follow any voter set");
         beforeElection?.Invoke();
         BecomeCandidate();
-        Exit();
+        EndInput();
     }
 
     /// <summary>Whether the log ends with the entry that made this member the only voter in the given term.</summary>
     public bool EndsWithRecovery(Term term) =>
-        _log.Last.Term == term && _log.Configs.At(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } entry && entry.Subject == _settings.Member;
+        _log.Last.Term == term && _log.Configs.FindEntry(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } entry && entry.Subject == _settings.Member;
 
     /// <summary>Applies a log that ends with a recovery entry, and continues the log at <paramref name="target"/>.</summary>
     public void SkipLogTo(LogCursor target, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         _log.CommitUpTo(_log.Last.Index.Value);
         _log.SkipTo(target);
-        Exit();
+        EndInput();
     }
 
     /// <summary>Fences or unfences this node because of a split-brain conflict. A fenced node follows no leader and does not campaign.</summary>
     public void SetFenced(bool isFenced, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         if (isFenced && !_isFenced)
             BecomeFollower(_term);
         _isFenced = isFenced;
-        Exit();
+        EndInput();
     }
 
     /// <summary>Fails all calls in flight, because another core replaces this one.</summary>
     public void Retire(TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
-        LeaveTerm();
-        Exit();
+        BeginInput(now, effects);
+        ClearRoleState();
+        EndInput();
     }
 
-    private void StartEarly()
+    private void StartEarlyElection()
     {
         if (!MayCampaign || !_quorum.MayRequestVotes(_log.Last))
             return;
@@ -102,9 +102,9 @@ internal sealed partial class RaftCore
     private void OnElectionTimeout()
     {
         _quorum.ReportMissingQuorum();
-        if (!_timer.AllowsCandidacy)
+        if (!_electionTimer.AllowsCandidacy)
         {
-            _timer.WaitUntilAllowed();
+            _electionTimer.WaitUntilAllowed();
             return;
         }
 
@@ -119,15 +119,15 @@ internal sealed partial class RaftCore
 
         // This node may not campaign, for example because it is an observer. It still abandons its candidacy or its silent leader, so that
         // it goes offline and calls fail immediately.
-        if (_election is not null || _following is not null)
+        if (_election is not null || _acceptedLeader is not null)
             BecomeFollower(_term);
-        _timer.Restart();
+        _electionTimer.Restart();
     }
 
     /// <summary>Campaigns immediately, or as soon as the startup delay has elapsed.</summary>
     private void CampaignNow()
     {
-        if (MayCampaign && _timer.AllowsCandidacy && _quorum.MayRequestVotes(_log.Last))
+        if (MayCampaign && _electionTimer.AllowsCandidacy && _quorum.MayRequestVotes(_log.Last))
         {
             BecomeCandidate();
             return;
@@ -135,11 +135,11 @@ internal sealed partial class RaftCore
 
         if (Role != RaftRole.Follower)
             BecomeFollower(_term);
-        _timer.FireWhenAllowed();
+        _electionTimer.FireWhenAllowed();
     }
 
     // Leadership transfer: the named successor campaigns without waiting for its election timer.
-    private void TakeOver()
+    private void CampaignAsSuccessor()
     {
         if (IsInSync && MayCampaign && Departure != DeparturePhase.Final && _quorum.MayRequestVotes(_log.Last))
             BecomeCandidate(isSuccessor: true);
@@ -147,77 +147,77 @@ internal sealed partial class RaftCore
 
     private void BecomeCandidate(bool isSuccessor = false)
     {
-        var next = _quorum.NextTerm(_term);
-        if (!RaftWire.IsInRange(next))
+        var nextTerm = _quorum.GetNextTerm(_term);
+        if (!RaftWire.IsInRange(nextTerm))
         {
-            _timer.Restart();
+            _electionTimer.Restart();
             return;
         }
 
-        LeaveTerm();
-        BeginTerm(next, _settings.Member);
-        _election = NewTally();
-        _timer.OnCandidacy();
-        _timer.Restart();
-        _step.Raise(new RaftEvent.ElectionStarted(_term));
-        _step.Broadcast(RaftFrames.RequestVote(_term, _settings.Self, _log.Last, isSuccessor, _tieBreak.Describe(), _log.LineageToSend));
+        ClearRoleState();
+        BeginTerm(nextTerm, _settings.Member);
+        _election = CreateElection();
+        _electionTimer.OnCandidacy();
+        _electionTimer.Restart();
+        _step.RaiseEvent(new RaftEvent.ElectionStarted(_term));
+        _step.Broadcast(RaftFrames.EncodeRequestVote(_term, _settings.LocalId, _log.Last, isSuccessor, _tieBreak.DescribeLocalSide(), _log.LineageToSend));
         CountVotes(_election);
     }
 
     private void BecomeLeader(Election election)
     {
-        var progress = _quorum.Elect(election, _log.Last);
+        var progress = _quorum.CreateProgressTracker(election, _log.Last);
         _election = null;
         _preVote = null;
-        _leading = new Leadership(_settings, _step, _bonds, _log, _pending, progress, _tieBreak, _departure, _term);
-        _timer.Stop();
+        _leadership = new Leadership(_settings, _step, _bonds, _log, _pendingCalls, progress, _tieBreak, _departure, _term);
+        _electionTimer.Stop();
         _restartBarrier.OnElected();
-        _step.Raise(new RaftEvent.LeaderElected(_settings.Self, _term));
+        _step.RaiseEvent(new RaftEvent.LeaderElected(_settings.LocalId, _term));
         if (_term == Term.One)
-            _history.Begin(_settings.Member);
-        _leading.Begin();
+            _history.StartLineage(_settings.Member);
+        _leadership.Start();
     }
 
     /// <summary>Becomes a follower without a leader, in the current term or a higher one.</summary>
     private void BecomeFollower(Term term)
     {
         var wasFollower = Role == RaftRole.Follower;
-        LeaveTerm();
+        ClearRoleState();
         if (term > _term)
             BeginTerm(term, null);
         if (!wasFollower)
-            _timer.Restart();
+            _electionTimer.Restart();
     }
 
     /// <summary>Steps down because this leader is not in the voter set, so that a voter can be elected.</summary>
     private void StepDownAsNonVoter()
     {
-        _timer.OnOutsiderStepDown();
+        _electionTimer.OnOutsiderStepDown();
         BecomeFollower(_term);
     }
 
     private void BeginTerm(Term term, GroupMember? vote)
     {
-        (_term, _vote) = (term, vote);
+        (_term, _votedFor) = (term, vote);
         _history.InvalidateComparisons();
         _earlyElection.Disable();
     }
 
     // Discards the state that is valid only under the current leader or candidacy.
-    private void LeaveTerm()
+    private void ClearRoleState()
     {
         EndQuiescence();
         FlushResponse();
-        if (Leader is { } lost)
-            _step.Raise(new RaftEvent.LeaderLost(lost, _term));
-        _leading?.End();
+        if (Leader is { } formerLeader)
+            _step.RaiseEvent(new RaftEvent.LeaderLost(formerLeader, _term));
+        _leadership?.StepDown();
         if (_log.Last.Index.IsZero)
             _history.ClearLineage();     // a leader that wrote no entry has not bootstrapped the group
-        _following?.End();
-        (_leading, _election, _following) = (null, null, null);
+        _acceptedLeader?.StopFollowing();
+        (_leadership, _election, _acceptedLeader) = (null, null, null);
         _preVote = null;
-        if (!_carried.TryCarry(_term))
-            _pending.FailAll(_step.Effects);
+        if (!_carriedCalls.TryCarry(_term))
+            _pendingCalls.FailAll(_step.Effects);
     }
 
     private bool OnRequestVote(BondView bond, in RequestVote request)
@@ -228,11 +228,11 @@ internal sealed partial class RaftCore
         if (IsDisruptive(bond, request))
             return true;
         if (request.IsSuccessor && _term < request.Term)
-            _carried.Announce(_term, LeaderBond, null);
+            _carriedCalls.OnTransferAnnounced(_term, LeaderBond, null);
         if (request.Term > _term)
             BecomeFollower(request.Term);
-        var vote = request.Term < _term ? Vote.Denied : Decide(bond.Member, request);
-        _step.Send(bond, RaftFrames.RequestVoteResponse(_term, vote));
+        var vote = request.Term < _term ? Vote.Denied : DecideVote(bond.Member, request);
+        _step.Send(bond, RaftFrames.EncodeRequestVoteResponse(_term, vote));
         return true;
     }
 
@@ -242,13 +242,13 @@ internal sealed partial class RaftCore
     {
         if (_quorum.IsOutsider(bond.Member) && request.Last < _log.Last)
         {
-            Preempt(request.Term);
+            PreemptCandidate(request.Term);
             return true;
         }
 
         if (!_quorum.HasLeaderStickiness || request.Term <= _term || request.IsSuccessor)
             return false;
-        return _leading?.HasQuorum ?? HasLeaderContact;
+        return _leadership?.HasQuorum ?? HasLeaderContact;
     }
 
     /// <summary>
@@ -256,52 +256,52 @@ internal sealed partial class RaftCore
     /// set that cannot win can still use up the votes of outdated members. If it always timed out first, it would otherwise block elections
     /// indefinitely.
     /// </summary>
-    private void Preempt(Term requestedTerm)
+    private void PreemptCandidate(Term requestedTerm)
     {
-        var isBefore = Role == RaftRole.Follower ? requestedTerm >= _term : requestedTerm > _term;
-        if (!isBefore || Role == RaftRole.Leader || HasLeaderContact || !MayCampaign)
+        var needsHigherTerm = Role == RaftRole.Follower ? requestedTerm >= _term : requestedTerm > _term;
+        if (!needsHigherTerm || Role == RaftRole.Leader || HasLeaderContact || !MayCampaign)
             return;
-        _quorum.Preempt(requestedTerm);
-        _timer.Shorten();
+        _quorum.SetTermToExceed(requestedTerm);
+        _electionTimer.Shorten();
     }
 
-    private Vote Decide(GroupMember candidate, in RequestVote request)
+    private Vote DecideVote(GroupMember candidate, in RequestVote request)
     {
         var (last, side) = (request.Last, _tieBreak.Compare(request.Side, request.Lineage));
         if (!_quorum.IsVoter)
             return Vote.Abstained;
-        if (_vote is { } vote && vote != candidate)
+        if (_votedFor is { } vote && vote != candidate)
             return Vote.Denied;
         if (State == RaftState.Diverged || side == PartitionSideOrder.Larger)
-            return Record(candidate, Vote.Abstained);
+            return CastVote(candidate, Vote.Abstained);
         if (last < _log.Last || side == PartitionSideOrder.Smaller)
         {
-            OnShorterLog();
+            OnOutdatedLogSeen();
             if (Role == RaftRole.Follower && MayCampaign)
-                _timer.Shorten();
+                _electionTimer.Shorten();
 
             // A node that never becomes leader must not block elections indefinitely. If it has denied a vote and no better candidate has
             // won since, it abstains.
-            return _quorum.AbstainsForShorterLogs ? Record(candidate, Vote.Abstained) : Vote.Denied;
+            return _quorum.AbstainsForOutdatedLogs ? CastVote(candidate, Vote.Abstained) : Vote.Denied;
         }
 
-        if (_quorum.WithholdsVote(last))
+        if (_quorum.ShouldWithholdVote(last))
             return Vote.Denied;
-        return Record(candidate, _quorum.DecideVote(isEqual: _log.Last == last, _timer.IsRecentlyJoined));
+        return CastVote(candidate, _quorum.DecideVote(areLogsEqual: _log.Last == last, _electionTimer.IsRecentlyJoined));
     }
 
-    private void OnShorterLog()
+    private void OnOutdatedLogSeen()
     {
         if (Leader is null)
-            _quorum.OnShorterLog();
+            _quorum.OnOutdatedLogRejected();
     }
 
-    private Vote Record(GroupMember candidate, Vote vote)
+    private Vote CastVote(GroupMember candidate, Vote vote)
     {
         _preVote = null;
-        _vote = candidate;
+        _votedFor = candidate;
         if (Role == RaftRole.Follower)
-            _timer.Restart();
+            _electionTimer.Restart();
         return vote;
     }
 
@@ -322,7 +322,7 @@ internal sealed partial class RaftCore
         }
         else
         {
-            _leading?.ProgressTracker.OnLateVote(bond, response.Vote);
+            _leadership?.ProgressTracker.OnLateVote(bond, response.Vote);
         }
 
         return true;

@@ -15,43 +15,43 @@ internal sealed partial class RaftCore
         if (message.Entries.Count == 0)
             bond.Side = message.Tail.Side;
         if (message.Tail.Successor is not null)
-            _carried.OnLateHeartbeat(message.Term, bond, message.EndIndex);
+            _carriedCalls.OnLateHeartbeat(message.Term, bond, message.EndIndex);
         if (message.Term < _term)
         {
-            _step.Send(bond, RaftFrames.AppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));
+            _step.Send(bond, RaftFrames.EncodeAppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));
             return true;
         }
 
-        var isAccepted = message.Term == _term && _following?.Member == bond.Member;
-        if ((isAccepted ? _following : TryAccept(bond, message)) is not { } leader)
+        var isAccepted = message.Term == _term && _acceptedLeader?.Member == bond.Member;
+        if ((isAccepted ? _acceptedLeader : TryAcceptLeader(bond, message)) is not { } leader)
             return true;
         _preVote = null;
-        leader.HeardAt = _step.Now;
-        _timer.Restart();
+        leader.LastContactAt = _step.Now;
+        _electionTimer.Restart();
         if (message.Entries.Count > 0)
-            _pending.ExtendCommandDeadlines(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are delayed behind entries
+            _pendingCalls.ExtendCommandDeadlines(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are delayed behind entries
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
         leader.AwaitsResponse |= !message.Tail.IsResponseOptional;
         if (State != RaftState.Running)
             return true;
-        if (!Follow(leader, bond, message))
+        if (!AppendOrCatchUp(leader, bond, message))
             return false;
         if (message.Tail.Successor is not null)
-            _carried.Announce(_term, bond, message.EndIndex);
-        if (message.Tail.Successor == _settings.Self)
-            TakeOver();
+            _carriedCalls.OnTransferAnnounced(_term, bond, message.EndIndex);
+        if (message.Tail.Successor == _settings.LocalId)
+            CampaignAsSuccessor();
         return true;
     }
 
     /// <summary>Accepts the sender as the leader of its term. Returns null if the sender is refused or the term has another leader.</summary>
-    private AcceptedLeader? TryAccept(BondView bond, in AppendEntries message)
+    private AcceptedLeader? TryAcceptLeader(BondView bond, in AppendEntries message)
     {
-        if (Refuses(bond, message))
+        if (ShouldRejectLeader(bond, message))
         {
-            _step.Raise(new RaftEvent.RefusedLeader(bond.Peer, message.Term, EndOf(message), _log.Committed));
+            _step.RaiseEvent(new RaftEvent.RefusedLeader(bond.Peer, message.Term, GetEndPosition(message), _log.Committed));
             BecomeFollower(message.Term);
-            OnShorterLog();
+            OnOutdatedLogSeen();
             CampaignNow();
             return null;
         }
@@ -64,12 +64,12 @@ internal sealed partial class RaftCore
             {
                 // A single voter set cannot elect two leaders in one term. The sender must belong to a separate bootstrap, which no
                 // election can resolve.
-                _step.Effects.OtherHistoryOf = bond.Peer;
+                _step.Effects.ConflictingLeader = bond.Peer;
                 return null;
             }
 
-            _step.Raise(new RaftEvent.RivalLeader(bond.Peer, message.Term));
-            if (_leading is not null || (MayCampaign && _timer.AllowsCandidacy))
+            _step.RaiseEvent(new RaftEvent.RivalLeader(bond.Peer, message.Term));
+            if (_leadership is not null || (MayCampaign && _electionTimer.AllowsCandidacy))
                 CampaignNow();
 
             // A node that cannot resolve the conflict by campaigning keeps its current leader.
@@ -79,30 +79,30 @@ internal sealed partial class RaftCore
         if (_election is not null)
             BecomeFollower(_term);
         if (_log.Configs.Current?.Contains(bond.Member) == true)
-            _timer.OnMemberLeads();
+            _electionTimer.OnVoterElected();
         _quorum.OnLeaderAccepted();
         _earlyElection.Disable();
-        _step.Raise(new RaftEvent.LeaderElected(bond.Peer, _term));
+        _step.RaiseEvent(new RaftEvent.LeaderElected(bond.Peer, _term));
 
         // A follower may time out and then accept the same leader again in the same term.
-        var isBehind = _lastFollowed is { } last && last.Term == _term && last.Member == bond.Member
-            ? last.IsBehind
+        var isBehind = _lastAcceptedLeader is { } last && last.Term == _term && last.Member == bond.Member
+            ? last.LeaderLacksCommittedEntries
             : !_settings.IsMajority && message.EndIndex < _log.Committed.Index;
-        return _following = _lastFollowed = new AcceptedLeader(bond.Member, _term) { IsBehind = isBehind };
+        return _acceptedLeader = _lastAcceptedLeader = new AcceptedLeader(bond.Member, _term) { LeaderLacksCommittedEntries = isBehind };
     }
 
     // Whether to reject a leader in order to protect committed entries. That is the case if the leader is on the smaller side of a healed
     // partition, or if it lacks committed entries and its log is older than the local log.
-    private bool Refuses(BondView bond, in AppendEntries message)
+    private bool ShouldRejectLeader(BondView bond, in AppendEntries message)
     {
         if (_tieBreak.Compare(bond.Side, message.Tail.Lineage) is var side and not PartitionSideOrder.None)
             return side == PartitionSideOrder.Smaller && MayLead && !_quorum.NeverLeads;
         if (_settings.IsMajority || !MayLead || message.EndIndex >= _log.Committed.Index)
             return false;
-        return !_quorum.NeverLeads && EndOf(message) < _log.Last;
+        return !_quorum.NeverLeads && GetEndPosition(message) < _log.Last;
     }
 
-    private static LogCursor EndOf(in AppendEntries message)
+    private static LogCursor GetEndPosition(in AppendEntries message)
     {
         var end = message.Previous;
         foreach (var entry in message.Entries)
@@ -110,71 +110,71 @@ internal sealed partial class RaftCore
         return end;
     }
 
-    private bool Follow(AcceptedLeader leader, BondView bond, in AppendEntries message)
+    private bool AppendOrCatchUp(AcceptedLeader leader, BondView bond, in AppendEntries message)
     {
-        if (!IsUnloaded && IsSameUpTo(message, leader, bond))
+        if (!IsUnloaded && MatchesPreviousEntry(message, leader, bond))
         {
             leader.CatchUp = null;
-            return Extend(leader, bond, message);
+            return TryAppendEntries(leader, bond, message);
         }
 
-        leader.IsVerified = false;
+        leader.IsLogVerified = false;
         if (_settings.IsMajority)
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Denied);
-        if (leader.CatchUp is { } running)
+        if (leader.CatchUp is { } catchUp)
         {
             // The leader retains entries for this member as long as it receives progress reports.
-            if (!_settings.IsMajority && bond.IsExtended && message.Entries.Count > 0 && running.SnapshotBytes > 0)
+            if (!_settings.IsMajority && bond.SupportsExtensions && message.Entries.Count > 0 && catchUp.SnapshotBytes > 0)
                 leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
-            running.Buffer(message);
+            catchUp.BufferMessage(message);
             return true;
         }
 
-        if (!IsUnloaded && !_sync.KeepsHistory && _log.Store.TermAt(message.Previous.Index) is not null && message.Previous.Index > _log.Committed.Index)
+        if (!IsUnloaded && !_syncScheme.RetainsFullLog && _log.Store.TermAt(message.Previous.Index) is not null && message.Previous.Index > _log.Committed.Index)
             TryTruncate(message.Previous.Index.Value, bond.Peer);
-        if (!leader.IsLagging)
-            _step.Raise(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
+        if (!leader.IsFollowerLagging)
+            _step.RaiseEvent(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
 
         // Abstain, so that the leader can commit this member's snapshot request without it. The leader may be counting this member toward
         // the quorum by mistake: two separately bootstrapped logs can end at the same position, in which case the member has granted its
         // vote.
-        if (!_settings.IsMajority && !_sync.KeepsHistory)
+        if (!_settings.IsMajority && !_syncScheme.RetainsFullLog)
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
-        leader.CatchUp = _sync.CreateCatchUp(this, bond, message);
+        leader.CatchUp = _syncScheme.CreateCatchUp(this, bond, message);
         leader.CatchUp.Advance(_step.Now);
         return true;
     }
 
     /// <summary>The log consistency check: whether the local log matches the leader's log up to the message's previous entry.</summary>
-    private bool IsSameUpTo(in AppendEntries message, AcceptedLeader leader, BondView bond)
+    private bool MatchesPreviousEntry(in AppendEntries message, AcceptedLeader leader, BondView bond)
     {
         // The leader lacks committed entries, but a compacted log cannot be rolled back. Report a mismatch, so that this member fetches a
         // snapshot once the leader has an entry.
-        if (leader.IsBehind && !_sync.KeepsHistory && !message.EndIndex.IsZero)
+        if (leader.LeaderLacksCommittedEntries && !_syncScheme.RetainsFullLog && !message.EndIndex.IsZero)
             return false;
 
         // The message's previous entry may already be compacted into the local snapshot. Treat that as a match in Majority mode, where the
         // leader has all committed entries, or if the logs were already found to match in this term.
-        var previous = message.Previous.Index.Value;
-        var isBeforeSnapshot = (_settings.IsMajority || leader.IsVerified) && previous < _log.Store.Available.Start.Value;
-        return previous == 0 || isBeforeSnapshot || _log.IsSame(message.Previous, bond, message.Tail.Lineage);
+        var previousIndex = message.Previous.Index.Value;
+        var isBeforeSnapshot = (_settings.IsMajority || leader.IsLogVerified) && previousIndex < _log.Store.Available.Start.Value;
+        return previousIndex == 0 || isBeforeSnapshot || _log.IsSameEntry(message.Previous, bond, message.Tail.Lineage);
     }
 
     /// <summary>Appends the entries of a consistent message, replacing conflicting ones. Returns false on a protocol violation.</summary>
-    private bool Extend(AcceptedLeader leader, BondView bond, in AppendEntries message)
+    private bool TryAppendEntries(AcceptedLeader leader, BondView bond, in AppendEntries message)
     {
-        var previous = message.Previous.Index.Value;
+        var previousIndex = message.Previous.Index.Value;
         var wasEmpty = _log.Last.Index.IsZero;
-        var determinesLineage = !_settings.IsMajority && previous == 0 && message.Entries.Count > 0;
-        var index = previous;
+        var determinesLineage = !_settings.IsMajority && previousIndex == 0 && message.Entries.Count > 0;
+        var index = previousIndex;
         foreach (var entry in message.Entries)
         {
             index++;
-            if (index <= _log.Store.Available.Start.Value || _log.Holds(index, entry, bond, message.Tail.Lineage))
+            if (index <= _log.Store.Available.Start.Value || _log.ContainsEntry(index, entry, bond, message.Tail.Lineage))
                 continue;
             if (index <= _log.Last.Index.Value && !TryTruncate(index, bond.Peer))
             {
-                leader.IsVerified = false;
+                leader.IsLogVerified = false;
                 return true;
             }
 
@@ -184,23 +184,23 @@ internal sealed partial class RaftCore
 
         if (determinesLineage && !TryAdoptLineage(bond, message.Tail.Lineage, message.Term, index, wasEmpty))
         {
-            leader.IsVerified = false;
+            leader.IsLogVerified = false;
             return true;
         }
 
         // Roll back the entries that the leader lacks now, instead of waiting for its next entry. Only a heartbeat reveals where the
         // leader's log ends.
-        if (leader.IsBehind && _sync.KeepsHistory && message.Entries.Count == 0 && message.LeaderCommit.Value <= index)
+        if (leader.LeaderLacksCommittedEntries && _syncScheme.RetainsFullLog && message.Entries.Count == 0 && message.LeaderCommit.Value <= index)
         {
             if (!TryTruncate(index + 1, bond.Peer))
                 return true;
-            leader.IsBehind = false;
+            leader.LeaderLacksCommittedEntries = false;
         }
 
-        var wasLagging = leader.IsLagging;
+        var wasLagging = leader.IsFollowerLagging;
         OnLogVerified(leader, bond, index, message.LeaderCommit);
-        if (wasLagging && !leader.IsLagging)
-            _step.Raise(new RaftEvent.CatchUpCompleted(bond.Peer, _log.Last));
+        if (wasLagging && !leader.IsFollowerLagging)
+            _step.RaiseEvent(new RaftEvent.CatchUpCompleted(bond.Peer, _log.Last));
         return true;
     }
 
@@ -209,20 +209,20 @@ internal sealed partial class RaftCore
     {
         // This member is still lagging if it has not reached the leader's commit index. The catch-up then continues with the leader's next
         // message.
-        leader.IsLagging = bond.IsExtended && !_sync.KeepsHistory && Math.Max(index, _log.Committed.Index.Value) < leaderCommit.Value;
-        if (leader.IsLagging)
+        leader.IsFollowerLagging = bond.SupportsExtensions && !_syncScheme.RetainsFullLog && Math.Max(index, _log.Committed.Index.Value) < leaderCommit.Value;
+        if (leader.IsFollowerLagging)
         {
-            leader.IsVerified = false;
+            leader.IsLogVerified = false;
             _log.CommitUpTo(index);
             return;
         }
 
-        leader.IsVerified = true;
-        _timer.OnCaughtUp();
-        _timer.SkipBootstrapDelay();
+        leader.IsLogVerified = true;
+        _electionTimer.OnCaughtUp();
+        _electionTimer.SkipBootstrapDelay();
         _legacyBatchLimit.OnCatchUpCompleted();
-        _restartBarrier.OnVerified();
-        leader.QueueResponse(bond, index, _quorum.IsCounted ? Vote.Granted : Vote.Abstained);
+        _restartBarrier.OnLogVerified();
+        leader.QueueResponse(bond, index, _quorum.CountsTowardQuorum ? Vote.Granted : Vote.Abstained);
         _log.CommitUpTo(Math.Min(leaderCommit.Value, index));
     }
 
@@ -230,16 +230,16 @@ internal sealed partial class RaftCore
     /// Adopts the leader's lineage (bootstrap id) after the logs were found to match from index 1. Returns false if a required truncation
     /// fails.
     /// </summary>
-    private bool TryAdoptLineage(BondView leader, UniqueId? lineage, Term term, ulong verified, bool wasEmpty)
+    private bool TryAdoptLineage(BondView leader, UniqueId? lineage, Term term, ulong verifiedIndex, bool wasEmpty)
     {
-        if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_history.IsMixed) || _history.AgreesWith(leader, lineage))
+        if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_history.HasHadLegacyPeer) || _history.AgreesWith(leader, lineage))
             return true;
 
         // First remove the unverified entries from the other bootstrap. With the new lineage, they would be mistaken for the leader's
         // entries.
-        if (!wasEmpty && _log.Last.Index.Value > verified && !TryTruncate(verified + 1, leader.Peer))
+        if (!wasEmpty && _log.Last.Index.Value > verifiedIndex && !TryTruncate(verifiedIndex + 1, leader.Peer))
             return false;
-        _history.Adopt(leader, lineage, term);
+        _history.AdoptLineage(leader, lineage, term);
         return true;
     }
 
@@ -249,7 +249,7 @@ internal sealed partial class RaftCore
         if (_log.TryTruncate(index, leader))
             return true;
         if (State != RaftState.Running)
-            _following?.End();
+            _acceptedLeader?.StopFollowing();
         return false;
     }
 
@@ -257,33 +257,33 @@ internal sealed partial class RaftCore
     // leader.
     private void FlushResponse()
     {
-        if (_following is not { Pending: { } response } leader)
+        if (_acceptedLeader is not { PendingResponse: { } response } leader)
             return;
         leader.OnResponseSent();
         var tail = new MessageTail(null, _settings.IsMajority ? leader.HighestRound : null)
         {
-            SnapshotBytes = response.To.IsExtended ? leader.CatchUp?.SnapshotBytes : null,
+            SnapshotBytes = response.Destination.SupportsExtensions ? leader.CatchUp?.SnapshotBytes : null,
         };
         var index = LimitToDurable(leader, response);
-        var kind = leader.Classify(response with { Index = index.Value }, _step.Now, _settings.ElectionTimeout / 10);
-        _step.Send(response.To, RaftFrames.AppendEntriesResponse(_term, index, response.Vote, tail), kind);
+        var kind = leader.ClassifyResponse(response with { Index = index.Value }, _step.Now, _settings.ElectionTimeout / 10);
+        _step.Send(response.Destination, RaftFrames.EncodeAppendEntriesResponse(_term, index, response.Vote, tail), kind);
     }
 
     /// <summary>
     /// Handles a lost connection to the leader. This node still treats it as the leader until the election timeout, in case it reconnects.
     /// </summary>
-    private void LoseLeader(AcceptedLeader leader, BondView bond)
+    private void OnLeaderDisconnected(AcceptedLeader leader, BondView bond)
     {
-        leader.HeardAt = TimeSpan.MinValue;
+        leader.LastContactAt = TimeSpan.MinValue;
         leader.QuiescentAsVoter = null;
-        leader.IsVerified = false;    // go offline, because calls cannot reach the leader until it reconnects or is replaced
+        leader.IsLogVerified = false;    // go offline, because calls cannot reach the leader until it reconnects or is replaced
         if (leader.CatchUp is null)
             return;
         leader.CatchUp = null;
-        if (bond.IsExtended)
+        if (bond.SupportsExtensions)
             return;
-        _timer.OnCatchUpAborted();
-        _timer.Restart();
+        _electionTimer.OnCatchUpAborted();
+        _electionTimer.Restart();
     }
 
     // During a catch-up, any traffic from the leader restarts the election timer, but only within one fetch timeout of its last
@@ -291,8 +291,8 @@ internal sealed partial class RaftCore
     // delayed for longer.
     private void OnCatchUpActivity(PeerId peer)
     {
-        if (_following is { CatchUp: not null } leader && leader.Member.PeerId == peer
-            && _step.Now < leader.HeardAt + _settings.ReplayFetchTimeout)
-            _timer.Restart();
+        if (_acceptedLeader is { CatchUp: not null } leader && leader.Member.PeerId == peer
+            && _step.Now < leader.LastContactAt + _settings.ReplayFetchTimeout)
+            _electionTimer.Restart();
     }
 }

@@ -9,7 +9,7 @@ internal sealed partial class RaftCore
     public DeparturePhase Departure => _departure.Phase;
 
     /// <summary>Whether a leadership transfer is in progress. The driver delays new calls until this is false.</summary>
-    public bool HoldsCalls => _carried.Term is not null || AwaitsSuccessor;
+    public bool ShouldPauseCalls => _carriedCalls.Term is not null || AwaitsSuccessor;
 
     /// <summary>Whether the voter set was ever resized, so that members of earlier versions cannot read the log.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
@@ -21,14 +21,14 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Whether the voter set has shrunk below a majority of its target size. Writes are then rejected, and the application sees no leader.
     /// </summary>
-    public bool IsMinority => _log.Configs.IsMinority;
+    public bool IsBelowMajority => _log.Configs.IsBelowMajority;
 
     /// <inheritdoc cref="KnownMembers.Voters"/>
-    public IReadOnlyList<VoterRecord> VoterRecords => _known.Voters;
+    public IReadOnlyList<VoterRecord> VoterRecords => _knownMembers.Voters;
 
-    private bool AwaitsSuccessor => _carried.IsAnnounced && !IsInSync;
+    private bool AwaitsSuccessor => _carriedCalls.IsAnnounced && !IsInSync;
 
-    private BondView? LeaderBond => _following is { } leader ? _bonds.Find(leader.Member) : null;
+    private BondView? LeaderBond => _acceptedLeader is { } leader ? _bonds.Find(leader.Member) : null;
 
     /// <summary>
     /// Announces that this node is leaving. The driver waits, for a limited time, until <see cref="Departure"/> is final, and then calls
@@ -36,27 +36,27 @@ internal sealed partial class RaftCore
     /// </summary>
     public void BeginLeaving(TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         EndQuiescence();
         _departure.Announce();
-        _timer.IsLeaving = true;
-        Exit();
+        _electionTimer.IsLeaving = true;
+        EndInput();
     }
 
-    /// <inheritdoc cref="Leaving.Departure.MarkUrgent"/>
+    /// <inheritdoc cref="Leaving.DepartureTracker.MarkUrgent"/>
     public void MarkLeavingUrgent(TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         _departure.MarkUrgent();
-        Exit();
+        EndInput();
     }
 
     /// <summary>Makes the departure final, whether or not the leader has released this node.</summary>
     public void FinishLeaving(TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
-        _departure.Finish();
-        Exit();
+        BeginInput(now, effects);
+        _departure.MarkFinal();
+        EndInput();
     }
 
     /// <summary>
@@ -66,28 +66,28 @@ internal sealed partial class RaftCore
     /// <returns>Whether this node leads and has a possible successor.</returns>
     public bool TransferLeadership(TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
-        _leading?.Quiescence.End();
-        var hasSuccessor = _leading?.BeginTransfer() ?? false;
+        BeginInput(now, effects);
+        _leadership?.Quiescence.End();
+        var hasSuccessor = _leadership?.BeginTransfer() ?? false;
         if (hasSuccessor)
-            _carried.Announce(_term, null, null);
-        Exit();
+            _carriedCalls.OnTransferAnnounced(_term, null, null);
+        EndInput();
         return hasSuccessor;
     }
 
     /// <summary>Cancels a <see cref="TransferLeadership"/> that found no successor, on a node that is not leaving.</summary>
-    public void CancelTransfer() => _leading?.CancelTransfer();
+    public void CancelTransfer() => _leadership?.CancelTransfer();
 
     private void FlushHandovers()
     {
-        RecordCarriedSurvivors();
-        _carried.EndStep();
-        _departure.Evaluate(_leading is not null ? _settings.Member : LeaderBond?.Member, AwaitsSuccessor);
+        RecordEntriesSurvivingTransfer();
+        _carriedCalls.EndStep();
+        _departure.Evaluate(_leadership is not null ? _settings.Member : LeaderBond?.Member, AwaitsSuccessor);
     }
 
-    private void RecordCarriedSurvivors()
+    private void RecordEntriesSurvivingTransfer()
     {
-        if (_carried.Term is { } term)
-            _carried.RecordSurvivors(SurvivorsOf(term));
+        if (_carriedCalls.Term is { } term)
+            _carriedCalls.RecordSurvivingEntries(FindSurvivingEntries(term));
     }
 }

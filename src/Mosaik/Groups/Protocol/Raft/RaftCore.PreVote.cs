@@ -16,14 +16,14 @@ internal sealed partial class RaftCore
 
     // In Available mode, a member that cannot reach the leader must not stay offline. It therefore skips the pre-vote at its second
     // timeout.
-    private bool NeedsPreVote => CanPreVote && (_settings.IsMajority ? !_log.Last.Index.IsZero : _following is not null && _preVote is null);
+    private bool NeedsPreVote => CanPreVote && (_settings.IsMajority ? !_log.Last.Index.IsZero : _acceptedLeader is not null && _preVote is null);
 
     // How long this node delays its own election after granting a pre-vote, to avoid a split vote.
-    private TimeSpan HeadStart => _settings.HeartbeatInterval / 2;
+    private TimeSpan DelayAfterGrant => _settings.HeartbeatInterval / 2;
 
     // Whether this node considers the leader alive, and therefore ignores pre-vote requests. Available mode requires contact within two
     // heartbeats, so that a member with a long election timeout does not delay a failover.
-    private bool ConsidersLeaderAlive => HasLeaderContact && (_settings.IsMajority || _step.Now < LeaderHeardAt + (2 * _settings.HeartbeatInterval));
+    private bool ConsidersLeaderAlive => HasLeaderContact && (_settings.IsMajority || _step.Now < LastLeaderContactAt + (2 * _settings.HeartbeatInterval));
 
     /// <summary>
     /// Reports an ICMP "port unreachable" error for a peer, which suggests that it has crashed. Any later message from the peer clears the
@@ -31,27 +31,27 @@ internal sealed partial class RaftCore
     /// </summary>
     public void OnPortClosed(PeerId peer, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
-        if (State == RaftState.Running && CanPreVote && _following is { } leader && leader.Member.PeerId == peer
+        BeginInput(now, effects);
+        if (State == RaftState.Running && CanPreVote && _acceptedLeader is { } leader && leader.Member.PeerId == peer
             && _bonds.Find(leader.Member) is { IsFailedLeader: false } bond)
             OnLeaderCrashed(leader, bond);
-        Exit();
+        EndInput();
     }
 
     private void OnLeaderCrashed(AcceptedLeader leader, BondView leaderBond)
     {
         EndQuiescence();
-        (leaderBond.IsFailedLeader, leader.HeardAt) = (true, TimeSpan.MinValue);
+        (leaderBond.IsFailedLeader, leader.LastContactAt) = (true, TimeSpan.MinValue);
         if (MayCampaign)
-            _timer.OnLeaderCrashed();
+            _electionTimer.OnLeaderCrashed();
         foreach (var bond in _bonds)
         {
-            if (bond.IgnoredPreVote is var (request, at) && _step.Now < at + _settings.ElectionTimeout)
+            if (bond.IgnoredPreVote is var (request, receivedAt) && _step.Now < receivedAt + _settings.ElectionTimeout)
                 OnPreVote(bond, request);
         }
     }
 
-    private Election NewTally() => new(_settings.Member, _bonds, asksFailedLeader: _settings.IsMajority);
+    private Election CreateElection() => new(_settings.Member, _bonds, includesFailedLeader: _settings.IsMajority);
 
     private void StartPreVote()
     {
@@ -59,13 +59,13 @@ internal sealed partial class RaftCore
         if (_preVote is not null)
             BecomeFollower(_term);
         EndQuiescence();
-        _preVote = (NewTally(), _step.Now);
+        _preVote = (CreateElection(), _step.Now);
 
         // If a connection-level heartbeat extended the first timeout, shorten this round to compensate. Otherwise a failed leader would be
         // dropped late.
-        var wasDelayed = _following is { } leader && leader.HeardAt == leader.CoveredUntil;
-        _timer.RestartAt(wasDelayed ? _step.Now - (_settings.HeartbeatInterval / 2) : _step.Now);
-        _step.Broadcast(RaftFrames.PreVote(RaftMessageKind.PreVote, new PreVote(_term, _log.Last)));
+        var wasDelayed = _acceptedLeader is { } leader && leader.LastContactAt == leader.ContactExtendedUntil;
+        _electionTimer.RestartFrom(wasDelayed ? _step.Now - (_settings.HeartbeatInterval / 2) : _step.Now);
+        _step.Broadcast(RaftFrames.EncodePreVote(RaftMessageKind.PreVote, new PreVote(_term, _log.Last)));
         CountPreVote(_settings.Member);
     }
 
@@ -87,17 +87,17 @@ internal sealed partial class RaftCore
         if (ConsidersLeaderAlive)
         {
             // Probe the leader. If it has crashed, the packet triggers a "port unreachable" error.
-            if (LeaderBond is { IsPulsed: true } leader)
-                _step.Send(leader, RaftFrames.Wake());
+            if (LeaderBond is { HasSharedHeartbeat: true } leader)
+                _step.Send(leader, RaftFrames.EncodeWake());
             return;
         }
 
         var hasAskedForVote = _election is not null && _preVote is null && request.Term < _term;
-        if (_leading is not null || hasAskedForVote || !_quorum.IsVoter)
+        if (_leadership is not null || hasAskedForVote || !_quorum.IsVoter)
             return;
-        if (request.Last < _log.Last && _following is not null && _preVote is null && NeedsPreVote && MayCampaign && _timer.AllowsCandidacy)
+        if (request.Last < _log.Last && _acceptedLeader is not null && _preVote is null && NeedsPreVote && MayCampaign && _electionTimer.AllowsCandidacy)
             StartPreVote();
-        if (_leading is null)
+        if (_leadership is null)
             CampaignOrGrant(bond, request);
     }
 
@@ -105,27 +105,27 @@ internal sealed partial class RaftCore
     // counts the other member's request as a grant.
     private void CampaignOrGrant(BondView bond, in PreVote request)
     {
-        var goesFirst = request.Last == _log.Last ? _settings.Self.CompareTo(bond.Peer) < 0 : request.Last < _log.Last;
-        if (goesFirst && _step.Now < _preVote?.StartedAt + HeadStart)
+        var hasPriority = request.Last == _log.Last ? _settings.LocalId.CompareTo(bond.Peer) < 0 : request.Last < _log.Last;
+        if (hasPriority && _step.Now < _preVote?.StartedAt + DelayAfterGrant)
         {
             CountPreVote(bond.Member);
             return;
         }
 
-        if (!goesFirst && _preVote is { } round)
+        if (!hasPriority && _preVote is { } round)
             _preVote = round with { Votes = null };
-        _timer.Postpone(_step.Now + HeadStart);
-        _step.Send(bond, RaftFrames.PreVote(RaftMessageKind.PreVoteGranted, request));
+        _electionTimer.Postpone(_step.Now + DelayAfterGrant);
+        _step.Send(bond, RaftFrames.EncodePreVote(RaftMessageKind.PreVoteGranted, request));
     }
 
     private void CountPreVote(GroupMember member)
     {
-        if (_preVote?.Votes is not { } tally)
+        if (_preVote?.Votes is not { } election)
             return;
-        tally.RecordVote(member, Vote.Granted);
-        if (!_quorum.IsElected(tally) || !MayCampaign || !_quorum.MayRequestVotes(_log.Last))
+        election.RecordVote(member, Vote.Granted);
+        if (!_quorum.IsElected(election) || !MayCampaign || !_quorum.MayRequestVotes(_log.Last))
             return;
-        LeaderBond?.IsFailedLeader = !tally.IsGranted(LeaderBond.Member);
+        LeaderBond?.IsFailedLeader = !election.HasGranted(LeaderBond.Member);
         BecomeCandidate();
     }
 }

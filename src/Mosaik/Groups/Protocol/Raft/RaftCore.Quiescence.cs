@@ -9,61 +9,61 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed partial class RaftCore
 {
     /// <summary>
-    /// Whether shared heartbeats currently replace Raft heartbeats. If so, the driver must call <see cref="OnPulse"/> before passing other
+    /// Whether shared heartbeats currently replace Raft heartbeats. If so, the driver must call <see cref="OnSharedHeartbeat"/> before passing other
     /// inputs.
     /// </summary>
-    public bool IsQuiescent => _leading?.Quiescence.IsActive ?? _following is { QuiescentAsVoter: not null };
+    public bool IsQuiescent => _leadership?.Quiescence.IsActive ?? _acceptedLeader is { QuiescentAsVoter: not null };
 
     /// <summary>
     /// When <see cref="Advance"/> ends quiescence unless further shared heartbeats arrive. <see cref="NextDeadline"/> does not include this
     /// time.
     /// </summary>
-    public TimeSpan QuiescenceDeadline => !IsQuiescent ? TimeSpan.MaxValue : _leading?.Quiescence.Deadline ?? LeaderHeardAt + _settings.ElectionTimeout;
+    public TimeSpan QuiescenceDeadline => !IsQuiescent ? TimeSpan.MaxValue : _leadership?.Quiescence.Deadline ?? LastLeaderContactAt + _settings.ElectionTimeout;
 
     /// <summary>Reports the latest shared heartbeats on the connection to a peer.</summary>
     /// <param name="peer">The peer.</param>
-    /// <param name="heardAt">When the last heartbeat arrived.</param>
-    /// <param name="answeredAt">When a heartbeat last confirmed that the peer is receiving from this node.</param>
+    /// <param name="lastContactAt">When the last heartbeat arrived.</param>
+    /// <param name="acknowledgedAt">When a heartbeat last confirmed that the peer is receiving from this node.</param>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
-    public void OnPulse(PeerId peer, TimeSpan heardAt, TimeSpan answeredAt, TimeSpan now, RaftEffects effects)
+    public void OnSharedHeartbeat(PeerId peer, TimeSpan lastContactAt, TimeSpan acknowledgedAt, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
-        if (_leading is { } leading && _bonds.Find(peer) is { } bond)
+        BeginInput(now, effects);
+        if (_leadership is { } leadership && _bonds.Find(peer) is { } bond)
         {
-            leading.Quiescence.OnPulse(bond, answeredAt);
+            leadership.Quiescence.OnSharedHeartbeat(bond, acknowledgedAt);
         }
-        else if (_following is { QuiescentAsVoter: not null } leader && leader.Member.PeerId == peer && heardAt > leader.HeardAt)
+        else if (_acceptedLeader is { QuiescentAsVoter: not null } leader && leader.Member.PeerId == peer && lastContactAt > leader.LastContactAt)
         {
-            leader.CoveredUntil = heardAt;
-            leader.HeardAt = heardAt;
-            _timer.RestartAt(heardAt);
+            leader.ContactExtendedUntil = lastContactAt;
+            leader.LastContactAt = lastContactAt;
+            _electionTimer.RestartFrom(lastContactAt);
         }
 
-        Exit();
+        EndInput();
     }
 
     private void EndQuiescence()
     {
-        _leading?.Quiescence.End();
-        if (_following is not { QuiescentAsVoter: not null } leader)
+        _leadership?.Quiescence.End();
+        if (_acceptedLeader is not { QuiescentAsVoter: not null } leader)
             return;
         leader.QuiescentAsVoter = null;
-        _step.Send(leader.Member.PeerId, RaftFrames.Wake());
+        _step.Send(leader.Member.PeerId, RaftFrames.EncodeWake());
     }
 
     private void EndQuiescenceIfDue()
     {
-        if (_following?.QuiescentAsVoter is { } isCounted && (_step.Now >= QuiescenceDeadline || isCounted != _quorum.IsCounted))
+        if (_acceptedLeader?.QuiescentAsVoter is { } isCounted && (_step.Now >= QuiescenceDeadline || isCounted != _quorum.CountsTowardQuorum))
             EndQuiescence();
     }
 
     // Two message kinds do not wake the leader: responses, which Quiescence.OnResponse handles, and durable watermarks, which only report
     // disk progress.
-    private void EndQuiescenceOfLeader(RaftMessageKind kind)
+    private void EndLeaderQuiescence(RaftMessageKind kind)
     {
         if (kind is not (RaftMessageKind.AppendEntriesResponse or RaftMessageKind.DurableWatermark))
-            _leading?.Quiescence.End();
+            _leadership?.Quiescence.End();
     }
 
     /// <summary>
@@ -71,11 +71,11 @@ internal sealed partial class RaftCore
     /// </summary>
     private void QuiesceOrWake(BondView bond, in AppendEntries message)
     {
-        var leader = message.Term == _term && _following?.Member == bond.Member ? _following : null;
-        var isOffered = message.Tail.BeginsQuiescence && bond.IsPulsed;
-        var quiesces = isOffered && leader is { IsVerified: true } && _pending.Count == 0 && State == RaftState.Running;
-        leader?.QuiescentAsVoter = quiesces ? _quorum.IsCounted : null;
-        if (isOffered && !quiesces)
-            _step.Send(bond, RaftFrames.Wake());
+        var leader = message.Term == _term && _acceptedLeader?.Member == bond.Member ? _acceptedLeader : null;
+        var isProposed = message.Tail.BeginsQuiescence && bond.HasSharedHeartbeat;
+        var shouldQuiesce = isProposed && leader is { IsLogVerified: true } && _pendingCalls.Count == 0 && State == RaftState.Running;
+        leader?.QuiescentAsVoter = shouldQuiesce ? _quorum.CountsTowardQuorum : null;
+        if (isProposed && !shouldQuiesce)
+            _step.Send(bond, RaftFrames.EncodeWake());
     }
 }

@@ -13,10 +13,10 @@ internal sealed partial class RaftCore
     /// </summary>
     public void OnTransferProgress(PeerId peer, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         if (State != RaftState.Terminated && _bonds.Find(peer) is { } bond)
             ExtendTimeouts(bond);
-        Exit();
+        EndInput();
     }
 
     /// <summary>
@@ -24,27 +24,27 @@ internal sealed partial class RaftCore
     /// </summary>
     public void SetExcluded(bool isExcluded, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         _isExcluded = isExcluded;
         if (isExcluded && Role != RaftRole.Follower)
             BecomeFollower(_term);
-        Exit();
+        EndInput();
     }
 
     private void ExtendTimeouts(BondView bond)
     {
-        _leading?.OnTransferProgress(bond, _step.Now + _settings.QueryTimeout);
-        if (_following is not { } leader || leader.Member != bond.Member)
+        _leadership?.OnTransferProgress(bond, _step.Now + _settings.QueryTimeout);
+        if (_acceptedLeader is not { } leader || leader.Member != bond.Member)
             return;
         _preVote = null;
-        leader.HeardAt = _step.Now;
-        _timer.Restart();
-        ExtendDeadlines(bond, 0);
+        leader.LastContactAt = _step.Now;
+        _electionTimer.Restart();
+        ExtendRequestDeadlines(bond, 0);
     }
 
-    private void ExtendDeadlines(BondView bond, long sequence)
+    private void ExtendRequestDeadlines(BondView bond, long sequence)
     {
-        _pending.ExtendCommandDeadlines(bond, sequence, _step.Now + _settings.ForwardTimeout);
-        _pending.ExtendQueryDeadlines(bond, sequence, _step.Now + _settings.QueryTimeout);
+        _pendingCalls.ExtendCommandDeadlines(bond, sequence, _step.Now + _settings.ForwardTimeout);
+        _pendingCalls.ExtendQueryDeadlines(bond, sequence, _step.Now + _settings.QueryTimeout);
     }
 }

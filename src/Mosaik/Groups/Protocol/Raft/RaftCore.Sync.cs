@@ -21,11 +21,11 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     LegacyBatchLimit ICatchUpHost.LegacyBatchLimit => _legacyBatchLimit;
 
-    bool ISyncHost.IsLeader => _leading is not null;
+    bool ISyncHost.IsLeader => _leadership is not null;
 
-    bool ISyncHost.Online => IsInSync;
+    bool ISyncHost.IsOnline => IsInSync;
 
-    bool ISyncHost.IsMixed => _history.IsMixed;
+    bool ISyncHost.HasHadLegacyPeer => _history.HasHadLegacyPeer;
 
     TimeSpan ISyncHost.Now => _step.Now;
 
@@ -37,31 +37,31 @@ internal sealed partial class RaftCore : ICatchUpHost
     /// Limits the committed entries kept in memory to <paramref name="bytes"/>, and returns their current size. Does nothing in Available
     /// mode, which needs those entries to merge writes after a partition.
     /// </summary>
-    public long LimitTail(long bytes)
+    public long LimitRetainedEntries(long bytes)
     {
-        if (!_settings.IsMajority || _provider.Tail is not { } tail)
+        if (!_settings.IsMajority || _syncProvider.Tail is not { } tail)
             return 0;
-        tail.Limit = bytes;
+        tail.MemoryLimitBytes = bytes;
         if (tail.Bytes > bytes)
         {
             tail.Advance(Committed.Index);
-            _log.Prune(tail.SafeToPrune);
+            _log.Prune(tail.MaxPrunableIndex);
         }
 
         return tail.Bytes;
     }
 
-    void ICatchUpHost.MakeRoomFor(LogIndex snapshot, long bytes) => _log.MakeRoomFor(snapshot, bytes);
+    void ICatchUpHost.FreeMemoryForSnapshot(LogIndex snapshot, long bytes) => _log.FreeMemoryForSnapshot(snapshot, bytes);
 
     void ISyncHost.Send(PeerId to, SharedFrame frame) => _step.Send(to, frame);
 
     void ISyncHost.Broadcast(SharedFrame frame) => _step.Broadcast(frame);
 
-    bool ISyncHost.IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage) => _log.IsSame(cursor, sender, lineage);
+    bool ISyncHost.IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage) => _log.IsSameEntry(cursor, sender, lineage);
 
     bool ISyncHost.AgreesOnBootstrap(BondView sender, UniqueId? lineage) => _history.AgreesWith(sender, lineage);
 
-    LogIndex ISyncHost.MatchIndexOf(BondView bond) => new(_leading?.ProgressTracker.MatchIndexOf(bond) ?? 0);
+    LogIndex ISyncHost.GetMatchIndex(BondView bond) => new(_leadership?.ProgressTracker.GetMatchIndex(bond) ?? 0);
 
     bool ICatchUpHost.IsWellFormed(EntryBlock entries) => _log.IsWellFormed(entries);
 
@@ -69,57 +69,57 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     bool ICatchUpHost.TryAppend(LogEntry entry) => _log.TryAppend(entry);
 
-    void ICatchUpHost.AdoptBootstrap(BondView leader, UniqueId? lineage) => _history.Adopt(leader, lineage, _term);
+    void ICatchUpHost.AdoptLineage(BondView leader, UniqueId? lineage) => _history.AdoptLineage(leader, lineage, _term);
 
-    bool ISyncHost.TryFeed(ReadOnlyMemory<byte> command)
+    bool ISyncHost.TryPropose(ReadOnlyMemory<byte> command)
     {
-        _leading?.Submit(null, null, null, [command], SubmitMode.Feed);
-        return _leading is not null;
+        _leadership?.Submit(null, null, null, [command], SubmitMode.Feed);
+        return _leadership is not null;
     }
 
-    void ISyncHost.ProposeBefore(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
+    void ISyncHost.ProposeBeforeCurrentCall(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
-        if (_leading is { } leading)
-            leading.Submit(null, null, null, commands, SubmitMode.Feed);
-        else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && RaftFrames.SizeOf(commands) <= _settings.MaxForwardBytes)
-            _step.Send(bond, RaftFrames.ForwardCommand(commands, null, bond.IsExtended ? _term : null));
+        if (_leadership is { } leadership)
+            leadership.Submit(null, null, null, commands, SubmitMode.Feed);
+        else if (_acceptedLeader is { } leader && _bonds.Find(leader.Member) is { } bond && RaftFrames.GetEncodedSize(commands) <= _settings.MaxForwardBytes)
+            _step.Send(bond, RaftFrames.EncodeForwardCommand(commands, null, bond.SupportsExtensions ? _term : null));
     }
 
     void ISyncHost.AdoptCommit(LogCursor committed)
     {
-        if (_settings.IsMajority && _leading is { } leading && committed.Term < _term && _log.Store.TermAt(committed.Index) == committed.Term)
-            _log.CommitUpTo(committed.Index.Value, leading.ProgressTracker);
+        if (_settings.IsMajority && _leadership is { } leadership && committed.Term < _term && _log.Store.TermAt(committed.Index) == committed.Term)
+            _log.CommitUpTo(committed.Index.Value, leadership.ProgressTracker);
     }
 
-    void ISyncHost.Resend(BondView to, LogCursor cursor) => _leading?.Resend(to, cursor);
+    void ISyncHost.Resend(BondView to, LogCursor cursor) => _leadership?.Resend(to, cursor);
 
-    LogCursor? ISyncHost.LastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? shared) => _log.LastSurvivingEntry(snapshotCursor, lineage, shared);
+    LogCursor? ISyncHost.FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry) => _log.FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry);
 
-    void ICatchUpHost.Install(
-        BondView leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters, LogCursor? shared)
+    void ICatchUpHost.InstallSnapshot(
+        BondView leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters, LogCursor? lastCommonEntry)
     {
-        _log.Install(leader.Peer, snapshotCursor, lineage, voters, shared);
-        _provider.Committed(snapshotCursor);
-        _history.Install(leader, lineage);
+        _log.InstallSnapshot(leader.Peer, snapshotCursor, lineage, voters, lastCommonEntry);
+        _syncProvider.OnCommitted(snapshotCursor);
+        _history.OnSnapshotInstalled(leader, lineage);
     }
 
-    bool ICatchUpHost.TryComplete(BondView leader, LogIndex verified, IEnumerable<AppendEntries> buffered, LogIndex leaderCommit)
+    bool ICatchUpHost.TryComplete(BondView leader, LogIndex verifiedIndex, IEnumerable<AppendEntries> bufferedMessages, LogIndex leaderCommit)
     {
-        if (_following is not { } following)
+        if (_acceptedLeader is not { } acceptedLeader)
             throw new InvalidOperationException("A catch-up completed although this node follows no leader.");
-        (following.CatchUp, following.IsBehind) = (null, false);
-        OnLogVerified(following, leader, verified.Value, buffered.Any() && verified < leaderCommit ? verified : leaderCommit);
-        if (following.IsLagging)
+        (acceptedLeader.CatchUp, acceptedLeader.LeaderLacksCommittedEntries) = (null, false);
+        OnLogVerified(acceptedLeader, leader, verifiedIndex.Value, bufferedMessages.Any() && verifiedIndex < leaderCommit ? verifiedIndex : leaderCommit);
+        if (acceptedLeader.IsFollowerLagging)
             return true;
-        _step.Raise(new RaftEvent.CatchUpCompleted(leader.Peer, _log.Last));
+        _step.RaiseEvent(new RaftEvent.CatchUpCompleted(leader.Peer, _log.Last));
 
         // Append the buffered messages one by one but commit them together, because every commit publishes a state to readers.
-        var last = verified.Value;
-        foreach (var message in buffered)
+        var last = verifiedIndex.Value;
+        foreach (var message in bufferedMessages)
         {
-            if (!Extend(following, leader, message with { LeaderCommit = default }))
+            if (!TryAppendEntries(acceptedLeader, leader, message with { LeaderCommit = default }))
                 return false;
-            if (!following.IsVerified)
+            if (!acceptedLeader.IsLogVerified)
                 return true;
             last = message.EndIndex.Value;
         }
@@ -133,21 +133,21 @@ internal sealed partial class RaftCore : ICatchUpHost
     /// </summary>
     private void OnCurrentTermResponse(BondView bond, in AppendEntriesResponse response)
     {
-        if (_leading is not { } leading)
+        if (_leadership is not { } leadership)
             return;
-        leading.OnResponse(bond, response);
-        if (_provider.Tail?.OnResponse(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) == true)
+        leadership.OnResponse(bond, response);
+        if (_syncProvider.Tail?.OnResponse(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) == true)
             OnCommitted();
     }
 
     private bool OnStateSync(BondView bond, ReadOnlyMemory<byte> message)
     {
         OnCatchUpActivity(bond.Peer);
-        var reception = _provider.Receive(bond, message);
-        if (reception == SyncReception.ForCatchUp && CatchUp is { } catchUp)
-            reception = catchUp.Receive(bond, message) ? SyncReception.Handled : SyncReception.Malformed;
+        var result = _syncProvider.Receive(bond, message);
+        if (result == SyncMessageResult.ForCatchUp && CatchUp is { } catchUp)
+            result = catchUp.Receive(bond, message) ? SyncMessageResult.Handled : SyncMessageResult.Malformed;
 
         // A response to a finished catch-up is late, not a protocol violation.
-        return reception != SyncReception.Malformed;
+        return result != SyncMessageResult.Malformed;
     }
 }

@@ -48,36 +48,36 @@ internal sealed partial class RaftCore
 {
     private readonly RaftSettings _settings;
     private readonly RandomSource _random;
-    private readonly ISyncScheme _sync;
-    private readonly SyncProvider _provider;
+    private readonly ISyncScheme _syncScheme;
+    private readonly SyncProvider _syncProvider;
     private readonly LegacyBatchLimit _legacyBatchLimit;
     private readonly BondTable _bonds = new();
     private readonly StepContext _step;
-    private readonly PendingCalls _pending;
+    private readonly PendingCalls _pendingCalls;
     private readonly BootstrapHistory _history;
     private readonly RaftLog _log;
     private readonly QuorumPolicy _quorum;
-    private readonly ElectionTimer _timer;
+    private readonly ElectionTimer _electionTimer;
     private readonly EarlyElection _earlyElection;
     private readonly PartitionTieBreak _tieBreak;
-    private readonly RollbackDetector _rollbackDetector;
+    private readonly StaleCopyDetector _staleCopyDetector;
     private readonly RestartBarrier _restartBarrier;
-    private readonly KnownMembers _known;
-    private readonly Departure _departure;
-    private readonly CarriedCalls _carried;
+    private readonly KnownMembers _knownMembers;
+    private readonly DepartureTracker _departure;
+    private readonly CarriedCalls _carriedCalls;
 
     private Term _term;
-    private GroupMember? _vote;
-    private bool _authorized = true;
+    private GroupMember? _votedFor;
+    private bool _isAuthorized = true;
     private bool _isFenced;
 
     // The state of the current role. At most one of these fields is set.
-    private Leadership? _leading;
+    private Leadership? _leadership;
     private Election? _election;
-    private AcceptedLeader? _following;
+    private AcceptedLeader? _acceptedLeader;
 
     // The leader that this node follows, or followed last.
-    private AcceptedLeader? _lastFollowed;
+    private AcceptedLeader? _lastAcceptedLeader;
 
     /// <summary>Creates a core that has not started.</summary>
     /// <param name="settings">Validated settings.</param>
@@ -89,28 +89,28 @@ internal sealed partial class RaftCore
     {
         _settings = settings;
         _random = random;
-        _sync = sync ?? LogReplayScheme.Instance;
+        _syncScheme = sync ?? LogReplayScheme.Instance;
         _step = new StepContext(_bonds);
         _history = new BootstrapHistory(_bonds, hasSingleBootstrap: settings.IsMajority);
-        _pending = new PendingCalls(random, machine, settings.IsMajority);
-        _legacyBatchLimit = new LegacyBatchLimit(settings.ReplayResponseBytes);
-        _log = new RaftLog(settings, log, machine, _pending, _history, _step, _sync.KeepsHistory, OnCommitted);
-        _rollbackDetector = new RollbackDetector(settings, _step, _bonds, _log);
+        _pendingCalls = new PendingCalls(random, machine, settings.IsMajority);
+        _legacyBatchLimit = new LegacyBatchLimit(settings.MaxReplayResponseBytes);
+        _log = new RaftLog(settings, log, machine, _pendingCalls, _history, _step, _syncScheme.RetainsFullLog, OnCommitted);
+        _staleCopyDetector = new StaleCopyDetector(settings, _step, _bonds, _log);
         _restartBarrier = new RestartBarrier(settings, _step, _bonds);
-        _known = new KnownMembers(settings, _step, _bonds, _log.Configs, _rollbackDetector);
-        _departure = new Departure(settings, _step, _bonds, _log.Configs, _known);
-        _carried = new CarriedCalls(settings, _step, _pending);
+        _knownMembers = new KnownMembers(settings, _step, _bonds, _log.Configs, _staleCopyDetector);
+        _departure = new DepartureTracker(settings, _step, _bonds, _log.Configs, _knownMembers);
+        _carriedCalls = new CarriedCalls(settings, _step, _pendingCalls);
         _quorum = settings.IsMajority
             ? new MajorityQuorumPolicy(settings, _step, _bonds, _log.Configs, machine, _departure)
             : new AvailableQuorumPolicy(settings, _bonds, machine, random, _restartBarrier);
-        _timer = new ElectionTimer(settings, _step, _bonds, machine, _quorum, random);
+        _electionTimer = new ElectionTimer(settings, _step, _bonds, machine, _quorum, random);
         _earlyElection = new EarlyElection(settings, _step, _bonds, machine, _quorum);
-        _provider = _sync.CreateProvider(this);
-        _tieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _history, _provider);
+        _syncProvider = _syncScheme.CreateProvider(this);
+        _tieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _history, _syncProvider);
     }
 
     public RaftRole Role =>
-        _leading is not null ? RaftRole.Leader : _election is not null ? RaftRole.Candidate : RaftRole.Follower;
+        _leadership is not null ? RaftRole.Leader : _election is not null ? RaftRole.Candidate : RaftRole.Follower;
 
     /// <summary>In Majority mode, whether this process has the role Voter.</summary>
     public bool IsVoter => _quorum.IsVoter;
@@ -118,16 +118,16 @@ internal sealed partial class RaftCore
     public Term Term => _term;
 
     /// <summary>The known leader: this node, or the accepted sender of AppendEntries.</summary>
-    public PeerId? Leader => _leading is not null ? _settings.Self : _following?.Member.PeerId;
+    public PeerId? Leader => _leadership is not null ? _settings.LocalId : _acceptedLeader?.Member.PeerId;
 
     /// <summary>The leader that this node follows, including its incarnation; null unless this node is a follower.</summary>
-    public GroupMember? FollowedLeader => _following?.Member;
+    public GroupMember? FollowedLeader => _acceptedLeader?.Member;
 
     /// <summary>Whether <see cref="IsInSync"/> is true and the group has enough voters to accept writes.</summary>
-    public bool Online => IsInSync && !IsMinority;
+    public bool IsOnline => IsInSync && !IsBelowMajority;
 
     /// <summary>Whether this node is the leader, or is a follower whose log is known to match the leader's log.</summary>
-    public bool IsInSync => (_leading is not null || _following is { IsVerified: true }) && _authorized && State == RaftState.Running;
+    public bool IsInSync => (_leadership is not null || _acceptedLeader is { IsLogVerified: true }) && _isAuthorized && State == RaftState.Running;
 
     /// <summary>The last committed and applied entry.</summary>
     public LogCursor Committed => _log.Committed;
@@ -145,24 +145,24 @@ internal sealed partial class RaftCore
     {
         State = State,
         Term = _term,
-        Leader = IsMinority ? null : Leader,
-        IsLeader = _leading is not null && !IsMinority,
-        IsOnline = Online,
-        IsAuthorized = _authorized,
+        Leader = IsBelowMajority ? null : Leader,
+        IsLeader = _leadership is not null && !IsBelowMajority,
+        IsOnline = IsOnline,
+        IsAuthorized = _isAuthorized,
         IsVoterSetComplete = IsVoterSetComplete,
-        IsSettled = Online && _quorum.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
+        IsSettled = IsOnline && _quorum.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
         CanVote = IsVoter,
         IsVoter = IsEffectiveVoter,
         Voters = Voters,
         VoterRecords = VoterRecords,
-        TargetVoters = _settings.TargetSizeOf(_log.Configs.Committed),
+        TargetVoterCount = _settings.GetTargetSize(_log.Configs.Committed),
         Departure = Departure,
-        IsDurable = IsDurable,
+        IsDurable = AreAllVotersDurable,
         QuorumStatus = _quorum.QuorumStatus,
         HasPeerWithLog = _log.Last.Index.IsZero && _bonds.AnyHasLog,
-        CommitteeSize = CommitteeSize,
+        VotingMemberCount = VotingMemberCount,
         ActiveLevel = _log.ActiveLevel,
-        IsSealed = IsSealed && _log.Configs.LastCommitted(Committed.Index.Value)?.Entry.IsSealed == true,
+        IsSealed = IsSealed && _log.Configs.FindLastCommitted(Committed.Index.Value)?.Entry.IsSealed == true,
         Committed = Committed,
         Log = _log.Last,
         DivergedAt = DivergedAt,
@@ -173,27 +173,27 @@ internal sealed partial class RaftCore
 
     public bool IsCatchingUp => CatchUp is not null;
 
-    public CatchUp? CatchUp => _following?.CatchUp;
+    public CatchUp? CatchUp => _acceptedLeader?.CatchUp;
 
-    public GroupMember? VotedFor => _vote;
+    public GroupMember? VotedFor => _votedFor;
 
     /// <summary>When the election timer fires; <see cref="TimeSpan.MaxValue"/> on a leader.</summary>
-    public TimeSpan ElectionDeadline => _timer.Deadline;
+    public TimeSpan ElectionDeadline => _electionTimer.Deadline;
 
     /// <summary>The number of calls and queries that have not completed.</summary>
-    public int PendingCount => _pending.Count + (_leading?.Waiting ?? 0);
+    public int PendingCount => _pendingCalls.Count + (_leadership?.QueuedCount ?? 0);
 
     /// <summary>On a leader, the number of members from which quorums are formed (in Majority mode, the voter set). Otherwise 0.</summary>
-    public int CommitteeSize => _leading?.ProgressTracker.Count ?? 0;
+    public int VotingMemberCount => _leadership?.ProgressTracker.Count ?? 0;
 
     /// <summary>In Majority mode, the number of members whose progress the leader tracks.</summary>
-    public int TrackedCount => _leading?.ProgressTracker.TrackedCount ?? 0;
+    public int TrackedCount => _leadership?.ProgressTracker.TrackedCount ?? 0;
 
     /// <summary>In Majority mode, the last committed voter set, in ascending order; empty until the bootstrap entry is committed.</summary>
-    public IReadOnlyList<GroupMember> Voters => _log.Configs.Committed?.List ?? [];
+    public IReadOnlyList<GroupMember> Voters => _log.Configs.Committed?.BoxedMembers ?? [];
 
     /// <summary>In Majority mode, the current voter set, committed or not; empty before the bootstrap entry.</summary>
-    public IReadOnlyList<GroupMember> CurrentVoters => _log.Configs.Current?.List ?? [];
+    public IReadOnlyList<GroupMember> CurrentVoters => _log.Configs.Current?.BoxedMembers ?? [];
 
     /// <summary>Whether this node is in the last committed voter set; always true in Available mode.</summary>
     public bool IsEffectiveVoter => _quorum.IsCommittedVoter;
@@ -201,7 +201,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Whether this node is online and, in Majority mode, the committed voter set has its target size and all voters are present.
     /// </summary>
-    public bool IsVoterSetComplete => Online && _quorum.IsComplete;
+    public bool IsVoterSetComplete => IsOnline && _quorum.IsVoterSetComplete;
 
     /// <summary>The time by which the driver must call <see cref="Advance"/>; <see cref="TimeSpan.MaxValue"/> means never.</summary>
     public TimeSpan NextDeadline
@@ -210,23 +210,23 @@ internal sealed partial class RaftCore
         {
             if (State == RaftState.Terminated)
                 return TimeSpan.MaxValue;
-            var next = _leading?.NextDeadline ?? _timer.Deadline;
+            var next = _leadership?.NextDeadline ?? _electionTimer.Deadline;
             next = IsQuiescent ? TimeSpan.MaxValue : Min(next, _earlyElection.Deadline);
-            next = Min(next, _pending.NextDeadline);
-            next = Min(next, Min(_carried.Deadline, _departure.Deadline));
+            next = Min(next, _pendingCalls.NextDeadline);
+            next = Min(next, Min(_carriedCalls.Deadline, _departure.Deadline));
             next = Min(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
-            next = Min(next, _rollbackDetector.NextDeadline(_term));
-            return Min(next, _provider.NextDeadline);
+            next = Min(next, _staleCopyDetector.GetNextDeadline(_term));
+            return Min(next, _syncProvider.NextDeadline);
         }
     }
 
     /// <summary>Starts a member without a disk, with an empty log.</summary>
     public void Start(TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         _log.Start();
-        _timer.Start();
-        Exit();
+        _electionTimer.Start();
+        EndInput();
     }
 
     /// <summary>
@@ -238,55 +238,55 @@ internal sealed partial class RaftCore
     /// <summary>Reports whether this node's own tickets (credentials) are valid. They are initially assumed to be valid.</summary>
     public void SetAuthorized(bool isAuthorized, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
-        if (isAuthorized && !_authorized && _term.IsZero)
-            _timer.Restart();   // give peers time to connect, because they rejected this node until now
-        _authorized = isAuthorized;
+        BeginInput(now, effects);
+        if (isAuthorized && !_isAuthorized && _term.IsZero)
+            _electionTimer.Restart();   // give peers time to connect, because they rejected this node until now
+        _isAuthorized = isAuthorized;
         if (!isAuthorized && Role != RaftRole.Follower)
             BecomeFollower(_term);
-        Exit();
+        EndInput();
     }
 
     /// <summary>Reports a new bond, which replaces any existing bond with the same peer.</summary>
     /// <param name="number">The id by which frames address the bond. It must be higher than all earlier ones.</param>
     /// <param name="member">The peer id, with the incarnation if the peer sent one.</param>
-    /// <param name="isExtended">Whether both nodes support the .NET protocol extensions.</param>
+    /// <param name="supportsExtensions">Whether both nodes support the .NET protocol extensions.</param>
     /// <param name="isVoter">In Majority mode, whether the peer announced the role Voter.</param>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
     /// <param name="traits">The capabilities that the peer announced.</param>
     /// <param name="profile">The peer's voter count and zone.</param>
-    public void BondUp(
-        long number, GroupMember member, bool isExtended, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None,
+    public void OnBondUp(
+        long number, GroupMember member, bool supportsExtensions, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None,
         MemberProfile profile = default)
     {
-        Enter(now, effects);
-        if (State != RaftState.Terminated && member.PeerId != _settings.Self)
-            AddBond(new BondView(number, member, isExtended, isVoter, traits) { EstablishedAt = now, Profile = profile });
-        Exit();
+        BeginInput(now, effects);
+        if (State != RaftState.Terminated && member.PeerId != _settings.LocalId)
+            AddBond(new BondView(number, member, supportsExtensions, isVoter, traits) { EstablishedAt = now, Profile = profile });
+        EndInput();
     }
 
     /// <summary>Reports that a bond has closed.</summary>
     /// <param name="peer">The peer of the bond.</param>
-    /// <param name="departed">Whether the peer sent a leave notification.</param>
+    /// <param name="hasDeparted">Whether the peer sent a leave notification.</param>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
-    /// <param name="heardAt">When the peer's last bytes arrived; null means now.</param>
-    public void BondDown(PeerId peer, bool departed, TimeSpan now, RaftEffects effects, TimeSpan? heardAt = null)
+    /// <param name="lastContactAt">When the peer's last bytes arrived; null means now.</param>
+    public void OnBondDown(PeerId peer, bool hasDeparted, TimeSpan now, RaftEffects effects, TimeSpan? lastContactAt = null)
     {
-        Enter(now, effects);
-        _bonds.Find(peer)?.LastHeardAt = heardAt;
+        BeginInput(now, effects);
+        _bonds.Find(peer)?.LastReceivedAt = lastContactAt;
         if (State != RaftState.Terminated)
-            RemoveBond(peer, departed);
-        Exit();
+            RemoveBond(peer, hasDeparted);
+        EndInput();
     }
 
     /// <summary>Reports that part of a message has arrived on a bond. A large response in transit shows that the peer is alive.</summary>
     public void OnBytesReceived(PeerId peer, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         OnCatchUpActivity(peer);
-        Exit();
+        EndInput();
     }
 
     /// <summary>
@@ -295,33 +295,33 @@ internal sealed partial class RaftCore
     /// </summary>
     public void Receive(PeerId peer, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         if (State != RaftState.Terminated && _bonds.Find(peer) is { } bond && !TryHandle(bond, message))
-            _step.Effects.Closes.Add((bond.Number, CloseCode.ProtocolViolation));
-        Exit();
+            _step.Effects.BondsToClose.Add((bond.Number, CloseCode.ProtocolViolation));
+        EndInput();
     }
 
     /// <summary>Runs the timers that are due (the tick).</summary>
     public void Advance(TimeSpan now, RaftEffects effects)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         if (State != RaftState.Terminated)
             RunTimers();
-        Exit();
+        EndInput();
     }
 
     /// <summary>Ends a step: appends, broadcasts and responds for all inputs since the previous flush.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
-    /// <param name="moreFollows">
+    /// <param name="hasMoreCommands">
     /// Whether more commands are about to be submitted. Their entries then carry the commit index, which saves a heartbeat.
     /// </param>
-    public void Flush(TimeSpan now, RaftEffects effects, bool moreFollows = false)
+    public void Flush(TimeSpan now, RaftEffects effects, bool hasMoreCommands = false)
     {
-        Enter(now, effects);
+        BeginInput(now, effects);
         if (State != RaftState.Terminated)
         {
-            if (_leading is { } leading && !leading.TryFlush(moreFollows))
+            if (_leadership is { } leadership && !leadership.TryFlush(hasMoreCommands))
                 StepDownAsNonVoter();
             FlushResponse();
             FlushHandovers();
@@ -329,27 +329,27 @@ internal sealed partial class RaftCore
 
         CheckSafety();
         IssueWriteRequest();
-        Exit();
+        EndInput();
     }
 
     private void RunTimers()
     {
         EndQuiescenceIfDue();
-        if (_leading is { } leading)
+        if (_leadership is { } leadership)
         {
-            if (!leading.TryAdvance())
+            if (!leadership.TryAdvance())
                 BecomeFollower(_term);
         }
-        else if (!IsQuiescent && _step.Now >= _timer.Deadline)
+        else if (!IsQuiescent && _step.Now >= _electionTimer.Deadline)
         {
             OnElectionTimeout();
         }
 
         if (_earlyElection.TryFire())
-            StartEarly();
-        _pending.Expire(_step.Now, _step.Effects);
-        _rollbackDetector.Advance(_term);
-        _provider.Advance(_step.Now);
+            StartEarlyElection();
+        _pendingCalls.FailExpired(_step.Now, _step.Effects);
+        _staleCopyDetector.Advance(_term);
+        _syncProvider.Advance(_step.Now);
         CatchUp?.Advance(_step.Now);
     }
 
@@ -359,27 +359,27 @@ internal sealed partial class RaftCore
         if (message.IsEmpty)
             return false;
         var kind = (RaftMessageKind)message.Span[0];
-        EndQuiescenceOfLeader(kind);
+        EndLeaderQuiescence(kind);
         bond.IsFailedLeader = false;
         return kind switch
         {
             RaftMessageKind.AppendEntries =>
-                AppendEntries.TryRead(message, bond.IsExtended, out var entries) && TryHandle(bond, entries),
+                AppendEntries.TryRead(message, bond.SupportsExtensions, out var entries) && TryHandle(bond, entries),
             RaftMessageKind.AppendEntriesResponse =>
-                AppendEntriesResponse.TryRead(message.Span, bond.IsExtended, out var response)
+                AppendEntriesResponse.TryRead(message.Span, bond.SupportsExtensions, out var response)
                 && OnAppendEntriesResponse(bond, response),
             RaftMessageKind.RequestVote =>
-                RequestVote.TryRead(message.Span, bond.IsExtended, out var request) && OnRequestVote(bond, request),
+                RequestVote.TryRead(message.Span, bond.SupportsExtensions, out var request) && OnRequestVote(bond, request),
             RaftMessageKind.RequestVoteResponse =>
-                RequestVoteResponse.TryRead(message.Span, bond.IsExtended, out var vote)
+                RequestVoteResponse.TryRead(message.Span, bond.SupportsExtensions, out var vote)
                 && OnRequestVoteResponse(bond, vote),
             RaftMessageKind.Forward =>
-                ForwardMessage.Read(message, bond.IsExtended) is { } forward && OnForward(bond, forward),
+                ForwardMessage.Read(message, bond.SupportsExtensions) is { } forward && OnForwardMessage(bond, forward),
             RaftMessageKind.StateSync => OnStateSync(bond, message),
             RaftMessageKind.ActivateLevel => OnActivateLevel(message.Span),
-            RaftMessageKind.Seal => OnSeal(bond, message.Span),
-            RaftMessageKind.DurableWatermark => _rollbackDetector.TryReceive(bond, message.Span, _term),
-            RaftMessageKind.Wake => bond.IsPulsed,
+            RaftMessageKind.Seal => OnSealRequest(bond, message.Span),
+            RaftMessageKind.DurableWatermark => _staleCopyDetector.TryReceive(bond, message.Span, _term),
+            RaftMessageKind.Wake => bond.HasSharedHeartbeat,
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
             RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),
             _ => false,
@@ -405,46 +405,46 @@ internal sealed partial class RaftCore
 
     private void AddBond(BondView bond)
     {
-        RemoveBond(bond.Peer, departed: false);
-        _leading?.Quiescence.End();
+        RemoveBond(bond.Peer, hasDeparted: false);
+        _leadership?.Quiescence.End();
         _bonds.Add(bond);
-        if (!bond.IsExtended)
-            _history.BecomeMixed(_following is { IsVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
-        _rollbackDetector.OnBondUp(bond, _term);
+        if (!bond.SupportsExtensions)
+            _history.OnLegacyPeerJoined(_acceptedLeader is { IsLogVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
+        _staleCopyDetector.OnBondUp(bond, _term);
         _departure.SendPhase(bond);
         _earlyElection.OnBondsChanged();
         _restartBarrier.OnBondsChanged();
-        _known.OnBondUp(bond);
+        _knownMembers.OnBondUp(bond);
         _quorum.OnBondUp(bond);
-        _leading?.OnBondUp(bond);
-        _provider.BondUp(bond);
-        CatchUp?.BondUp(bond);
+        _leadership?.OnBondUp(bond);
+        _syncProvider.OnBondUp(bond);
+        CatchUp?.OnBondUp(bond);
     }
 
-    private void RemoveBond(PeerId peer, bool departed)
+    private void RemoveBond(PeerId peer, bool hasDeparted)
     {
         if (_bonds.Remove(peer) is not { } bond)
             return;
-        bond.HasDeparted = departed;
+        bond.HasDeparted = hasDeparted;
         _earlyElection.OnBondsChanged();
         _restartBarrier.OnBondsChanged();
-        _known.OnBondDown(bond);
-        _quorum.OnBondDown(bond.Member, departed);
-        _leading?.Quiescence.End();
-        _provider.BondDown(bond); // must run before the leader discards the peer's match index
-        _leading?.OnBondDown(bond);
+        _knownMembers.OnBondDown(bond);
+        _quorum.OnBondDown(bond.Member, hasDeparted);
+        _leadership?.Quiescence.End();
+        _syncProvider.OnBondDown(bond); // must run before the leader discards the peer's match index
+        _leadership?.OnBondDown(bond);
         _legacyBatchLimit.OnBondDown(peer);
-        if (_following is { } leader && leader.Member.PeerId == peer)
-            LoseLeader(leader, bond);
-        CatchUp?.BondDown(bond);
+        if (_acceptedLeader is { } leader && leader.Member.PeerId == peer)
+            OnLeaderDisconnected(leader, bond);
+        CatchUp?.OnBondDown(bond);
     }
 
     // Prune only the entries that are no longer needed to help lagging members catch up.
     private void OnCommitted()
     {
         _restartBarrier.OnCommitted();
-        RecordCarriedSurvivors();
-        _provider.Committed(_log.Committed);
-        _log.Prune(_provider.SafeToPrune);
+        RecordEntriesSurvivingTransfer();
+        _syncProvider.OnCommitted(_log.Committed);
+        _log.Prune(_syncProvider.MaxPrunableIndex);
     }
 }

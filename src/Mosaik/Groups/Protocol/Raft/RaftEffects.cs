@@ -26,18 +26,18 @@ internal sealed class RaftEffects
     public List<OutgoingFrame> Frames { get; } = [];
 
     /// <summary>
-    /// The connections to close, with their close codes. The core treats them as open until <see cref="RaftCore.BondDown"/> is called.
+    /// The connections to close, with their close codes. The core treats them as open until <see cref="RaftCore.OnBondDown"/> is called.
     /// </summary>
-    public List<(long Bond, CloseCode Code)> Closes { get; } = [];
+    public List<(long Bond, CloseCode Code)> BondsToClose { get; } = [];
 
-    public List<CommandCompletion> Commands { get; } = [];
+    public List<CommandCompletion> CommandCompletions { get; } = [];
 
-    public List<QueryCompletion> Queries { get; } = [];
+    public List<QueryCompletion> QueryCompletions { get; } = [];
 
     public List<RaftEvent> Events { get; } = [];
 
     /// <summary>Why the group must terminate; null if it continues.</summary>
-    public string? Termination { get; set; }
+    public string? TerminationReason { get; set; }
 
     /// <summary>Whether the group terminates because the data directory was restored from a stale copy.</summary>
     public bool IsStaleRestore { get; set; }
@@ -45,9 +45,9 @@ internal sealed class RaftEffects
     /// <summary>
     /// In Majority mode, a leader whose term or log proves that it belongs to a separate bootstrap, restore or recovery of the group.
     /// </summary>
-    public PeerId? OtherHistoryOf { get; set; }
+    public PeerId? ConflictingLeader { get; set; }
 
-    /// <summary>The status of the core after these effects were produced. <see cref="RaftBatches.Complete"/> sets it.</summary>
+    /// <summary>The status of the core after these effects were produced. <see cref="RaftEffectsPool.Complete"/> sets it.</summary>
     public RaftStatus Status { get; set; }
 
     /// <summary>Empties the batch, and releases the frames that the driver did not take.</summary>
@@ -57,14 +57,14 @@ internal sealed class RaftEffects
             outgoing.Frame.Release();
         Divergences.Clear();
         Frames.Clear();
-        Closes.Clear();
-        Commands.Clear();
-        Queries.Clear();
+        BondsToClose.Clear();
+        CommandCompletions.Clear();
+        QueryCompletions.Clear();
         Events.Clear();
         Write = null;
-        Termination = null;
+        TerminationReason = null;
         IsStaleRestore = false;
-        OtherHistoryOf = null;
+        ConflictingLeader = null;
         Status = default;
     }
 }

@@ -34,22 +34,22 @@ internal abstract record RaftEvent
     public sealed record CatchUpCompleted(PeerId Leader, LogCursor Last) : RaftEvent;
 
     /// <summary>In Majority mode, more nodes with the role Voter are running than the bootstrap rules allow.</summary>
-    public sealed record TooManyVoters(int Seen, int Limit) : RaftEvent;
+    public sealed record TooManyVoters(int Count, int Limit) : RaftEvent;
 
     /// <summary>In Majority mode, too few members of the voter set are present to elect a leader.</summary>
-    public sealed record NoQuorum(int Present, int Needed) : RaftEvent;
+    public sealed record NoQuorum(int PresentCount, int QuorumSize) : RaftEvent;
 
     /// <summary>There is no leader, and this node has an empty log and may not bootstrap the group.</summary>
     public sealed record WaitsForData : RaftEvent;
 
     /// <summary>In Available mode, this restarted node is waiting for peers that may have newer data before it starts an election.</summary>
-    public sealed record WaitsForKnownPeers(IReadOnlyList<PeerId> Missing) : RaftEvent;
+    public sealed record WaitsForKnownPeers(IReadOnlyList<PeerId> MissingPeers) : RaftEvent;
 
     /// <summary>In Majority mode, the addition of a voter was committed.</summary>
-    public sealed record VoterAdded(GroupMember Member, LogIndex Index, int Members) : RaftEvent;
+    public sealed record VoterAdded(GroupMember Member, LogIndex Index, int VoterCount) : RaftEvent;
 
     /// <summary>In Majority mode, the removal of a voter was committed. Only the leader knows the reason.</summary>
-    public sealed record VoterRemoved(GroupMember Member, VoterRemoval? Reason, LogIndex Index, int Members) : RaftEvent;
+    public sealed record VoterRemoved(GroupMember Member, VoterRemoval? Reason, LogIndex Index, int VoterCount) : RaftEvent;
 
     /// <summary>In Majority mode, a new target size of the voter set was committed.</summary>
     public sealed record Resized(int Voters, LogIndex Index) : RaftEvent;

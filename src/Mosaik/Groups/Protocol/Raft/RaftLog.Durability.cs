@@ -5,35 +5,35 @@ namespace Mosaik.Groups.Protocol.Raft;
 // The durable index, write requests, and recovery from the disk.
 internal sealed partial class RaftLog
 {
-    private LogIndex _stored;
+    private LogIndex _durableIndex;
 
     /// <summary>
     /// The last index that this node may acknowledge. If acknowledgements must wait for an fsync, it is the last durable index; otherwise
     /// it is the end of the log.
     /// </summary>
-    public LogIndex Stored => _settings.IsDurable ? _stored : Last.Index;
+    public LogIndex DurableIndex => _settings.IsDurable ? _durableIndex : Last.Index;
 
     /// <summary>Collects the log changes for the next write request. Null if the member has no disk.</summary>
-    public WriteRequest? Writes { get; private set; }
+    public WriteRequest? PendingWrite { get; private set; }
 
     /// <summary>
     /// Reads the log from the disk, and replays the entries that are known to be committed. It applies and compacts them in slices, so that the
     /// whole log is never in memory.
     /// </summary>
     /// <param name="source">The log on the disk, which is released afterwards.</param>
-    /// <param name="committed">The persisted commit index.</param>
+    /// <param name="commitIndex">The persisted commit index.</param>
     /// <param name="voterSet">In Majority mode, the configuration entry of the restored snapshot, and its index.</param>
-    public void Restore(ILogStore source, LogIndex committed, (LogIndex Index, ConfigEntry Entry)? voterSet)
+    public void Restore(ILogStore source, LogIndex commitIndex, (LogIndex Index, ConfigEntry Entry)? voterSet)
     {
         const int SliceBytes = 1 << 20;
-        Writes = new WriteRequest();
-        var (begin, end) = (source.Available.Start, source.Last);
-        (Committed, _stored) = (new LogCursor(source.TermAt(begin).GetValueOrDefault(), begin), end.Index);
+        PendingWrite = new WriteRequest();
+        var (start, end) = (source.Available.Start, source.Last);
+        (Committed, _durableIndex) = (new LogCursor(source.TermAt(start).GetValueOrDefault(), start), end.Index);
         _store.ResetTo(Committed);
         Configs.Reset(voterSet?.Index.Value ?? 0, voterSet?.Entry);
 
         // Proceed as if the snapshot had just been installed, and the entries had arrived after it.
-        Configs.Commit(begin.Value);
+        Configs.Commit(start.Value);
         _onCommitted();
         while (Last.Index < end.Index)
         {
@@ -45,7 +45,7 @@ internal sealed partial class RaftLog
                 bytes += entry.Bytes.Length;
             }
 
-            ApplyUpTo(Math.Min(committed.Value, Last.Index.Value), isReplay: true, end: end);
+            ApplyUpTo(Math.Min(commitIndex.Value, Last.Index.Value), isReplay: true, end: end);
             Configs.Commit(Committed.Index.Value);
             _onCommitted();
         }
@@ -62,12 +62,12 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>Records that the log is durable up to an index. Returns whether the durable index has advanced.</summary>
-    public bool TryRaiseStored(LogIndex upTo)
+    public bool TryAdvanceDurableIndex(LogIndex upTo)
     {
-        upTo = Writes?.CapDurableIndex(upTo) ?? upTo;
-        if (upTo <= _stored)
+        upTo = PendingWrite?.CapDurableIndex(upTo) ?? upTo;
+        if (upTo <= _durableIndex)
             return false;
-        _stored = upTo;
+        _durableIndex = upTo;
         return true;
     }
 
@@ -78,9 +78,9 @@ internal sealed partial class RaftLog
         _step.Effects.IsStaleRestore = true;
     }
 
-    private void LowerStored(LogIndex limit)
+    private void LowerDurableIndex(LogIndex limit)
     {
-        if (_stored > limit)
-            _stored = limit;
+        if (_durableIndex > limit)
+            _durableIndex = limit;
     }
 }

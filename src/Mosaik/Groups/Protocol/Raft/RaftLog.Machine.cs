@@ -8,9 +8,9 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Applies committed entries to the state machine as soon as they commit, and runs queries against the current state.
 internal sealed partial class RaftLog
 {
-    private const int MaxApplyRun = 4096;
+    private const int MaxApplyBatchSize = 4096;
 
-    private readonly List<ReadOnlyMemory<byte>> _run = [];
+    private readonly List<ReadOnlyMemory<byte>> _applyBatch = [];
 
     /// <summary>
     /// Whether the state machine has discarded its data to free memory. The member is then unusable until it installs a snapshot.
@@ -18,18 +18,18 @@ internal sealed partial class RaftLog
     public bool IsUnloaded { get; private set; }
 
     /// <summary>Receives the first and last index of newly committed entries, before the entries are applied and possibly compacted.</summary>
-    public Action<ulong, ulong>? Committing { get; set; }
+    public Action<ulong, ulong>? CommitObserver { get; set; }
 
-    /// <inheritdoc cref="Sync.ICatchUpHost.MakeRoomFor"/>
-    public void MakeRoomFor(LogIndex snapshot, long bytes)
+    /// <inheritdoc cref="Sync.ICatchUpHost.FreeMemoryForSnapshot"/>
+    public void FreeMemoryForSnapshot(LogIndex snapshotIndex, long bytes)
     {
         // Unloading is safe only if the snapshot extends beyond the local log. This member then lacks a committed entry and cannot be
         // elected, so its state is not needed.
-        if (IsUnloaded || !_settings.IsMajority || snapshot <= Last.Index || _settings.Heap.IsTooFullForSnapshot?.Invoke(bytes) != true)
+        if (IsUnloaded || !_settings.IsMajority || snapshotIndex <= Last.Index || _settings.Heap.IsTooFullForSnapshot?.Invoke(bytes) != true)
             return;
         IsUnloaded = _machine.LargeState?.TryUnload() == true;
         if (IsUnloaded)
-            _step.Raise(new RaftEvent.Unloaded());
+            _step.RaiseEvent(new RaftEvent.Unloaded());
     }
 
     /// <summary>Commits and applies entries up to an index, or to the end of the log if that is lower.</summary>
@@ -40,19 +40,19 @@ internal sealed partial class RaftLog
         index = Math.Min(index, Last.Index.Value);
         if (index <= Committed.Index.Value)
             return;
-        Committing?.Invoke(Committed.Index.Value + 1, index);
+        CommitObserver?.Invoke(Committed.Index.Value + 1, index);
         ApplyUpTo(index, isReplay: false, progress);
         _onCommitted();
     }
 
     /// <summary>Whether a command from another member may be appended.</summary>
-    public bool IsCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
+    public bool IsValidCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
-    public bool FitsLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int level)
+    public bool AreSupportedByLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int level)
     {
         foreach (var command in level < _settings.MaxLevel ? commands : [])
         {
-            if (_machine.LevelOf(command.Span) > level)
+            if (_machine.GetRequiredLevel(command.Span) > level)
                 return false;
         }
 
@@ -62,19 +62,19 @@ internal sealed partial class RaftLog
     /// <inheritdoc cref="IRaftMachine.AddTimestamps"/>
     public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => _machine.AddTimestamps(commands);
 
-    public void Answer(object token, ReadOnlyMemory<byte> query)
+    public void ExecuteQuery(object token, ReadOnlyMemory<byte> query)
     {
         var isAnswered = _machine.TryQuery(query, out var result, out var error);
-        _step.Effects.Queries.Add(new QueryCompletion(
+        _step.Effects.QueryCompletions.Add(new QueryCompletion(
             token, isAnswered ? QueryOutcome.Answered : QueryOutcome.Failed, result, Committed.Index, error));
     }
 
-    public void Answer(BondView from, ulong requestId, ReadOnlyMemory<byte> query)
+    public void ExecuteQuery(BondView sender, ulong requestId, ReadOnlyMemory<byte> query)
     {
         // A query that the state machine rejects gets no response, so its caller times out.
         if (_machine.TryQuery(query, out var result, out _)
             && result.Length <= RaftWire.MaxPayload - RaftWire.Overhead)
-            _step.Send(from, RaftFrames.ForwardQueryResponse(requestId, result.Span, Committed.Index));
+            _step.Send(sender, RaftFrames.EncodeForwardQueryResponse(requestId, result.Span, Committed.Index));
     }
 
     private void ApplyUpTo(ulong index, bool isReplay, ProgressTracker? progress = null, LogCursor? end = null)
@@ -83,17 +83,17 @@ internal sealed partial class RaftLog
         while (Committed.Index.Value < index)
         {
             var first = Committed.Index.Value + 1;
-            var term = TermOf(first);
-            var next = Gather(first, index, term);
-            if (_run.Count > 0)
+            var term = GetTerm(first);
+            var next = CollectBatch(first, index, term);
+            if (_applyBatch.Count > 0)
             {
-                var awaited = isReplay ? null : _pending.AwaitedIn(first, next - 1);
-                var context = new RaftApplyContext(Committed, end ?? Last, term, awaited, ActiveLevel);
-                _machine.ApplyBatch(CollectionsMarshal.AsSpan(_run), context);
-                _run.Clear();
+                var awaitedRange = isReplay ? null : _pendingCalls.GetAwaitedRange(first, next - 1);
+                var context = new RaftApplyContext(Committed, end ?? Last, term, awaitedRange, ActiveLevel);
+                _machine.ApplyBatch(CollectionsMarshal.AsSpan(_applyBatch), context);
+                _applyBatch.Clear();
                 if (_machine.LargeState?.CopiedValues is { Count: > 0 } values)
                 {
-                    (_store as InMemoryLogStore)?.Share(LogRange.Of(first, next - 1), CollectionsMarshal.AsSpan(values));
+                    (_store as InMemoryLogStore)?.ShareValues(LogRange.FromBounds(first, next - 1), CollectionsMarshal.AsSpan(values));
                     values.Clear();
                 }
 
@@ -109,17 +109,17 @@ internal sealed partial class RaftLog
 
             // Complete the calls now, while the state machine still has their replies.
             if (!isReplay)
-                _pending.Commit(_store, Committed.Index, _step.Effects);
+                _pendingCalls.CompleteCommitted(_store, Committed.Index, _step.Effects);
         }
     }
 
     /// <summary>Collects consecutive commands of one term, and returns the index after the last one.</summary>
-    private ulong Gather(ulong first, ulong last, Term term)
+    private ulong CollectBatch(ulong first, ulong last, Term term)
     {
         var index = first;
-        while (index <= last && _run.Count < MaxApplyRun && TermOf(index) == term)
+        while (index <= last && _applyBatch.Count < MaxApplyBatchSize && GetTerm(index) == term)
         {
-            var bytes = BytesOf(index);
+            var bytes = GetBytes(index);
             if (_settings.IsMajority)
             {
                 if ((EntryKind)bytes.Span[0] != EntryKind.Command)
@@ -127,7 +127,7 @@ internal sealed partial class RaftLog
                 bytes = bytes[1..];
             }
 
-            _run.Add(bytes);
+            _applyBatch.Add(bytes);
             index++;
         }
 
@@ -136,33 +136,33 @@ internal sealed partial class RaftLog
 
     private void OnProtocolEntryCommitted(ulong index, ProgressTracker? progress)
     {
-        if (Configs.At(index) is not { } entry)
+        if (Configs.FindEntry(index) is not { } entry)
             return;
-        var sizeBefore = _settings.TargetSizeOf(Configs.Committed);
+        var sizeBefore = _settings.GetTargetSize(Configs.Committed);
         Configs.Commit(index);
-        var members = entry.VoterSet.Count;
-        var at = new LogIndex(index);
+        var voterCount = entry.VoterSet.Count;
+        var logIndex = new LogIndex(index);
         switch (entry.Change)
         {
             case ConfigChangeKind.Bootstrap:
                 foreach (var member in entry.VoterSet.Members)
-                    _step.Raise(new RaftEvent.VoterAdded(member, at, members));
+                    _step.RaiseEvent(new RaftEvent.VoterAdded(member, logIndex, voterCount));
                 break;
             case ConfigChangeKind.Add or ConfigChangeKind.Rebuild:
-                _step.Raise(new RaftEvent.VoterAdded(entry.Subject, at, members));
+                _step.RaiseEvent(new RaftEvent.VoterAdded(entry.Subject, logIndex, voterCount));
                 break;
             case ConfigChangeKind.Activate:
-                _step.Raise(new RaftEvent.LevelActivated(entry.Level, at));
+                _step.RaiseEvent(new RaftEvent.LevelActivated(entry.Level, logIndex));
                 break;
             case ConfigChangeKind.Seal:
-                _step.Raise(new RaftEvent.SealChanged(entry.IsSealed, at));
+                _step.RaiseEvent(new RaftEvent.SealChanged(entry.IsSealed, logIndex));
                 break;
             case ConfigChangeKind.Resize:
                 if (entry.VoterSet.TargetSize != sizeBefore)
-                    _step.Raise(new RaftEvent.Resized(_settings.TargetSizeOf(entry.VoterSet), at));
+                    _step.RaiseEvent(new RaftEvent.Resized(_settings.GetTargetSize(entry.VoterSet), logIndex));
                 break;
             default:
-                _step.Raise(new RaftEvent.VoterRemoved(entry.Subject, progress?.Removed(entry.Subject), at, members));
+                _step.RaiseEvent(new RaftEvent.VoterRemoved(entry.Subject, progress?.OnVoterRemoved(entry.Subject), logIndex, voterCount));
                 break;
         }
     }

@@ -13,22 +13,22 @@ internal sealed partial class RaftLog
     private readonly RaftSettings _settings;
     private readonly ILogStore _store;
     private readonly IRaftMachine _machine;
-    private readonly PendingCalls _pending;
+    private readonly PendingCalls _pendingCalls;
     private readonly BootstrapHistory _history;
     private readonly StepContext _step;
-    private readonly bool _keepsHistory;
+    private readonly bool _retainsFullLog;
     private readonly Action _onCommitted;
 
     /// <summary>
-    /// Creates a log that has not started. <paramref name="keepsHistory"/> means that the log is never compacted, so the state machine can be
-    /// rebuilt by replay. <paramref name="committed"/> is called whenever the commit index advances.
+    /// Creates a log that has not started. <paramref name="retainsFullLog"/> means that the log is never compacted, so the state machine can be
+    /// rebuilt by replay. <paramref name="onCommitted"/> is called whenever the commit index advances.
     /// </summary>
     public RaftLog(
-        RaftSettings settings, ILogStore store, IRaftMachine machine, PendingCalls pending, BootstrapHistory history, StepContext step,
-        bool keepsHistory, Action committed)
+        RaftSettings settings, ILogStore store, IRaftMachine machine, PendingCalls pendingCalls, BootstrapHistory history, StepContext step,
+        bool retainsFullLog, Action onCommitted)
     {
-        (_settings, _store, _machine, _pending) = (settings, store, machine, pending);
-        (_history, _step, _keepsHistory, _onCommitted) = (history, step, keepsHistory, committed);
+        (_settings, _store, _machine, _pendingCalls) = (settings, store, machine, pendingCalls);
+        (_history, _step, _retainsFullLog, _onCommitted) = (history, step, retainsFullLog, onCommitted);
     }
 
     public RaftState State { get; private set; }
@@ -48,7 +48,7 @@ internal sealed partial class RaftLog
     public ConfigLog Configs { get; } = new();
 
     /// <summary>The feature level in the last applied configuration entry.</summary>
-    public int ActiveLevel => Configs.LastCommitted(Committed.Index.Value)?.Entry.Level ?? 1;
+    public int ActiveLevel => Configs.FindLastCommitted(Committed.Index.Value)?.Entry.Level ?? 1;
 
     /// <summary>The lineage (bootstrap id) to send with entries of this log; null while the log is empty.</summary>
     public UniqueId? LineageToSend => Last.Index.IsZero ? null : _history.Lineage;
@@ -65,7 +65,7 @@ internal sealed partial class RaftLog
             return true;
         foreach (var entry in entries)
         {
-            if (!ConfigEntry.IsWellFormed(entry.Bytes.Span, _settings.Voters))
+            if (!ConfigEntry.IsWellFormed(entry.Bytes.Span, _settings.InitialVoterCount))
                 return false;
         }
 
@@ -73,18 +73,18 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>Whether the local entry at the cursor's index is known to equal the sender's entry.</summary>
-    public bool IsSame(LogCursor cursor, BondView sender, UniqueId? lineage) =>
-        _store.TermAt(cursor.Index) == cursor.Term && (_history.IsUnique(cursor.Term) || _history.AgreesWith(sender, lineage));
+    public bool IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage) =>
+        _store.TermAt(cursor.Index) == cursor.Term && (_history.HasLogMatching(cursor.Term) || _history.AgreesWith(sender, lineage));
 
     /// <summary>
     /// Whether the log already contains the sender's entry at this index. Compares the payloads if equal terms are not sufficient proof.
     /// </summary>
-    public bool Holds(ulong index, LogEntry entry, BondView sender, UniqueId? lineage)
+    public bool ContainsEntry(ulong index, LogEntry entry, BondView sender, UniqueId? lineage)
     {
         if (_store.TermAt(new LogIndex(index)) != entry.Term)
             return false;
-        return _history.IsUnique(entry.Term) || _history.AgreesWith(sender, lineage)
-            || (_store.TryGet(new LogIndex(index), out var own) && own.Bytes.Span.SequenceEqual(entry.Bytes.Span));
+        return _history.HasLogMatching(entry.Term) || _history.AgreesWith(sender, lineage)
+            || (_store.TryGet(new LogIndex(index), out var localEntry) && localEntry.Bytes.Span.SequenceEqual(entry.Bytes.Span));
     }
 
     /// <summary>
@@ -103,7 +103,7 @@ internal sealed partial class RaftLog
     {
         Invariant.Holds(entry.Term >= Last.Term);
         _store.Append(entry.Term, entry.Bytes);
-        Writes?.Append(entry);
+        PendingWrite?.Append(entry);
     }
 
     /// <summary>
@@ -119,21 +119,21 @@ internal sealed partial class RaftLog
                 Terminate($"Committed entry {index} on this node conflicts with the log of leader {leader}: "
                     + "the group was bootstrapped twice with the same key, or a majority of the voters restarted "
                     + "without their state.");
-                _step.Effects.OtherHistoryOf = leader;
+                _step.Effects.ConflictingLeader = leader;
                 return false;
             }
 
-            if (!_keepsHistory || !TryRewind(index, leader))
+            if (!_retainsFullLog || !TryRollBack(index, leader))
                 return false;
         }
 
         if (_store.TermAt(new LogIndex(index)) == Term.One)
             _history.InvalidateComparisons();
-        _pending.Truncate(index, _store, _step.Effects);
+        _pendingCalls.FailTruncated(index, _store, _step.Effects);
         var oldLast = Last.Index;
         _store.Truncate(new LogIndex(index));
-        Writes?.Truncate(oldLast, Last.Index);
-        LowerStored(Last.Index);
+        PendingWrite?.Truncate(oldLast, Last.Index);
+        LowerDurableIndex(Last.Index);
         Configs.Truncate(index);
         if (index == 1)
             _history.ClearLineage();
@@ -148,29 +148,29 @@ internal sealed partial class RaftLog
             _store.PrunePrefix(upTo < limit ? upTo : limit);
     }
 
-    /// <summary>Resets the log to start after a snapshot that the state machine has loaded. See <see cref="ICatchUpHost.Install"/>.</summary>
-    public void Install(
-        PeerId leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voterSet, LogCursor? shared)
+    /// <summary>Resets the log to start after a snapshot that the state machine has loaded. See <see cref="ICatchUpHost.InstallSnapshot"/>.</summary>
+    public void InstallSnapshot(
+        PeerId leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voterSet, LogCursor? lastCommonEntry)
     {
         if (voterSet?.Entry.Level > _settings.MaxLevel)
             throw new InvalidDataException($"The snapshot from {leader:N} has feature level {voterSet.Value.Entry.Level}, which this release does not support.");
 
         // If the snapshot's configuration entry is at or below the local commit index, it must match the local committed voter set. A
         // mismatch means that the snapshot comes from an unrelated log.
-        var isForeign = voterSet is var (index, entry) && index <= Committed.Index && Configs.Committed?.IsSameAs(entry.VoterSet) == false;
-        if ((isForeign ? LogCursor.Zero : LastSurvivingEntry(snapshotCursor, lineage, shared)) is { } kept)
+        var isForeign = voterSet is var (index, entry) && index <= Committed.Index && Configs.Committed?.HasSameMembers(entry.VoterSet) == false;
+        if ((isForeign ? LogCursor.Zero : FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry)) is { } lastKeptEntry)
         {
             // A voter must not lose committed entries. Fail before changing the journal: only the in-memory state has been overwritten so
             // far.
             if (_settings is { IsMajority: true, IsVoter: true })
                 throw new InvalidOperationException($"The snapshot of leader {leader} lacks committed entries of this node: the group has two histories.");
-            var from = Committed;
-            var lost = _store.GetRange(new LogRange(kept.Index.Next, from.Index));
-            _step.Effects.Divergences.Add(new RaftDivergence(from, kept, leader, [.. lost.TakeLast(MaxLostEntries)], IsRebuilt: true, _history.Lineage));
+            var oldCommit = Committed;
+            var lost = _store.GetRange(new LogRange(lastKeptEntry.Index.Next, oldCommit.Index));
+            _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, lastKeptEntry, leader, [.. lost.TakeLast(MaxLostEntries)], IsRebuilt: true, _history.Lineage));
         }
 
-        _pending.Install(snapshotCursor.Index, _step.Effects);
-        var before = Committed.Index;
+        _pendingCalls.OnSnapshotInstalled(snapshotCursor.Index, _step.Effects);
+        var previousIndex = Committed.Index;
         Committed = snapshotCursor;
         IsUnloaded = false;
         if (_settings.IsMajority && _store.TermAt(snapshotCursor.Index) == snapshotCursor.Term)
@@ -180,9 +180,9 @@ internal sealed partial class RaftLog
         }
         else
         {
-            LowerStored(before);
+            LowerDurableIndex(previousIndex);
             _store.ResetTo(snapshotCursor);
-            Writes?.Replace();
+            PendingWrite?.OnSnapshotInstalled();
             Configs.Reset(voterSet?.Index.Value ?? 0, voterSet?.Entry);
         }
 
@@ -195,44 +195,44 @@ internal sealed partial class RaftLog
         Invariant.Always(Committed == Last && target > Last, "only a fully applied log skips indexes");
         Committed = target;
         _store.ResetTo(target);
-        Writes?.Replace();
+        PendingWrite?.OnSnapshotInstalled();
         _onCommitted();
     }
 
     private bool TryTrackConfig(ulong index, ReadOnlySpan<byte> entry) => !ConfigEntry.IsConfigEntry(entry)
-        || (ConfigEntry.TryRead(entry, _settings.Voters, out var voterSet) && voterSet?.Level <= _settings.MaxLevel && Configs.TryAppend(index, voterSet));
+        || (ConfigEntry.TryRead(entry, _settings.InitialVoterCount, out var voterSet) && voterSet?.Level <= _settings.MaxLevel && Configs.TryAppend(index, voterSet));
 
     /// <summary>The last committed entry that survives the installation of a snapshot; null if no entry is known to be lost.</summary>
-    public LogCursor? LastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? shared)
+    public LogCursor? FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry)
     {
-        var from = Committed;
+        var oldCommit = Committed;
 
         // If the snapshot comes from a different bootstrap, no local entry survives.
-        if (_history.IsOther(lineage) && !from.Index.IsZero)
+        if (_history.IsDifferentLineage(lineage) && !oldCommit.Index.IsZero)
             return LogCursor.Zero;
 
         // lastCommonEntry is the leader's upper bound for the last common entry. If the logs diverged within the compacted prefix, use that
         // bound as an estimate, and treat all retained entries as lost.
-        if (shared is { } bound)
+        if (lastCommonEntry is { } bound)
         {
-            var before = _store.Available.Start.Previous;
-            var last = LogDivergence.LastShared(_store, bound) ?? new LogCursor(bound.Term, bound.Index < before ? bound.Index : before);
-            if (last.Index < from.Index)
+            var previousIndex = _store.Available.Start.Previous;
+            var last = LogDivergence.FindLastCommonEntry(_store, bound) ?? new LogCursor(bound.Term, bound.Index < previousIndex ? bound.Index : previousIndex);
+            if (last.Index < oldCommit.Index)
                 return last;
         }
 
-        return snapshotCursor.Index < from.Index || (snapshotCursor.Index == from.Index && snapshotCursor.Term != from.Term) ? snapshotCursor : null;
+        return snapshotCursor.Index < oldCommit.Index || (snapshotCursor.Index == oldCommit.Index && snapshotCursor.Term != oldCommit.Term) ? snapshotCursor : null;
     }
 
-    private bool TryRewind(ulong index, PeerId leader)
+    private bool TryRollBack(ulong index, PeerId leader)
     {
-        var from = Committed;
-        var lost = from.Index.Value - index + 1;
-        var firstKept = from.Index.Value - Math.Min(lost, (ulong)MaxLostEntries) + 1;
-        var entries = _store.GetRange(new LogRange(new LogIndex(firstKept), from.Index));
-        var to = new LogCursor(index == 1 ? Term.Zero : TermOf(index - 1), new LogIndex(index - 1));
+        var oldCommit = Committed;
+        var lost = oldCommit.Index.Value - index + 1;
+        var firstReportedIndex = oldCommit.Index.Value - Math.Min(lost, (ulong)MaxLostEntries) + 1;
+        var entries = _store.GetRange(new LogRange(new LogIndex(firstReportedIndex), oldCommit.Index));
+        var newCommit = new LogCursor(index == 1 ? Term.Zero : GetTerm(index - 1), new LogIndex(index - 1));
         var isRebuilt = _machine.TryReset();
-        _step.Effects.Divergences.Add(new RaftDivergence(from, to, leader, entries, isRebuilt, _history.Lineage));
+        _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, newCommit, leader, entries, isRebuilt, _history.Lineage));
         if (isRebuilt)
         {
             Committed = LogCursor.Zero;
@@ -241,8 +241,8 @@ internal sealed partial class RaftLog
         }
 
         State = RaftState.Diverged;
-        DivergedAt = to;
-        _pending.FailAll(_step.Effects);
+        DivergedAt = newCommit;
+        _pendingCalls.FailAll(_step.Effects);
         return false;
     }
 
@@ -250,13 +250,13 @@ internal sealed partial class RaftLog
     private void Terminate(string reason)
     {
         State = RaftState.Terminated;
-        _step.Effects.Termination = reason;
+        _step.Effects.TerminationReason = reason;
     }
 
-    private Term TermOf(ulong index) => _store.TermAt(new LogIndex(index))
+    private Term GetTerm(ulong index) => _store.TermAt(new LogIndex(index))
         ?? throw new InvalidOperationException($"The log store has no term for index {index}.");
 
-    private ReadOnlyMemory<byte> BytesOf(ulong index) => _store.TryGet(new LogIndex(index), out var entry)
+    private ReadOnlyMemory<byte> GetBytes(ulong index) => _store.TryGet(new LogIndex(index), out var entry)
         ? entry.Bytes
         : throw new InvalidOperationException($"The log store has no entry {index}.");
 }

@@ -9,16 +9,16 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <remarks>The settable properties depend on the disk's contents. They are set before the core starts, and never afterwards.</remarks>
 internal sealed record RaftSettings
 {
-    public required PeerId Self { get; init; }
+    public required PeerId LocalId { get; init; }
 
     /// <summary>A random id for this instance of the member's Raft state. It is generated when the node joins, or restored from disk.</summary>
     public required Incarnation Incarnation { get; set; }
 
     /// <summary>The n of <c>Majority(n)</c> with which the group was bootstrapped, or 0 in Available mode. It is part of the group id.</summary>
-    public int Voters { get; init; }
+    public int InitialVoterCount { get; init; }
 
-    /// <summary>In Majority mode, the voter count that this node is configured with. The default is <see cref="Voters"/>.</summary>
-    public int DesiredVoters { get => field > 0 ? field : Voters; init; }
+    /// <summary>In Majority mode, the voter count that this node is configured with. The default is <see cref="InitialVoterCount"/>.</summary>
+    public int DesiredVoters { get => field > 0 ? field : InitialVoterCount; init; }
 
     /// <summary>In Majority mode, this node's failure domain, or null if it is unknown.</summary>
     public string? Zone { get; init; }
@@ -34,12 +34,12 @@ internal sealed record RaftSettings
     /// <summary>
     /// In Majority mode, whether a voter without a replacement delays its shutdown while the remaining members need it for their quorum.
     /// </summary>
-    public bool HoldsQuorum { get; init; }
+    public bool PreservesQuorumOnShutdown { get; init; }
 
     /// <summary>
-    /// In Majority mode, the maximum number of voters that may be running during bootstrap. 0 means 2 × <see cref="Voters"/> − 1.
+    /// In Majority mode, the maximum number of voters that may be running during bootstrap. 0 means 2 × <see cref="InitialVoterCount"/> − 1.
     /// </summary>
-    public int Members { get; init; }
+    public int MaxBootstrapMembers { get; init; }
 
     /// <summary>
     /// In Majority mode, whether this node acknowledges only entries that <see cref="RaftCore.OnDurable"/> has reported as durable.
@@ -118,17 +118,17 @@ internal sealed record RaftSettings
     public int ReplayBatchSize { get; init; } = 2000;
 
     /// <summary>Log replay: the maximum size of the entries in one response, in bytes. At least one entry is always served.</summary>
-    public long ReplayResponseBytes { get; init; } = 4 * 1024 * 1024;
+    public long MaxReplayResponseBytes { get; init; } = 4 * 1024 * 1024;
 
     /// <summary>How long a log replay request waits for its response.</summary>
     public TimeSpan ReplayFetchTimeout { get; init; } = TimeSpan.FromSeconds(25);
 
     /// <summary>Whether the safety mode is Majority, in which entries have a kind byte and quorums come from a voter set.</summary>
-    public bool IsMajority => Voters > 0;
+    public bool IsMajority => InitialVoterCount > 0;
 
     /// <summary>This node's peer id and incarnation.</summary>
-    public GroupMember Member => new(Self, Incarnation);
+    public GroupMember Member => new(LocalId, Incarnation);
 
     /// <summary>In Majority mode, the voter count that the leader maintains for a voter set.</summary>
-    public int TargetSizeOf(VoterSet? voterSet) => voterSet?.TargetSize ?? Voters;
+    public int GetTargetSize(VoterSet? voterSet) => voterSet?.TargetSize ?? InitialVoterCount;
 }

@@ -54,7 +54,7 @@ internal readonly record struct RaftStatus
     public IReadOnlyList<VoterRecord> VoterRecords { get => field ?? []; init; }
 
     /// <summary>In Majority mode, the target size of the last committed voter set; 0 in Available mode.</summary>
-    public int TargetVoters { get; init; }
+    public int TargetVoterCount { get; init; }
 
     public DeparturePhase Departure { get; init; }
 
@@ -82,13 +82,13 @@ internal readonly record struct RaftStatus
     /// A sentence fragment that explains why this voter may not bootstrap the group, if the reason is not a lack of voters. The driver sets
     /// it.
     /// </summary>
-    public string? BootstrapObstacle { get; init; }
+    public string? BootstrapBlocker { get; init; }
 
     /// <inheritdoc cref="BootstrapDecision.AwaitsBackup"/>
     public bool AwaitsBackup { get; init; }
 
     /// <summary>On a leader, the number of members from which quorums are formed. Otherwise 0.</summary>
-    public int CommitteeSize { get; init; }
+    public int VotingMemberCount { get; init; }
 
     /// <inheritdoc cref="RaftLog.ActiveLevel"/>
     public int ActiveLevel { get; init; }

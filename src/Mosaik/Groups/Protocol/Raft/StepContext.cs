@@ -22,12 +22,12 @@ internal sealed class StepContext(BondTable bonds)
     /// Sends a frame on one specific bond (connection). It is never sent on a later bond, because a restarted peer could mistake it for the
     /// response to a new request.
     /// </summary>
-    public void Send(BondView to, SharedFrame frame, FrameKind kind = FrameKind.Message) =>
-        Effects.Frames.Add(new OutgoingFrame(to.Number, IsForAll: false, frame, kind));
+    public void Send(BondView destination, SharedFrame frame, FrameKind kind = FrameKind.Message) =>
+        Effects.Frames.Add(new OutgoingFrame(destination.Number, IsBroadcast: false, frame, kind));
 
-    public void Send(PeerId to, SharedFrame frame, FrameKind kind = FrameKind.Message)
+    public void Send(PeerId destination, SharedFrame frame, FrameKind kind = FrameKind.Message)
     {
-        if (bonds.Find(to) is { } bond)
+        if (bonds.Find(destination) is { } bond)
             Send(bond, frame, kind);
         else
             frame.Release();
@@ -38,11 +38,11 @@ internal sealed class StepContext(BondTable bonds)
         if (bonds.Count == 0)
             frame.Release();
         else
-            Effects.Frames.Add(new OutgoingFrame(bonds.Newest, IsForAll: true, frame, kind));
+            Effects.Frames.Add(new OutgoingFrame(bonds.NewestBondNumber, IsBroadcast: true, frame, kind));
     }
 
-    public void Raise(RaftEvent item) => Effects.Events.Add(item);
+    public void RaiseEvent(RaftEvent item) => Effects.Events.Add(item);
 
-    public void Fail(object call, OfflineOutcome outcome, OfflineReason reason) =>
-        Effects.Commands.Add(new CommandCompletion(call, new(outcome, reason), null));
+    public void FailCall(object call, OfflineOutcome outcome, OfflineReason reason) =>
+        Effects.CommandCompletions.Add(new CommandCompletion(call, new(outcome, reason), null));
 }

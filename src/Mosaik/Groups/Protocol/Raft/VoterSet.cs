@@ -9,14 +9,14 @@ internal sealed class VoterSet
     {
         TargetSize = targetSize;
         Members = [.. members.Order()];
-        List = Members;
+        BoxedMembers = Members;
     }
 
     /// <summary>The members, in ascending order.</summary>
     public ImmutableArray<GroupMember> Members { get; }
 
     /// <summary><see cref="Members"/> boxed once, so that every published status has the same instance.</summary>
-    public IReadOnlyList<GroupMember> List { get; }
+    public IReadOnlyList<GroupMember> BoxedMembers { get; }
 
     /// <summary>
     /// The voter count that the leader maintains. Null if the group was never resized, in which case the initial voter count applies.
@@ -25,7 +25,7 @@ internal sealed class VoterSet
 
     public int Count => Members.Length;
 
-    public int Quorum => (Count / 2) + 1;
+    public int QuorumSize => (Count / 2) + 1;
 
     public bool Contains(GroupMember member) => Members.BinarySearch(member) >= 0;
 
@@ -33,7 +33,7 @@ internal sealed class VoterSet
 
     public VoterSet Without(GroupMember member) => new(Members.Remove(member), TargetSize);
 
-    public bool IsSameAs(VoterSet other) => Members.AsSpan().SequenceEqual(other.Members.AsSpan());
+    public bool HasSameMembers(VoterSet other) => Members.AsSpan().SequenceEqual(other.Members.AsSpan());
 
     public override string ToString() => string.Join(", ", Members);
 }

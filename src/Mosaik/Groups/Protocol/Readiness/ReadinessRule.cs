@@ -26,11 +26,11 @@ internal static class ReadinessRule
     private static readonly ComponentReadiness Reopening = new(ComponentState.Bootstrapping, "is electing a leader");
     private static readonly ComponentReadiness Bootstrapping = new(ComponentState.Bootstrapping, "is electing its first leader");
 
-    public static ComponentReadiness Evaluate(GroupFacts group, ReadinessContext node)
+    public static ComponentReadiness Evaluate(GroupReadinessInputs group, ReadinessContext node)
     {
         var core = group.Core;
         if (core.State == RaftState.Terminated)
-            return OfTerminated(group.Failure);
+            return EvaluateTerminated(group.Failure);
         if (core.State == RaftState.Diverged)
             return new(ComponentState.NeedsRestart, "has diverged in a network partition, and its state machine cannot be rebuilt without a restart");
         if (core.Suspension is { } suspension)
@@ -38,13 +38,13 @@ internal static class ReadinessRule
         if (!core.IsAuthorized)
             return ComponentReadiness.NotReady("does not admit this node, because the node has no valid ticket");
         if (core is { AwaitsBackup: true, Leader: null })
-            return ComponentReadiness.NotReady($"has no data: {core.BootstrapObstacle}");
+            return ComponentReadiness.NotReady($"has no data: {core.BootstrapBlocker}");
         if (!core.IsOnline)
         {
-            var offline = group.MissingVoters is { } missing
-                ? ComponentReadiness.WithoutPeers($"has no leader: {missing}")
+            var offlineResult = group.MissingVoters is { } missingVoters
+                ? ComponentReadiness.WaitingForPeers($"has no leader: {missingVoters}")
                 : ComponentReadiness.NotReady(core.Leader is null ? "has no leader" : "is catching up");
-            return OfRollOut(group, node) ?? offline with { AffectsAllReplicas = IsLeaderlessEverywhere(group) };
+            return EvaluateRollingUpdate(group, node) ?? offlineResult with { AffectsAllReplicas = IsLeaderlessEverywhere(group) };
         }
 
         if (!group.HasSettled)
@@ -56,44 +56,44 @@ internal static class ReadinessRule
     /// Whether a member that has been serving has evidence that the other members have no leader either. An unresponsive voter proves
     /// nothing, because it may be part of a working quorum on the other side of a partition.
     /// </summary>
-    private static bool IsLeaderlessEverywhere(GroupFacts group) => group is { RequiresQuorum: true, HasSettled: true, Core.Leader: null }
-        && (group.Core.QuorumStatus.LacksQuorum ? group.AreAllVotersAccountedFor : group.LeaderlessFor < GracePeriod);
+    private static bool IsLeaderlessEverywhere(GroupReadinessInputs group) => group is { RequiresQuorum: true, HasSettled: true, Core.Leader: null }
+        && (group.Core.QuorumStatus.LacksQuorum ? group.AreAllVotersAccountedFor : group.TimeWithoutLeader < GracePeriod);
 
     /// <summary>
     /// Returns the readiness of a group that is offline because a rolling update is incomplete, or null if it may be offline for another
     /// reason.
     /// </summary>
-    private static ComponentReadiness? OfRollOut(GroupFacts group, ReadinessContext node)
+    private static ComponentReadiness? EvaluateRollingUpdate(GroupReadinessInputs group, ReadinessContext node)
     {
-        var (core, voters) = (group.Core, group.Core.QuorumStatus);
+        var (core, quorum) = (group.Core, group.Core.QuorumStatus);
 
         // Having been online briefly does not rule out this case, because a node can follow a leader whose other voters have already closed
         // the group. Only a group whose membership has become stable is excluded.
-        if (group.HasSettled || voters.Needed == 0)
+        if (group.HasSettled || quorum.QuorumSize == 0)
             return null;
 
-        var wasAwaiting = group.Previous?.State is ComponentState.AwaitingReplicas or ComponentState.Bootstrapping;
-        var wasClosed = group.Previous == Closed || group.Previous == Reopening;
-        var lacksVoters = core.Leader is null && voters.LacksQuorum;
+        var wasAwaiting = group.PreviousResult?.State is ComponentState.AwaitingReplicas or ComponentState.Bootstrapping;
+        var wasClosed = group.PreviousResult == Closed || group.PreviousResult == Reopening;
+        var lacksVoters = core.Leader is null && quorum.LacksQuorum;
 
         // A killed member stays in the discovery catalog for minutes. This node stops waiting for such a member only if it is connected to
         // a quorum.
-        var waited = node.TimeSpentJoining(group.Age);
-        var hasWaitedForMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && waited >= StallTimeout : waited >= GracePeriod);
+        var joinDuration = node.GetTimeSpentJoining(group.Age);
+        var hasWaitedForMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && joinDuration >= StallTimeout : joinDuration >= GracePeriod);
 
         // Detect a group that the other voters have closed. This happens when the application is rolled back to a version that uses a group
         // which the newer version no longer opens. The voters can be temporarily absent while the rollout restarts them. An election can
         // also fail because the voter set on this node's disk is outdated.
         var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasQuorum) || (wasClosed && lacksVoters);
-        if (isClosed && hasWaitedForMembers && (lacksVoters || group.LeaderlessFor >= GracePeriod))
+        if (isClosed && hasWaitedForMembers && (lacksVoters || group.TimeWithoutLeader >= GracePeriod))
             return Closed;
 
         // Replicas that were ready while waiting for the group stay ready during its election. Otherwise all replicas would become unready
         // together.
         if (!lacksVoters)
-            return !wasAwaiting || group.BootstrappingFor >= StallTimeout ? null : wasClosed ? Reopening : Bootstrapping;
+            return !wasAwaiting || group.BootstrapDuration >= StallTimeout ? null : wasClosed ? Reopening : Bootstrapping;
         return group.IsNew && hasWaitedForMembers && (wasAwaiting || node.HasFoundAllReplicas(group.Age))
-            ? new(ComponentState.AwaitingReplicas, $"has not been bootstrapped: {voters.Present} of the {voters.Needed} replicas that it needs have opened it. {Consequence}")
+            ? new(ComponentState.AwaitingReplicas, $"has not been bootstrapped: {quorum.PresentCount} of the {quorum.QuorumSize} replicas that it needs have opened it. {Consequence}")
             : null;
     }
 
@@ -101,20 +101,20 @@ internal static class ReadinessRule
     /// Returns the readiness of a stopped group. For application exceptions, only the type is reported, because the message may contain
     /// user data.
     /// </summary>
-    private static ComponentReadiness OfTerminated(Exception? failure) => failure switch
+    private static ComponentReadiness EvaluateTerminated(Exception? failure) => failure switch
     {
         null => ComponentReadiness.NotReady("is closed, because the node is stopping"),
-        StorageException { Problem: StorageProblem.Full } => Stopped(ComponentState.NeedsRestart, "its disk is full"),
-        StorageException { Problem: StorageProblem.Failed } => Stopped(ComponentState.NeedsRestart, "its disk has failed"),
-        StorageException { Problem: StorageProblem.Damaged } => Stopped(ComponentState.NotReady, "its directory is corrupted. Restore a backup"),
-        StorageException { Problem: StorageProblem.OldCopy } => Stopped(ComponentState.NotReady, "its directory is a stale copy. Delete that directory and restart"),
-        StorageException => Stopped(ComponentState.NotReady, "a newer version of Mosaik has written its directory. Run that version"),
-        BackupException => Stopped(ComponentState.NotReady, $"it cannot be restored, because {failure.Message}"),
-        GroupDivergedException => Stopped(ComponentState.NeedsRestart, "its history was replaced, and its state machine cannot be reset without a restart"),
-        OutOfMemoryException => Stopped(ComponentState.NeedsRestart, "the process ran out of memory"),
-        MosaikDecodeException => Stopped(ComponentState.NotReady, "it cannot decode its data, probably because a type has changed. See log event 4003"),
-        _ => Stopped(ComponentState.NotReady, $"it failed with {failure.GetType().Name}. See log event 4003"),
+        StorageException { Problem: StorageProblem.Full } => CreateStoppedResult(ComponentState.NeedsRestart, "its disk is full"),
+        StorageException { Problem: StorageProblem.Failed } => CreateStoppedResult(ComponentState.NeedsRestart, "its disk has failed"),
+        StorageException { Problem: StorageProblem.Damaged } => CreateStoppedResult(ComponentState.NotReady, "its directory is corrupted. Restore a backup"),
+        StorageException { Problem: StorageProblem.OldCopy } => CreateStoppedResult(ComponentState.NotReady, "its directory is a stale copy. Delete that directory and restart"),
+        StorageException => CreateStoppedResult(ComponentState.NotReady, "a newer version of Mosaik has written its directory. Run that version"),
+        BackupException => CreateStoppedResult(ComponentState.NotReady, $"it cannot be restored, because {failure.Message}"),
+        GroupDivergedException => CreateStoppedResult(ComponentState.NeedsRestart, "its history was replaced, and its state machine cannot be reset without a restart"),
+        OutOfMemoryException => CreateStoppedResult(ComponentState.NeedsRestart, "the process ran out of memory"),
+        MosaikDecodeException => CreateStoppedResult(ComponentState.NotReady, "it cannot decode its data, probably because a type has changed. See log event 4003"),
+        _ => CreateStoppedResult(ComponentState.NotReady, $"it failed with {failure.GetType().Name}. See log event 4003"),
     };
 
-    private static ComponentReadiness Stopped(ComponentState state, string cause) => new(state, $"has stopped on this node: {cause}");
+    private static ComponentReadiness CreateStoppedResult(ComponentState state, string cause) => new(state, $"has stopped on this node: {cause}");
 }

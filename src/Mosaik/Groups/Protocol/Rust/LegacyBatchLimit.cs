@@ -10,18 +10,18 @@ namespace Mosaik.Groups.Protocol.Rust;
 /// The limit starts small, and doubles as long as the responses stay small. An oversized response closes the connection. If the connection
 /// closes during a request, the limit is therefore halved until a catch-up completes.
 /// </remarks>
-internal sealed class LegacyBatchLimit(long responseBytes)
+internal sealed class LegacyBatchLimit(long maxResponseBytes)
 {
-    internal const int First = 16;
+    internal const int InitialLimit = 16;
 
     private readonly Dictionary<PeerId, int> _pendingRequests = [];
-    private int _next = First;
-    private int _max = int.MaxValue / 2;
+    private int _limit = InitialLimit;
+    private int _ceiling = int.MaxValue / 2;
 
-    public int Count => Math.Min(_next, _max);
+    public int MaxEntries => Math.Min(_limit, _ceiling);
 
     /// <summary>Resets the limit for a new catch-up, whose entries may be larger than the previous entries.</summary>
-    public void Begin() => _next = First;
+    public void Reset() => _limit = InitialLimit;
 
     public void OnRequest(PeerId member, ulong count) => _pendingRequests[member] = (int)Math.Min(count, int.MaxValue);
 
@@ -30,15 +30,15 @@ internal sealed class LegacyBatchLimit(long responseBytes)
         _pendingRequests.Remove(member);
         if (count == 0)
             return;
-        var fitting = Math.Clamp(responseBytes * count / Math.Max(bytes, 1), 1, int.MaxValue / 2);
-        _next = (int)Math.Min(fitting, Math.Max(_next, count) * 2L);
+        var entriesThatFit = Math.Clamp(maxResponseBytes * count / Math.Max(bytes, 1), 1, int.MaxValue / 2);
+        _limit = (int)Math.Min(entriesThatFit, Math.Max(_limit, count) * 2L);
     }
 
     public void OnBondDown(PeerId member)
     {
         if (_pendingRequests.Remove(member, out var count))
-            _max = Math.Max(1, Math.Min(_max, count) / 2);
+            _ceiling = Math.Max(1, Math.Min(_ceiling, count) / 2);
     }
 
-    public void OnCatchUpCompleted() => _max = int.MaxValue / 2;
+    public void OnCatchUpCompleted() => _ceiling = int.MaxValue / 2;
 }

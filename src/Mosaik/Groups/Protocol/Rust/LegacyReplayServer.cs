@@ -12,15 +12,15 @@ namespace Mosaik.Groups.Protocol.Rust;
 /// response, and offers more after each response. If the member does not request the first offered range, it presumably has those entries
 /// already, and the whole log is offered.
 /// </remarks>
-internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
+internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServableRange)
 {
     private const int EntryOverhead = 20;
     private const long MaxBytes = RaftWire.MaxPayload - RaftWire.Overhead;
     private static readonly TimeSpan OfferTimeout = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 
-    private readonly SortedDictionary<PeerId, Reader> _readers = [];
+    private readonly SortedDictionary<PeerId, PeerState> _peers = [];
 
     /// <summary>When <see cref="Advance"/> must be called next.</summary>
     public TimeSpan NextDeadline
@@ -28,73 +28,73 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
         get
         {
             var next = TimeSpan.MaxValue;
-            foreach (var reader in _readers.Values)
-                next = reader.WakeAt < next ? reader.WakeAt : next;
+            foreach (var state in _peers.Values)
+                next = state.NextAttemptAt < next ? state.NextAttemptAt : next;
             return next;
         }
     }
 
     // If the leader is a .NET node, followers offer nothing. The leader then sees all requests, and knows which range the peer needs next.
-    private ulong LastOffered => host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: false })
-        ? served().End.Value : 0;
+    private ulong LastOfferableIndex => host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { SupportsExtensions: false })
+        ? getServableRange().End.Value : 0;
 
     /// <summary>Handles a peer's request for the range of available entries.</summary>
     public void Offer(BondView member)
     {
-        if (!_readers.TryGetValue(member.Peer, out var reader))
-            _readers.Add(member.Peer, reader = new Reader());
-        reader.Requested = null;
-        reader.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
-        Offer(member.Peer, reader, EndOfResponse(reader.Next));
+        if (!_peers.TryGetValue(member.Peer, out var state))
+            _peers.Add(member.Peer, state = new PeerState());
+        state.PendingRange = null;
+        state.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
+        Offer(member.Peer, state, FindResponseEnd(state.NextIndex));
     }
 
-    public void Fetch(BondView member, LogRange requested)
+    public void OnFetchRequest(BondView member, LogRange requestedRange)
     {
-        if (!_readers.TryGetValue(member.Peer, out var reader))
-            _readers.Add(member.Peer, reader = new Reader());
-        var maxEnd = requested.Start.Value + (ulong)host.Settings.ReplayBatchSize - 1;
-        reader.Requested = LogRange.Of(requested.Start.Value, Math.Min(requested.End.Value, maxEnd));
-        reader.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
-        reader.WakeAt = host.Now + Retry;
-        TryServe(member.Peer, reader);
+        if (!_peers.TryGetValue(member.Peer, out var state))
+            _peers.Add(member.Peer, state = new PeerState());
+        var maxEnd = requestedRange.Start.Value + (ulong)host.Settings.ReplayBatchSize - 1;
+        state.PendingRange = LogRange.FromBounds(requestedRange.Start.Value, Math.Min(requestedRange.End.Value, maxEnd));
+        state.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
+        state.NextAttemptAt = host.Now + RetryInterval;
+        TryServe(member.Peer, state);
     }
 
-    public void Forget(PeerId member) => _readers.Remove(member);
+    public void RemovePeer(PeerId member) => _peers.Remove(member);
 
     /// <summary>Serves deferred requests, and offers new entries.</summary>
     public void Advance(TimeSpan now)
     {
         if (now < NextDeadline)
             return;
-        foreach ((var member, var reader) in _readers.ToArray())
+        foreach ((var member, var state) in _peers.ToArray())
         {
-            if (now >= reader.ExpiresAt)
+            if (now >= state.ExpiresAt)
             {
                 // The peer's request has timed out by now. It asks again if it still lags.
-                _readers.Remove(member);
+                _peers.Remove(member);
                 continue;
             }
 
-            if (now < reader.WakeAt)
+            if (now < state.NextAttemptAt)
                 continue;
-            reader.WakeAt = now + Retry;
-            if (reader.Requested is not null)
-                TryServe(member, reader);
-            else if (LastOffered > reader.Offered)
-                Offer(member, reader, LastOffered);
+            state.NextAttemptAt = now + RetryInterval;
+            if (state.PendingRange is not null)
+                TryServe(member, state);
+            else if (LastOfferableIndex > state.LastOfferedIndex)
+                Offer(member, state, LastOfferableIndex);
             else
-                reader.WakeAt = now + OfferTimeout;
+                state.NextAttemptAt = now + OfferTimeout;
         }
     }
 
-    private void TryServe(PeerId member, Reader reader)
+    private void TryServe(PeerId member, PeerState state)
     {
-        var available = served();
-        if (reader.Requested is not { } requested || requested.Start <= available.Start || requested.End > available.End)
+        var availableRange = getServableRange();
+        if (state.PendingRange is not { } requestedRange || requestedRange.Start <= availableRange.Start || requestedRange.End > availableRange.End)
             return;
         var entries = new List<LogEntry>();
         long bytes = 0;
-        for (var index = requested.Start.Value; index <= requested.End.Value && host.Log.TryGet(new LogIndex(index), out var entry); index++)
+        for (var index = requestedRange.Start.Value; index <= requestedRange.End.Value && host.Log.TryGet(new LogIndex(index), out var entry); index++)
         {
             // The frame size is a hard limit.
             bytes += entry.Bytes.Length + EntryOverhead;
@@ -103,49 +103,49 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
             entries.Add(entry);
         }
 
-        reader.Requested = null;
-        reader.HasRequested = true;
-        reader.Next = requested.Start.Value + (ulong)entries.Count;
-        host.Send(member, ReplayMessage.FetchResponseFrame(LogRange.Of(requested.Start.Value, reader.Next - 1), entries, host.LineageToSend));
-        if (LastOffered >= reader.Next)
-            Offer(member, reader, EndOfResponse(reader.Next));
+        state.PendingRange = null;
+        state.HasRequested = true;
+        state.NextIndex = requestedRange.Start.Value + (ulong)entries.Count;
+        host.Send(member, ReplayMessage.EncodeFetchResponse(LogRange.FromBounds(requestedRange.Start.Value, state.NextIndex - 1), entries, host.LineageToSend));
+        if (LastOfferableIndex >= state.NextIndex)
+            Offer(member, state, FindResponseEnd(state.NextIndex));
     }
 
-    private void Offer(PeerId member, Reader reader, ulong end)
+    private void Offer(PeerId member, PeerState state, ulong end)
     {
-        reader.Offered = end;
-        reader.WakeAt = host.Now + (reader.HasRequested ? ResponseTimeout : OfferTimeout);
-        host.Send(member, ReplayMessage.AvailabilityResponseFrame(LogRange.Of(served().Start.Value, end), host.LineageToSend));
+        state.LastOfferedIndex = end;
+        state.NextAttemptAt = host.Now + (state.HasRequested ? ResponseTimeout : OfferTimeout);
+        host.Send(member, ReplayMessage.EncodeAvailabilityResponse(LogRange.FromBounds(getServableRange().Start.Value, end), host.LineageToSend));
     }
 
     // The last entry that fits into a response that starts at the given index.
-    private ulong EndOfResponse(ulong first)
+    private ulong FindResponseEnd(ulong first)
     {
-        var last = LastOffered;
+        var last = LastOfferableIndex;
         long bytes = 0;
         for (var index = first; index <= last && host.Log.TryGet(new LogIndex(index), out var entry); index++)
         {
             bytes += entry.Bytes.Length + EntryOverhead;
-            if (index > first && bytes > host.Settings.ReplayResponseBytes)
+            if (index > first && bytes > host.Settings.MaxReplayResponseBytes)
                 return index - 1;
         }
 
         return last;
     }
 
-    private sealed class Reader
+    private sealed class PeerState
     {
         /// <summary>The first entry that the peer may lack.</summary>
-        public ulong Next { get; set; } = 1;
+        public ulong NextIndex { get; set; } = 1;
 
-        public ulong Offered { get; set; }
+        public ulong LastOfferedIndex { get; set; }
 
         /// <summary>The range of the deferred request, or null.</summary>
-        public LogRange? Requested { get; set; }
+        public LogRange? PendingRange { get; set; }
 
         public bool HasRequested { get; set; }
 
-        public TimeSpan WakeAt { get; set; }
+        public TimeSpan NextAttemptAt { get; set; }
 
         public TimeSpan ExpiresAt { get; set; }
     }

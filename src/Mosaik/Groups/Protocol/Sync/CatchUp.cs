@@ -18,8 +18,8 @@ internal abstract class CatchUp
         LeaderLineage = first.Tail.Lineage;
 
         // The heap limit is not applied under a Rust leader, because that leader never resends entries that were dropped from the buffer.
-        Buffered = new CatchUpBuffer(leader.IsExtended ? Math.Min(maxBufferedBytes, host.Settings.Heap.BufferBytes) : maxBufferedBytes);
-        Buffered.Add(first);
+        MessageBuffer = new CatchUpBuffer(leader.SupportsExtensions ? Math.Min(maxBufferedBytes, host.Settings.Heap.MaxBufferBytes) : maxBufferedBytes);
+        MessageBuffer.Add(first);
     }
 
     /// <summary>When <see cref="Advance"/> is due.</summary>
@@ -28,7 +28,7 @@ internal abstract class CatchUp
     /// <summary>The number of snapshot bytes received so far, or null if the group does not use snapshots.</summary>
     public ulong? SnapshotBytes { get; protected set; }
 
-    public CatchUpBuffer Buffered { get; }
+    public CatchUpBuffer MessageBuffer { get; }
 
     protected ICatchUpHost Host { get; }
 
@@ -47,18 +47,18 @@ internal abstract class CatchUp
     public abstract void Advance(TimeSpan now);
 
     /// <summary>Buffers a message from the leader whose entries cannot be appended yet.</summary>
-    public virtual void Buffer(in AppendEntries message)
+    public virtual void BufferMessage(in AppendEntries message)
     {
         LeaderLineage = message.Tail.Lineage;
-        Buffered.Add(message);
+        MessageBuffer.Add(message);
     }
 
-    public virtual void BondUp(BondView bond)
+    public virtual void OnBondUp(BondView bond)
     {
     }
 
     /// <summary>Handles a lost connection to a member other than the leader.</summary>
-    public abstract void BondDown(BondView bond);
+    public abstract void OnBondDown(BondView bond);
 
     /// <inheritdoc cref="ICatchUpHost.TryTruncate"/>
     protected bool TryTruncate(ulong from)
@@ -68,9 +68,9 @@ internal abstract class CatchUp
     }
 
     /// <inheritdoc cref="ICatchUpHost.TryComplete"/>
-    protected bool TryComplete(LogIndex verified, IEnumerable<AppendEntries> buffered)
+    protected bool TryComplete(LogIndex verifiedIndex, IEnumerable<AppendEntries> bufferedMessages)
     {
         IsDone = true;
-        return Host.TryComplete(Leader, verified, buffered, Buffered.LeaderCommit);
+        return Host.TryComplete(Leader, verifiedIndex, bufferedMessages, MessageBuffer.LeaderCommit);
     }
 }

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal sealed class CatchUpBuffer(long maxBytes)
 {
     private readonly List<AppendEntries> _messages = [];
-    private ulong _end;
+    private ulong _lastIndex;
     private long _bytes;
 
     /// <summary>The entry just before the first buffered entry. The catch-up must fetch the log up to this entry.</summary>
@@ -24,7 +24,7 @@ internal sealed class CatchUpBuffer(long maxBytes)
             LeaderCommit = message.LeaderCommit;
         var isFirst = Target.IsZero;
         var fits = _bytes + message.Entries.Size <= maxBytes;
-        if (isFirst || message.Previous.Index.Value != _end || !fits)
+        if (isFirst || message.Previous.Index.Value != _lastIndex || !fits)
         {
             _messages.Clear();
             _bytes = 0;
@@ -36,7 +36,7 @@ internal sealed class CatchUpBuffer(long maxBytes)
             }
         }
 
-        _end = message.EndIndex.Value;
+        _lastIndex = message.EndIndex.Value;
         if (message.Entries.Count == 0)
             return;
         _messages.Add(message);
@@ -46,10 +46,10 @@ internal sealed class CatchUpBuffer(long maxBytes)
     // A message that is larger than the buffer is dropped. Move the target past it, so that the catch-up fetches its entries too.
     private void SkipPast(in AppendEntries message)
     {
-        var last = message.Previous.Term;
+        var lastTerm = message.Previous.Term;
         foreach (var entry in message.Entries)
-            last = entry.Term;
-        Target = new LogCursor(last, message.EndIndex);
-        _end = message.EndIndex.Value;
+            lastTerm = entry.Term;
+        Target = new LogCursor(lastTerm, message.EndIndex);
+        _lastIndex = message.EndIndex.Value;
     }
 }

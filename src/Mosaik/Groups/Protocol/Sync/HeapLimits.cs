@@ -7,12 +7,12 @@ internal sealed record HeapLimits
     /// An additional limit for the catch-up buffer, in bytes, derived from the heap limit. It applies even if
     /// <see cref="Raft.RaftSettings.MaxBufferedBytes"/> is higher.
     /// </summary>
-    public long BufferBytes { get; init; } = long.MaxValue;
+    public long MaxBufferBytes { get; init; } = long.MaxValue;
 
     /// <summary>
     /// The maximum size in bytes of the entries that a leader retains for members that are catching up. It is derived from the heap limit.
     /// </summary>
-    public long RetentionBytes { get; init; } = long.MaxValue;
+    public long MaxRetainedBytes { get; init; } = long.MaxValue;
 
     /// <summary>
     /// Given the memory used so far by an incoming snapshot, returns whether the old state must be discarded to free memory. If null, the

@@ -22,7 +22,7 @@ internal interface ICatchUpHost : ISyncHost
     /// </summary>
     /// <param name="snapshot">The last entry of the snapshot, which is committed.</param>
     /// <param name="bytes">The memory that the snapshot occupies so far.</param>
-    void MakeRoomFor(LogIndex snapshot, long bytes);
+    void FreeMemoryForSnapshot(LogIndex snapshot, long bytes);
 
     /// <summary>Whether entries are valid in this group's safety mode.</summary>
     bool IsWellFormed(EntryBlock entries);
@@ -36,23 +36,23 @@ internal interface ICatchUpHost : ISyncHost
     bool TryAppend(LogEntry entry);
 
     /// <summary>Records that the local entries of term 1 come from the same bootstrap as the leader's entries.</summary>
-    void AdoptBootstrap(BondView leader, UniqueId? lineage);
+    void AdoptLineage(BondView leader, UniqueId? lineage);
 
     /// <summary>
     /// Resets the log to start after a snapshot that the state machine has loaded, and reports a rollback if committed entries are lost. In
     /// Majority mode, later entries are kept if the log contains the snapshot's last entry.
     /// </summary>
     /// <remarks>
-    /// <paramref name="shared"/> is an upper bound for the last entry that the local log and the leader's log have in common. It is null if
+    /// <paramref name="lastCommonEntry"/> is an upper bound for the last entry that the local log and the leader's log have in common. It is null if
     /// the leader has reported no divergence.
     /// </remarks>
-    void Install(
+    void InstallSnapshot(
         BondView leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters,
-        LogCursor? shared = null);
+        LogCursor? lastCommonEntry = null);
 
     /// <summary>
     /// Ends the catch-up at a verified index and appends the buffered entries. If the leader has committed more, this node stays offline
     /// and starts another catch-up. Returns false if a buffered entry is invalid.
     /// </summary>
-    bool TryComplete(BondView leader, LogIndex verified, IEnumerable<AppendEntries> buffered, LogIndex leaderCommit);
+    bool TryComplete(BondView leader, LogIndex verifiedIndex, IEnumerable<AppendEntries> bufferedMessages, LogIndex leaderCommit);
 }

@@ -6,19 +6,19 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal interface IFetchingStore : IStateStore
 {
     /// <summary>Returns a description, in chunks, of where the current snapshot can be fetched.</summary>
-    ISnapshotReader Offer();
+    ISnapshotReader CreateOffer();
 
-    /// <summary>Starts fetching the snapshot that a peer's <see cref="Offer"/> has described. It does not change the state machine.</summary>
-    IStateFetch Fetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> pieces);
+    /// <summary>Starts fetching the snapshot that a peer's <see cref="CreateOffer"/> has described. It does not change the state machine.</summary>
+    IStateFetch StartFetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> chunks);
 }
 
 /// <summary>A transfer that the state machine runs. It is canceled if it is not polled for several seconds.</summary>
 internal interface IStateFetch
 {
     /// <summary>
-    /// Polls the transfer. When the result is Done, the caller passes <paramref name="pieces"/> to <see cref="IStateStore.Load"/>.
+    /// Polls the transfer. When the result is Done, the caller passes <paramref name="chunks"/> to <see cref="IStateStore.Load"/>.
     /// </summary>
-    FetchProgress Poll(out IReadOnlyList<ReadOnlyMemory<byte>> pieces);
+    FetchProgress Poll(out IReadOnlyList<ReadOnlyMemory<byte>> chunks);
 }
 
 /// <summary>The status of an <see cref="IStateFetch"/>.</summary>

@@ -13,7 +13,7 @@ internal interface ISnapshotStore
     ISnapshotReader Save();
 
     /// <summary>Restores a new state machine from a snapshot. An exception stops the group.</summary>
-    /// <param name="pieces">The snapshot's chunks. They are read from disk again on each enumeration.</param>
+    /// <param name="chunks">The snapshot's chunks. They are read from disk again on each enumeration.</param>
     /// <param name="cursor">The last entry that the snapshot includes.</param>
-    void Restore(IEnumerable<ReadOnlyMemory<byte>> pieces, LogCursor cursor);
+    void Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor);
 }

@@ -4,26 +4,26 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal interface IStateStore : ISnapshotStore
 {
     /// <summary>Replaces the state with a snapshot. An exception stops the group.</summary>
-    void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces);
+    void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks);
 
     /// <inheritdoc cref="ISnapshotable.Consume"/>
-    void Consume(Queue<ReadOnlyMemory<byte>> pieces) => Load([.. pieces]);
+    void Consume(Queue<ReadOnlyMemory<byte>> chunks) => Load([.. chunks]);
 
     /// <inheritdoc/>
-    void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> pieces, LogCursor cursor) => Consume(new(pieces));
+    void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor) => Consume(new(chunks));
 }
 
 /// <summary>Reads a snapshot in chunks, for another member or for the journal.</summary>
 internal interface ISnapshotReader : IDisposable
 {
     /// <summary>Returns the next chunk. It never throws.</summary>
-    SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece);
+    SnapshotReadResult ReadNext(out ReadOnlyMemory<byte> chunk);
 }
 
-/// <summary>The result of <see cref="ISnapshotReader.TakeNext"/>.</summary>
-internal enum SnapshotPiece
+/// <summary>The result of <see cref="ISnapshotReader.ReadNext"/>.</summary>
+internal enum SnapshotReadResult
 {
-    Piece,
+    Chunk,
     End,
 
     /// <summary>The state machine has failed to produce its snapshot.</summary>

@@ -30,12 +30,12 @@ internal interface ISyncHost
     /// Whether the group has ever had a member without the .NET extensions, such as a Rust node. Two entries with the same index and term
     /// may then differ.
     /// </summary>
-    bool IsMixed { get; }
+    bool HasHadLegacyPeer { get; }
 
     bool IsLeader { get; }
 
     /// <summary>Whether this node is the leader, or has verified that its log matches the leader's log.</summary>
-    bool Online { get; }
+    bool IsOnline { get; }
 
     /// <summary>The time of the input that the core is currently processing.</summary>
     TimeSpan Now { get; }
@@ -56,16 +56,16 @@ internal interface ISyncHost
     bool AgreesOnBootstrap(BondView sender, UniqueId? lineage);
 
     /// <summary>The match index of a member, or zero if this node is not the leader.</summary>
-    LogIndex MatchIndexOf(BondView bond);
+    LogIndex GetMatchIndex(BondView bond);
 
     /// <summary>Proposes an internal command without waiting for it. Returns false if this node is not the leader.</summary>
-    bool TryFeed(ReadOnlyMemory<byte> command);
+    bool TryPropose(ReadOnlyMemory<byte> command);
 
     /// <summary>
     /// Proposes commands to be appended just before the call that is currently being submitted. They are dropped if that call is lost, or
     /// if they are too large to forward.
     /// </summary>
-    void ProposeBefore(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
+    void ProposeBeforeCurrentCall(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
 
     /// <summary>
     /// On a new leader in Majority mode, commits an entry from an earlier term that a member reports as committed. This avoids a deadlock:
@@ -78,5 +78,5 @@ internal interface ISyncHost
     void Resend(BondView to, LogCursor cursor);
 
     /// <summary>The last committed entry that installing a snapshot would keep, or null if no entry is known to be rolled back.</summary>
-    LogCursor? LastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? shared);
+    LogCursor? FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry);
 }

@@ -7,13 +7,13 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal interface ISyncScheme
 {
     /// <summary>Whether the log is never compacted, so that it can be compared and replayed from its start.</summary>
-    bool KeepsHistory => State is null;
+    bool RetainsFullLog => SnapshotStore is null;
 
     /// <summary>Whether slices of received messages are retained. Otherwise their buffers are reused.</summary>
-    bool KeepsMessages => true;
+    bool RetainsMessages => true;
 
     /// <summary>The source of the journal's snapshots, or null if the journal stores the whole log.</summary>
-    ISnapshotStore? State => null;
+    ISnapshotStore? SnapshotStore => null;
 
     SyncProvider CreateProvider(ISyncHost host);
 
@@ -22,7 +22,7 @@ internal interface ISyncScheme
 }
 
 /// <summary>The outcome of passing a message to a <see cref="SyncProvider"/>.</summary>
-internal enum SyncReception
+internal enum SyncMessageResult
 {
     Handled,
 

@@ -7,17 +7,17 @@ internal static class LogDivergence
     /// Returns an upper bound for the last entry that the leader's log shares with a member's committed log, or null if the logs are not
     /// known to diverge.
     /// </summary>
-    public static LogCursor? FindDivergence(ISyncHost leader, LogCursor committed) =>
-        !leader.Settings.IsMajority && committed.Index >= leader.Log.Available.Start
-            && LastShared(leader.Log, committed) is { } shared && shared != committed
-            ? shared
+    public static LogCursor? FindDivergence(ISyncHost leader, LogCursor memberCommit) =>
+        !leader.Settings.IsMajority && memberCommit.Index >= leader.Log.Available.Start
+            && FindLastCommonEntry(leader.Log, memberCommit) is { } lastCommonEntry && lastCommonEntry != memberCommit
+            ? lastCommonEntry
             : null;
 
     /// <summary>
     /// Returns the last entry of <paramref name="log"/> that could also be in another log that ends at <paramref name="end"/>, or null if
     /// that entry was compacted.
     /// </summary>
-    public static LogCursor? LastShared(ILogStore log, LogCursor end)
+    public static LogCursor? FindLastCommonEntry(ILogStore log, LogCursor end)
     {
         var first = log.Available.Start.Value;
         var last = Math.Min(log.Last.Index.Value, end.Index.Value);

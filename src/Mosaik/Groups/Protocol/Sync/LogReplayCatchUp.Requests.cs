@@ -5,24 +5,24 @@ namespace Mosaik.Groups.Protocol.Sync;
 // Chooses sources and sends requests.
 internal sealed partial class LogReplayCatchUp
 {
-    private void Request()
+    private void SendRequests()
     {
         if (IsDone)
             return;
-        if (_probe > 0)
+        if (_probeIndex > 0)
         {
             if (_ranges.Count == 0 && CanRequestFromLeader)
-                SendRequest(Leader.Peer, _probe, _probe + 1);
+                SendRequest(Leader.Peer, _probeIndex, _probeIndex + 1);
             return;
         }
 
         while (_ranges.Count < MaxRanges && _ranges.TryFindGap(out var start, out var end))
         {
-            end = Math.Min(end, start + (ulong)Host.Settings.ReplayBatchSize - (start - FirstRequested(start)));
+            end = Math.Min(end, start + (ulong)Host.Settings.ReplayBatchSize - (start - GetRequestStart(start)));
             if (ChooseSource(start, ref end) is not { } source)
                 return;
             if (IsLegacy(source))
-                end = Math.Min(end, start + (ulong)Host.LegacyBatchLimit.Count);
+                end = Math.Min(end, start + (ulong)Host.LegacyBatchLimit.MaxEntries);
             SendRequest(source, start, end);
         }
     }
@@ -31,10 +31,10 @@ internal sealed partial class LogReplayCatchUp
     /// Returns the first index to request for a range. A request normally starts one entry early, so that the overlap can be checked
     /// against the local log. The overlap is omitted if that entry does not exist, was already compared, or does not fit into the batch.
     /// </summary>
-    private ulong FirstRequested(ulong start) =>
-        _probe == 0 && start > 1 && start != _comparedAt && Host.Settings.ReplayBatchSize > 1 ? start - 1 : start;
+    private ulong GetRequestStart(ulong start) =>
+        _probeIndex == 0 && start > 1 && start != _verifiedRangeStart && Host.Settings.ReplayBatchSize > 1 ? start - 1 : start;
 
-    private bool CanRequestFromLeader => Host.Now >= _leaderBackoffUntil && _ranges.InFlightTo(Leader.Peer) < LeaderRequests;
+    private bool CanRequestFromLeader => Host.Now >= _leaderBackoffUntil && _ranges.CountInFlight(Leader.Peer) < MaxLeaderRequests;
 
     /// <summary>
     /// Chooses the member to fetch a range from, preferring an idle follower. The leader is used if the range will be compared with
@@ -43,14 +43,14 @@ internal sealed partial class LogReplayCatchUp
     private PeerId? ChooseSource(ulong start, ref ulong end)
     {
         var isAnyBusy = false;
-        if (!_leaderOnly && start > _compareEnd && FirstRequested(start) < start)
+        if (!_usesOnlyLeader && start > _compareEnd && GetRequestStart(start) < start)
         {
             foreach (var (peer, offer) in _offers)
             {
-                var canServe = !_distrusted.Contains(peer) && offer.Start.Value + 1 < start && offer.End.Value >= start;
-                if (!canServe || Host.Now < _ranges.SourceOf(peer).BackoffUntil || !Host.Bonds.Contains(peer))
+                var canServe = !_conflictingPeers.Contains(peer) && offer.Start.Value + 1 < start && offer.End.Value >= start;
+                if (!canServe || Host.Now < _ranges.GetOrAddSource(peer).BackoffUntil || !Host.Bonds.Contains(peer))
                     continue;
-                if (_ranges.InFlightTo(peer) > 0)
+                if (_ranges.CountInFlight(peer) > 0)
                 {
                     isAnyBusy = true;
                     continue;
@@ -64,25 +64,25 @@ internal sealed partial class LogReplayCatchUp
         return !isAnyBusy && CanRequestFromLeader ? Leader.Peer : null;
     }
 
-    private bool IsLegacy(PeerId peer) => Host.Bonds.Find(peer) is { IsExtended: false };
+    private bool IsLegacy(PeerId peer) => Host.Bonds.Find(peer) is { SupportsExtensions: false };
 
     private void SendRequest(PeerId source, ulong start, ulong end)
     {
         _ranges.AddRequest(source, start, end, Host.Now);
-        var requested = LogRange.Of(FirstRequested(start), end - 1);
+        var range = LogRange.FromBounds(GetRequestStart(start), end - 1);
         if (IsLegacy(source))
-            Host.LegacyBatchLimit.OnRequest(source, requested.Count);
-        Host.Send(source, ReplayMessage.FetchRequestFrame(requested));
+            Host.LegacyBatchLimit.OnRequest(source, range.Count);
+        Host.Send(source, ReplayMessage.EncodeFetchRequest(range));
     }
 
     // The leader gets no backoff, because no other source can replace it.
     private void ExpireRequests(TimeSpan now)
     {
-        foreach (var source in _ranges.TimedOutSources(now))
+        foreach (var source in _ranges.GetTimedOutSources(now))
         {
             _ranges.DropTimedOut(source, now);
             if (source != Leader.Peer)
-                _ranges.SourceOf(source).Fail(now);
+                _ranges.GetOrAddSource(source).OnTimeout(now);
         }
     }
 }

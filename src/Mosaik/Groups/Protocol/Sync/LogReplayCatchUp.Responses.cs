@@ -7,15 +7,15 @@ namespace Mosaik.Groups.Protocol.Sync;
 // Handles the responses to fetch requests. Each request normally starts one entry early, and this overlap is checked against the local log.
 internal sealed partial class LogReplayCatchUp
 {
-    private bool OnFetched(BondView sender, ReplayMessage.FetchResponse response)
+    private bool OnFetchResponse(BondView sender, ReplayMessage.FetchResponse response)
     {
         if (!Host.IsWellFormed(response.Entries))
             return false;
 
         // Because of the overlap, two requests can start at the same index. Choose a request whose range contains the whole response.
         var range = _ranges.FindInFlight(
-            sender.Peer, p => FirstRequested(p.Start) == response.Range.Start.Value && response.Range.End.Value < p.End);
-        if (!sender.IsExtended)
+            sender.Peer, r => GetRequestStart(r.Start) == response.Range.Start.Value && response.Range.End.Value < r.End);
+        if (!sender.SupportsExtensions)
             Host.LegacyBatchLimit.OnResponse(sender.Peer, response.Entries.Count, response.Entries.Size);
         if (response.Entries.Count == 0)
         {
@@ -26,7 +26,7 @@ internal sealed partial class LogReplayCatchUp
         // Unsolicited and inconsistent responses are ignored.
         if (range is null || response.Range.Count != (ulong)response.Entries.Count)
             return true;
-        if (IsOfLaterTerm(response.Entries))
+        if (HasNewerTerm(response.Entries))
         {
             _ranges.Drop(range);
             BackOff(sender);
@@ -36,30 +36,30 @@ internal sealed partial class LogReplayCatchUp
         var isFromLeader = sender.Peer == Leader.Peer;
         if (!isFromLeader)
         {
-            _ranges.SourceOf(sender.Peer).Succeed(
+            _ranges.GetOrAddSource(sender.Peer).OnResponse(
                 (int)(range.End - range.Start), response.Entries.Count, response.Entries.Size, Host.Now - range.RequestedAt, Host.Now);
         }
 
-        if (response.Entries.LeastTerm == Term.One && !SharesBootstrap(sender, response.Lineage))
+        if (response.Entries.MinTerm == Term.One && !SharesBootstrap(sender, response.Lineage))
         {
             _ranges.Drop(range);
             if (isFromLeader)
                 BackOff(sender);
             else
-                _distrusted.Add(sender.Peer);
+                _conflictingPeers.Add(sender.Peer);
             return true;
         }
 
-        if (_probe > 0)
-            return OnProbed(range, response.Entries);
+        if (_probeIndex > 0)
+            return OnProbeResponse(range, response.Entries);
         if (response.Range.End.Value < range.Start)
         {
-            OnOnlyOverlap(sender, range, response.Entries);
+            OnOverlapOnlyResponse(sender, range, response.Entries);
             return true;
         }
 
-        range.Arrive(response.Entries, response.Range.End.Value + 1);
-        return Consume();
+        range.Complete(response.Entries, response.Range.End.Value + 1);
+        return ApplyReceivedRanges();
     }
 
     private void OnEmptyResponse(BondView sender)
@@ -70,10 +70,10 @@ internal sealed partial class LogReplayCatchUp
 
     // The response had space only for the overlapping entry. Compare that entry now, so that the range can be requested again without the
     // overlap.
-    private void OnOnlyOverlap(BondView sender, RequestedRange<EntryBlock> range, EntryBlock entries)
+    private void OnOverlapOnlyResponse(BondView sender, RequestedRange<EntryBlock> range, EntryBlock entries)
     {
         _ranges.Drop(range);
-        if (range.Start != _ranges.Next || sender.Peer != Leader.Peer)
+        if (range.Start != _ranges.NextPosition || sender.Peer != Leader.Peer)
         {
             BackOff(sender);
             return;
@@ -82,7 +82,7 @@ internal sealed partial class LogReplayCatchUp
         foreach (var entry in entries)
         {
             if (MatchesLocal(range.Start - 1, entry))
-                _comparedAt = range.Start;
+                _verifiedRangeStart = range.Start;
             else
                 _ = HandleMismatch(range.Source);
         }
@@ -97,7 +97,7 @@ internal sealed partial class LogReplayCatchUp
     }
 
     // An entry with a higher term than the catch-up target comes from a newer leader, which this node does not know yet.
-    private bool IsOfLaterTerm(EntryBlock entries) => entries.GreatestTerm > Buffered.Target.Term;
+    private bool HasNewerTerm(EntryBlock entries) => entries.MaxTerm > MessageBuffer.Target.Term;
 
     // Whether the sender's log comes from the same bootstrap as the leader's log. Even the leader is checked, because it may have stepped
     // down and adopted another log since its last AppendEntries.
@@ -106,24 +106,24 @@ internal sealed partial class LogReplayCatchUp
         if (Host.Settings.IsMajority)
             return true;
         if (sender.Peer == Leader.Peer)
-            return !sender.IsExtended || lineage == LeaderLineage;
-        return sender.IsExtended && Leader.IsExtended && lineage is not null && lineage == LeaderLineage;
+            return !sender.SupportsExtensions || lineage == LeaderLineage;
+        return sender.SupportsExtensions && Leader.SupportsExtensions && lineage is not null && lineage == LeaderLineage;
     }
 
-    private bool OnProbed(RequestedRange<EntryBlock> range, EntryBlock entries)
+    private bool OnProbeResponse(RequestedRange<EntryBlock> range, EntryBlock entries)
     {
         _ranges.Drop(range);
         foreach (var entry in entries)
         {
-            if (MatchesLocal(_probe, entry))
+            if (MatchesLocal(_probeIndex, entry))
             {
-                _ranges.Advance(_probe + 1);
-                _probe = 0;
+                _ranges.Advance(_probeIndex + 1);
+                _probeIndex = 0;
                 return TryFinish();
             }
         }
 
-        _probe = _probe / 2 <= 1 ? 0 : _probe / 2;
+        _probeIndex = _probeIndex / 2 <= 1 ? 0 : _probeIndex / 2;
         return true;
     }
 }

@@ -18,7 +18,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal sealed partial class LogReplayCatchUp : CatchUp
 {
     private const int MaxRanges = 16;
-    private const int LeaderRequests = 2;
+    private const int MaxLeaderRequests = 2;
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(60);
 
@@ -28,45 +28,45 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     private readonly SortedDictionary<PeerId, LogRange> _offers = [];
 
     // Members that have sent entries that conflict with the leader's log. No more entries are requested from them.
-    private readonly HashSet<PeerId> _distrusted = [];
+    private readonly HashSet<PeerId> _conflictingPeers = [];
 
     // The index that is being probed, or 0 once the common prefix is known.
-    private ulong _probe;
+    private ulong _probeIndex;
     private ulong _compareEnd;
-    private ulong _comparedAt;
+    private ulong _verifiedRangeStart;
     private bool _comparesBytes;
-    private bool _leaderOnly;
-    private TimeSpan _nextAvailabilityRequest;
+    private bool _usesOnlyLeader;
+    private TimeSpan _nextAvailabilityRequestAt;
     private TimeSpan _leaderBackoffUntil;
 
     public LogReplayCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first)
         : base(host, leader, first, host.Settings.MaxBufferedBytes)
     {
         _ranges = new RangeFetcher<EntryBlock>(new FetchLimits(host.Settings.ReplayFetchTimeout, MaxBackoff, 1, host.Settings.ReplayBatchSize));
-        _nextAvailabilityRequest = host.Now;
-        _leaderOnly = host.IsMixed;
-        host.LegacyBatchLimit.Begin();
+        _nextAvailabilityRequestAt = host.Now;
+        _usesOnlyLeader = host.HasHadLegacyPeer;
+        host.LegacyBatchLimit.Reset();
         Restart();
     }
 
-    public override TimeSpan NextDeadline => _ranges.NextDeadline(Host.Now) is var due && due < _nextAvailabilityRequest ? due : _nextAvailabilityRequest;
+    public override TimeSpan NextDeadline => _ranges.GetNextDeadline(Host.Now) is var deadline && deadline < _nextAvailabilityRequestAt ? deadline : _nextAvailabilityRequestAt;
 
-    private ulong Target => Buffered.Target.Index.Value;
+    private ulong TargetIndex => MessageBuffer.Target.Index.Value;
 
-    public override void Buffer(in AppendEntries message)
+    public override void BufferMessage(in AppendEntries message)
     {
-        base.Buffer(message);
-        _ranges.End = Target + 1;
+        base.BufferMessage(message);
+        _ranges.End = TargetIndex + 1;
     }
 
-    public override void BondUp(BondView bond) => Host.Send(bond.Peer, ReplayMessage.AvailabilityRequestFrame());
+    public override void OnBondUp(BondView bond) => Host.Send(bond.Peer, ReplayMessage.EncodeAvailabilityRequest());
 
-    public override void BondDown(BondView bond)
+    public override void OnBondDown(BondView bond)
     {
         _ranges.RemoveSource(bond.Peer);
         _offers.Remove(bond.Peer);
-        _distrusted.Remove(bond.Peer);
-        Request();
+        _conflictingPeers.Remove(bond.Peer);
+        SendRequests();
     }
 
     public override void Advance(TimeSpan now)
@@ -74,33 +74,33 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         if (IsDone)
             return;
         ExpireRequests(now);
-        if (now >= _nextAvailabilityRequest)
+        if (now >= _nextAvailabilityRequestAt)
         {
-            _nextAvailabilityRequest = now + RetryInterval;
+            _nextAvailabilityRequestAt = now + RetryInterval;
             if (_ranges.InFlightCount == 0)
-                Host.Broadcast(ReplayMessage.AvailabilityRequestFrame());
+                Host.Broadcast(ReplayMessage.EncodeAvailabilityRequest());
         }
 
-        Request();
+        SendRequests();
     }
 
     public override bool Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
-        switch (ReplayMessage.Read(message, sender.IsExtended))
+        switch (ReplayMessage.Read(message, sender.SupportsExtensions))
         {
-            case ReplayMessage.AvailabilityResponse available:
+            case ReplayMessage.AvailabilityResponse availability:
                 if (sender.Peer != Leader.Peer)
-                    _offers[sender.Peer] = available.Range;
+                    _offers[sender.Peer] = availability.Range;
                 break;
-            case ReplayMessage.FetchResponse fetched:
-                if (!OnFetched(sender, fetched))
+            case ReplayMessage.FetchResponse fetchResponse:
+                if (!OnFetchResponse(sender, fetchResponse))
                     return false;
                 break;
             default:
                 return false;
         }
 
-        Request();
+        SendRequests();
         return true;
     }
 
@@ -110,28 +110,28 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         var last = Host.Log.Last.Index;
         _comparesBytes = NeedsByteComparison;
         _compareEnd = last.Value;
-        var lowest = Math.Min(Math.Min(Host.Committed.Index.Value, Target), last.Value);
-        _comparedAt = 0;
-        _probe = _comparesBytes || lowest <= 1 ? 0 : lowest;
-        _ranges.Begin(1, Target + 1);
+        var lowest = Math.Min(Math.Min(Host.Committed.Index.Value, TargetIndex), last.Value);
+        _verifiedRangeStart = 0;
+        _probeIndex = _comparesBytes || lowest <= 1 ? 0 : lowest;
+        _ranges.Restart(1, TargetIndex + 1);
     }
 
     // Equal index and term do not imply equal entries in term 1, which every bootstrap uses, or in a group with Rust members.
     private bool NeedsByteComparison => !Host.Settings.IsMajority && !Host.Log.Last.Index.IsZero
-        && (Host.IsMixed || Host.Log.TermAt(LogIndex.One) == Term.One) && !Host.AgreesOnBootstrap(Leader, LeaderLineage);
+        && (Host.HasHadLegacyPeer || Host.Log.TermAt(LogIndex.One) == Term.One) && !Host.AgreesOnBootstrap(Leader, LeaderLineage);
 
     private bool MatchesLocal(ulong index, LogEntry entry)
     {
-        if (!Host.Log.TryGet(new LogIndex(index), out var own) || own.Term != entry.Term)
+        if (!Host.Log.TryGet(new LogIndex(index), out var localEntry) || localEntry.Term != entry.Term)
             return false;
-        var compares = Host.Settings.VerifyEntryBytes || (_comparesBytes && entry.Term == Term.One);
-        return !compares || own.Bytes.Span.SequenceEqual(entry.Bytes.Span);
+        var comparesBytes = Host.Settings.VerifyEntryBytes || (_comparesBytes && entry.Term == Term.One);
+        return !comparesBytes || localEntry.Bytes.Span.SequenceEqual(entry.Bytes.Span);
     }
 
     /// <summary>Processes the ranges that are next in order. Returns false if the leader has sent an invalid entry.</summary>
-    private bool Consume()
+    private bool ApplyReceivedRanges()
     {
-        while (!IsDone && _ranges.TryTake(out var range))
+        while (!IsDone && _ranges.TryDequeue(out var range))
         {
             if (!ApplyRange(range, out var isValid))
                 return isValid;
@@ -161,7 +161,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
                 // The remaining prefix was compared byte by byte, so it belongs to the leader's bootstrap.
                 if (_comparesBytes && index > 1)
-                    Host.AdoptBootstrap(Leader, LeaderLineage);
+                    Host.AdoptLineage(Leader, LeaderLineage);
                 if (!Host.TryAppend(entry))
                 {
                     isValid = range.Source != Leader.Peer;
@@ -187,22 +187,22 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     {
         if (source == Leader.Peer)
         {
-            _leaderOnly = true;
+            _usesOnlyLeader = true;
             Restart();
         }
         else
         {
-            _distrusted.Add(source);
+            _conflictingPeers.Add(source);
         }
 
         return false;
     }
 
     // Returns the index up to which the local entries after the target match the leader's buffered entries.
-    private ulong LastMatchingIndex()
+    private ulong FindLastMatchingIndex()
     {
-        var last = Target;
-        foreach (var message in Buffered.Messages)
+        var last = TargetIndex;
+        foreach (var message in MessageBuffer.Messages)
         {
             foreach (var entry in message.Entries)
             {
@@ -217,21 +217,21 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     private bool TryFinish()
     {
-        if (_probe > 0 || _ranges.Next <= Target)
+        if (_probeIndex > 0 || _ranges.NextPosition <= TargetIndex)
             return true;
-        if (Host.Log.TermAt(Buffered.Target.Index) != Buffered.Target.Term)
+        if (Host.Log.TermAt(MessageBuffer.Target.Index) != MessageBuffer.Target.Term)
         {
-            _leaderOnly = true;
+            _usesOnlyLeader = true;
             _leaderBackoffUntil = Host.Now + RetryInterval;
             Restart();
             return true;
         }
 
-        var common = _comparesBytes ? LastMatchingIndex() : 0;
-        if (_comparesBytes && Host.Log.Last.Index.Value > common && !TruncateFrom(common + 1))
+        var lastMatchingIndex = _comparesBytes ? FindLastMatchingIndex() : 0;
+        if (_comparesBytes && Host.Log.Last.Index.Value > lastMatchingIndex && !TruncateFrom(lastMatchingIndex + 1))
             return true;
         if (NeedsByteComparison)
-            Host.AdoptBootstrap(Leader, LeaderLineage);
-        return TryComplete(Buffered.Target.Index, Buffered.Messages);
+            Host.AdoptLineage(Leader, LeaderLineage);
+        return TryComplete(MessageBuffer.Target.Index, MessageBuffer.Messages);
     }
 }

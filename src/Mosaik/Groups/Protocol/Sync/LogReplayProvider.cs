@@ -14,22 +14,22 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal sealed class LogReplayProvider : SyncProvider
 {
     private readonly ISyncHost _host;
-    private readonly LegacyReplayServer _legacy;
+    private readonly LegacyReplayServer _legacyServer;
     private readonly List<LogEntry> _responseEntries = [];
 
     public LogReplayProvider(ISyncHost host)
     {
         _host = host;
-        _legacy = new LegacyReplayServer(host, () => Served);
+        _legacyServer = new LegacyReplayServer(host, () => ServableRange);
     }
 
-    public override TimeSpan NextDeadline => _legacy.NextDeadline;
+    public override TimeSpan NextDeadline => _legacyServer.NextDeadline;
 
-    private LogRange Served
+    private LogRange ServableRange
     {
         get
         {
-            if (!_host.IsLeader && !_host.Online)
+            if (!_host.IsLeader && !_host.IsOnline)
                 return default;
             var last = _host.Log.Last.Index;
             var end = _host.IsLeader || last < _host.Committed.Index ? last : _host.Committed.Index;
@@ -37,54 +37,54 @@ internal sealed class LogReplayProvider : SyncProvider
         }
     }
 
-    public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
+    public override SyncMessageResult Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
-        switch (ReplayMessage.Read(message, sender.IsExtended))
+        switch (ReplayMessage.Read(message, sender.SupportsExtensions))
         {
             case null:
-                return SyncReception.Malformed;
-            case ReplayMessage.AvailabilityRequest when !sender.IsExtended:
-                _legacy.Offer(sender);
-                return SyncReception.Handled;
+                return SyncMessageResult.Malformed;
+            case ReplayMessage.AvailabilityRequest when !sender.SupportsExtensions:
+                _legacyServer.Offer(sender);
+                return SyncMessageResult.Handled;
             case ReplayMessage.AvailabilityRequest:
-                _host.Send(sender.Peer, ReplayMessage.AvailabilityResponseFrame(Served, _host.LineageToSend));
-                return SyncReception.Handled;
+                _host.Send(sender.Peer, ReplayMessage.EncodeAvailabilityResponse(ServableRange, _host.LineageToSend));
+                return SyncMessageResult.Handled;
             case ReplayMessage.FetchRequest request when request.Range.IsEmpty:
-                return SyncReception.Malformed;
-            case ReplayMessage.FetchRequest request when !sender.IsExtended:
-                _legacy.Fetch(sender, request.Range);
-                return SyncReception.Handled;
+                return SyncMessageResult.Malformed;
+            case ReplayMessage.FetchRequest request when !sender.SupportsExtensions:
+                _legacyServer.OnFetchRequest(sender, request.Range);
+                return SyncMessageResult.Handled;
             case ReplayMessage.FetchRequest request:
                 Serve(sender, request.Range);
-                return SyncReception.Handled;
+                return SyncMessageResult.Handled;
             default:
-                return SyncReception.ForCatchUp;
+                return SyncMessageResult.ForCatchUp;
         }
     }
 
-    public override void BondDown(BondView bond) => _legacy.Forget(bond.Peer);
+    public override void OnBondDown(BondView bond) => _legacyServer.RemovePeer(bond.Peer);
 
-    public override void Advance(TimeSpan now) => _legacy.Advance(now);
+    public override void Advance(TimeSpan now) => _legacyServer.Advance(now);
 
-    private void Serve(BondView sender, LogRange requested)
+    private void Serve(BondView sender, LogRange requestedRange)
     {
-        var served = Served;
-        var index = Math.Max(requested.Start.Value, served.Start.Value + 1);
-        var end = Math.Min(requested.End.Value, served.End.Value);
+        var servableRange = ServableRange;
+        var index = Math.Max(requestedRange.Start.Value, servableRange.Start.Value + 1);
+        var end = Math.Min(requestedRange.End.Value, servableRange.End.Value);
         var entries = _responseEntries;
         var start = index;
         long bytes = 0;
         while (index <= end && entries.Count < _host.Settings.ReplayBatchSize
             && _host.Log.TryGet(new LogIndex(index), out var entry)
-            && (entries.Count == 0 || bytes + entry.Bytes.Length <= _host.Settings.ReplayResponseBytes))
+            && (entries.Count == 0 || bytes + entry.Bytes.Length <= _host.Settings.MaxReplayResponseBytes))
         {
             entries.Add(entry);
             bytes += entry.Bytes.Length;
             index++;
         }
 
-        var range = entries.Count == 0 ? default : LogRange.Of(start, index - 1);
-        _host.Send(sender.Peer, ReplayMessage.FetchResponseFrame(range, entries, _host.LineageToSend));
+        var range = entries.Count == 0 ? default : LogRange.FromBounds(start, index - 1);
+        _host.Send(sender.Peer, ReplayMessage.EncodeFetchResponse(range, entries, _host.LineageToSend));
         entries.Clear();
     }
 }

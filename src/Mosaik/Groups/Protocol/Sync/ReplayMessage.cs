@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <summary>The messages of log replay, carried as the Raft message StateSync.</summary>
 internal abstract record ReplayMessage
 {
-    private const int MaxSmall = 64 + MessageTail.MaxLength;
+    private const int MaxFixedFieldBytes = 64 + MessageTail.MaxLength;
     private const int MaxEntryOverhead = 20;
 
     private ReplayMessage()
@@ -27,22 +27,22 @@ internal abstract record ReplayMessage
     /// <summary>
     /// Decodes a StateSync message whose leading connection-level tag has been removed. The returned entries are slices of the message.
     /// </summary>
-    public static ReplayMessage? Read(ReadOnlyMemory<byte> message, bool isExtended)
+    public static ReplayMessage? Read(ReadOnlyMemory<byte> message, bool supportsExtensions)
     {
         var reader = new PostcardReader(message.Span);
         if (!reader.TryReadByte(out _) || !reader.TryReadUInt32(out var variant))
             return null;
         LogRange range = default;
         EntryBlock entries = default;
-        var read = (Kind)variant switch
+        var isValid = (Kind)variant switch
         {
             Kind.AvailabilityRequest => true,
             Kind.AvailabilityResponse or Kind.FetchRequest => TryReadRange(ref reader, out range),
             Kind.FetchResponse => TryReadRange(ref reader, out range)
-                && EntryBlock.TryRead(ref reader, message, termFirst: false, out entries),
+                && EntryBlock.TryRead(ref reader, message, isTermFirst: false, out entries),
             _ => false,
         };
-        if (!read || !MessageTail.TryRead(ref reader, isExtended, out var tail))
+        if (!isValid || !MessageTail.TryRead(ref reader, supportsExtensions, out var tail))
             return null;
         return (Kind)variant switch
         {
@@ -53,37 +53,37 @@ internal abstract record ReplayMessage
         };
     }
 
-    public static SharedFrame AvailabilityRequestFrame()
+    public static SharedFrame EncodeAvailabilityRequest()
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, Kind.AvailabilityRequest);
-        return RaftFrames.Seal(frame, ref writer);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, Kind.AvailabilityRequest);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame AvailabilityResponseFrame(LogRange range, UniqueId? lineage)
+    public static SharedFrame EncodeAvailabilityResponse(LogRange range, UniqueId? lineage)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, Kind.AvailabilityResponse);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, Kind.AvailabilityResponse);
         range.Write(ref writer);
         new MessageTail(lineage, null).Write(ref writer);
-        return RaftFrames.Seal(frame, ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame FetchRequestFrame(LogRange range)
+    public static SharedFrame EncodeFetchRequest(LogRange range)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, Kind.FetchRequest);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, Kind.FetchRequest);
         range.Write(ref writer);
-        return RaftFrames.Seal(frame, ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame FetchResponseFrame(LogRange range, IReadOnlyList<LogEntry> entries, UniqueId? lineage)
+    public static SharedFrame EncodeFetchResponse(LogRange range, IReadOnlyList<LogEntry> entries, UniqueId? lineage)
     {
-        long size = MaxSmall;
+        long size = MaxFixedFieldBytes;
         foreach (var entry in entries)
             size += entry.Bytes.Length + MaxEntryOverhead;
         var frame = SharedFrame.Rent(checked((int)size));
-        var writer = Begin(frame, Kind.FetchResponse);
+        var writer = BeginMessage(frame, Kind.FetchResponse);
         range.Write(ref writer);
         writer.WriteCount(entries.Count);
         foreach (var entry in entries)
@@ -93,12 +93,12 @@ internal abstract record ReplayMessage
         }
 
         new MessageTail(lineage, null).Write(ref writer);
-        return RaftFrames.Seal(frame, ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    private static PostcardWriter Begin(SharedFrame frame, Kind kind)
+    private static PostcardWriter BeginMessage(SharedFrame frame, Kind kind)
     {
-        var writer = RaftFrames.Begin(frame, RaftMessageKind.StateSync);
+        var writer = RaftFrames.BeginMessage(frame, RaftMessageKind.StateSync);
         writer.WriteVariant((uint)kind);
         return writer;
     }

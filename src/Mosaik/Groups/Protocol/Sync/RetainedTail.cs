@@ -24,57 +24,57 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     /// <summary>Caps the snapshot size that a member can report, and therefore its allowance.</summary>
     private const ulong MaxSnapshotBytes = 4UL << 30;
 
-    private static readonly TimeSpan HoldTime = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan HoldTimeout = TimeSpan.FromSeconds(60);
 
     // At most one hold per member. A hold expires unless a response renews it within HoldTimeout.
     private readonly Dictionary<PeerId, Hold> _holds = [];
 
     // The indices in [_firstHeld, _tailStart) are held for catch-ups. The indices in [_tailStart, _tailEnd] are the fixed tail.
     private ulong _firstHeld = 1;
-    private ulong _first = 1;
-    private ulong _last;
+    private ulong _tailStart = 1;
+    private ulong _tailEnd;
     private long _heldBytes;
-    private long _bytes;
+    private long _tailBytes;
 
     /// <summary>The size of the fixed tail.</summary>
-    public long Bytes => _bytes;
+    public long Bytes => _tailBytes;
 
     /// <summary>An additional byte limit for the fixed tail, derived from the node's memory limit.</summary>
-    public long Limit { get; set; } = long.MaxValue;
+    public long MemoryLimitBytes { get; set; } = long.MaxValue;
 
     /// <summary>The highest index that may be compacted.</summary>
-    public LogIndex SafeToPrune => new(_firstHeld - 1);
+    public LogIndex MaxPrunableIndex => new(_firstHeld - 1);
 
     /// <summary>Accounts for newly committed entries, and releases the old entries that are no longer needed.</summary>
-    public void Advance(LogIndex committed)
+    public void Advance(LogIndex commitIndex)
     {
-        var pruned = host.Log.Available.Start.Value;
-        if (_firstHeld <= pruned || committed.Value < _last)
+        var lastPrunedIndex = host.Log.Available.Start.Value;
+        if (_firstHeld <= lastPrunedIndex || commitIndex.Value < _tailEnd)
         {
             // A snapshot was installed, and the log now starts after it.
-            (_firstHeld, _first, _last, _heldBytes, _bytes) = (pruned + 1, pruned + 1, pruned, 0, 0);
+            (_firstHeld, _tailStart, _tailEnd, _heldBytes, _tailBytes) = (lastPrunedIndex + 1, lastPrunedIndex + 1, lastPrunedIndex, 0, 0);
         }
 
-        while (_last < committed.Value)
-            _bytes += SizeOf(++_last);
-        while (_first <= _last && (_last - _first >= (ulong)maxEntries || _bytes > Math.Min(maxBytes, Limit)))
+        while (_tailEnd < commitIndex.Value)
+            _tailBytes += GetEntrySize(++_tailEnd);
+        while (_tailStart <= _tailEnd && (_tailEnd - _tailStart >= (ulong)maxEntries || _tailBytes > Math.Min(maxBytes, MemoryLimitBytes)))
         {
-            var size = SizeOf(_first++);
-            (_bytes, _heldBytes) = (_bytes - size, _heldBytes + size);
+            var size = GetEntrySize(_tailStart++);
+            (_tailBytes, _heldBytes) = (_tailBytes - size, _heldBytes + size);
         }
 
         ExpireHolds();
         if (_holds.Count == 0)
-            (_firstHeld, _heldBytes) = (_first, 0);
+            (_firstHeld, _heldBytes) = (_tailStart, 0);
         while (CanRelease())
-            _heldBytes -= SizeOf(_firstHeld++);
+            _heldBytes -= GetEntrySize(_firstHeld++);
     }
 
     /// <summary>Records a member's response on the leader. Returns whether held entries can be released now.</summary>
     /// <param name="member">The member.</param>
-    /// <param name="last">The last log index that the member has reported.</param>
+    /// <param name="lastIndex">The last log index that the member has reported.</param>
     /// <param name="snapshotBytes">The number of snapshot bytes that the member has received, or null if it is not catching up.</param>
-    public bool OnResponse(PeerId member, LogIndex last, ulong? snapshotBytes)
+    public bool OnResponse(PeerId member, LogIndex lastIndex, ulong? snapshotBytes)
     {
         if (!_holds.TryGetValue(member, out var hold))
         {
@@ -84,13 +84,13 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
         }
 
         // Cap the index, because a member from the other side of a partition may report an index beyond the end of the local log.
-        if (last != hold.Reported)
-            (hold.Reported, hold.After) = (last, Math.Min(last.Value, _last));
+        if (lastIndex != hold.ReportedIndex)
+            (hold.ReportedIndex, hold.RetainAfterIndex) = (lastIndex, Math.Min(lastIndex.Value, _tailEnd));
         hold.SnapshotBytes = Math.Max(hold.SnapshotBytes, (long)Math.Min(snapshotBytes ?? 0, MaxSnapshotBytes));
 
         // Keep the hold for a while after the catch-up, because the member may fall behind again while it saves the snapshot.
-        if (snapshotBytes is not null || hold.After + 1 < _first)
-            hold.Until = host.Now + HoldTime;
+        if (snapshotBytes is not null || hold.RetainAfterIndex + 1 < _tailStart)
+            hold.ExpiresAt = host.Now + HoldTimeout;
         return CanRelease();
     }
 
@@ -98,38 +98,38 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     {
         foreach (var (member, hold) in _holds)
         {
-            if (!host.IsLeader || hold.Until <= host.Now)
+            if (!host.IsLeader || hold.ExpiresAt <= host.Now)
                 _holds.Remove(member);
         }
     }
 
     private bool CanRelease()
     {
-        if (_firstHeld == _first)
+        if (_firstHeld == _tailStart)
             return false;
-        if (_heldBytes > host.Settings.Heap.RetentionBytes)
+        if (_heldBytes > host.Settings.Heap.MaxRetainedBytes)
             return true;
         foreach (var hold in _holds.Values)
         {
-            if (hold.After < _firstHeld && _heldBytes - (BytesPerSnapshotByte * hold.SnapshotBytes) <= catchUpBytes)
+            if (hold.RetainAfterIndex < _firstHeld && _heldBytes - (BytesPerSnapshotByte * hold.SnapshotBytes) <= catchUpBytes)
                 return false;
         }
 
         return true;
     }
 
-    private long SizeOf(ulong index) =>
+    private long GetEntrySize(ulong index) =>
         host.Log.TryGet(new LogIndex(index), out var entry) ? entry.Bytes.Length + EntryOverhead : 0;
 
     /// <summary>Prevents compaction of the entries that one member still needs.</summary>
     private sealed class Hold
     {
-        public LogIndex Reported { get; set; }
+        public LogIndex ReportedIndex { get; set; }
 
-        public ulong After { get; set; }
+        public ulong RetainAfterIndex { get; set; }
 
         public long SnapshotBytes { get; set; }
 
-        public TimeSpan Until { get; set; }
+        public TimeSpan ExpiresAt { get; set; }
     }
 }

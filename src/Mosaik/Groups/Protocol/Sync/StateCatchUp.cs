@@ -27,21 +27,21 @@ internal sealed class StateCatchUp : CatchUp
 
     private readonly IStateStore _store;
     private readonly TermHistory _terms;
-    private readonly SortedSet<PeerId> _refused = [];
-    private readonly Queue<ReadOnlyMemory<byte>> _pieces = [];
+    private readonly SortedSet<PeerId> _failedSources = [];
+    private readonly Queue<ReadOnlyMemory<byte>> _chunks = [];
     private Phase _phase = Phase.BackingOff;
     private TimeSpan _deadline;
-    private ulong _next;
-    private ulong _transfer;
-    private int _inFlight;
-    private int _largestPiece;
+    private ulong _nextIndex;
+    private ulong _transferId;
+    private int _inFlightCount;
+    private int _largestChunkBytes;
     private PeerId _source;
     private StateMessage.Offer? _offer;
     private IStateFetch? _fetch;
     private bool _isMalformed;
 
     // An upper bound for the last entry shared with the leader's log, if the leader has reported a divergence.
-    private LogCursor? _shared;
+    private LogCursor? _lastCommonEntry;
 
     public StateCatchUp(ICatchUpHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries first)
         : base(host, leader, first, host.Settings.MaxBufferedBytes)
@@ -55,19 +55,19 @@ internal sealed class StateCatchUp : CatchUp
     {
         BackingOff,
         Comparing,
-        Fetching,
+        FetchingEntries,
         RequestingSnapshot,
-        Confirming,
-        Receiving,
+        ConfirmingSnapshot,
+        ReceivingSnapshot,
         AwaitingCustomFetch,
     }
 
     public override TimeSpan NextDeadline => IsDone ? TimeSpan.MaxValue : _deadline;
 
-    public override void BondDown(BondView bond)
+    public override void OnBondDown(BondView bond)
     {
-        if (bond.Peer == _source && _phase is Phase.RequestingSnapshot or Phase.Confirming or Phase.Receiving)
-            Compare();
+        if (bond.Peer == _source && _phase is Phase.RequestingSnapshot or Phase.ConfirmingSnapshot or Phase.ReceivingSnapshot)
+            StartComparison();
     }
 
     public override void Advance(TimeSpan now)
@@ -76,38 +76,38 @@ internal sealed class StateCatchUp : CatchUp
             return;
         if (_phase == Phase.AwaitingCustomFetch && TryPollCustomFetch(now))
             return;
-        if (_phase is Phase.RequestingSnapshot or Phase.Receiving or Phase.AwaitingCustomFetch)
-            _refused.Add(_source);
-        Compare();
+        if (_phase is Phase.RequestingSnapshot or Phase.ReceivingSnapshot or Phase.AwaitingCustomFetch)
+            _failedSources.Add(_source);
+        StartComparison();
     }
 
     public override bool Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
         if (!StateMessage.IsSnapshotMessage(message.Span))
-            return ReplayMessage.Read(message, sender.IsExtended) is ReplayMessage.FetchResponse fetched && OnFetched(sender, fetched) && !_isMalformed;
-        switch (StateMessage.Read(message, Host.Settings.Voters))
+            return ReplayMessage.Read(message, sender.SupportsExtensions) is ReplayMessage.FetchResponse fetchResponse && OnFetchResponse(sender, fetchResponse) && !_isMalformed;
+        switch (StateMessage.Read(message, Host.Settings.InitialVoterCount))
         {
-            case StateMessage.Compared compared when sender.Peer == Leader.Peer:
-                OnCompared(compared);
+            case StateMessage.CompareResponse comparison when sender.Peer == Leader.Peer:
+                OnCompareResponse(comparison);
                 break;
-            case StateMessage.Offer offer when BelongsToTransfer(sender, offer.Id) && _phase == Phase.RequestingSnapshot:
+            case StateMessage.Offer offer when BelongsToTransfer(sender, offer.TransferId) && _phase == Phase.RequestingSnapshot:
                 // With Safety.Majority, the commit index must never decrease.
                 if (Host.Settings.IsMajority && offer.Cursor.Index < Host.Committed.Index)
                 {
-                    _refused.Add(_source);
-                    Compare();
+                    _failedSources.Add(_source);
+                    StartComparison();
                     break;
                 }
 
                 _offer = offer;
-                SendRequest(Phase.Confirming, Leader.Peer, new StateMessage.Compare(offer.Cursor, offer.Lineage));
+                SendRequest(Phase.ConfirmingSnapshot, Leader.Peer, new StateMessage.CompareRequest(offer.Cursor, offer.Lineage));
                 break;
-            case StateMessage.Piece piece when BelongsToTransfer(sender, piece.Id) && _phase == Phase.Receiving:
-                OnPiece(piece);
+            case StateMessage.Chunk chunk when BelongsToTransfer(sender, chunk.TransferId) && _phase == Phase.ReceivingSnapshot:
+                OnChunk(chunk);
                 break;
-            case StateMessage.Unavailable refusal when BelongsToTransfer(sender, refusal.Id):
-                _refused.Add(_source);
-                Compare();
+            case StateMessage.Unavailable refusal when BelongsToTransfer(sender, refusal.TransferId):
+                _failedSources.Add(_source);
+                StartComparison();
                 break;
             case null:
                 return false;
@@ -117,38 +117,38 @@ internal sealed class StateCatchUp : CatchUp
     }
 
     private bool BelongsToTransfer(BondView sender, ulong id) =>
-        _phase is Phase.RequestingSnapshot or Phase.Confirming or Phase.Receiving && sender.Peer == _source && id == _transfer;
+        _phase is Phase.RequestingSnapshot or Phase.ConfirmingSnapshot or Phase.ReceivingSnapshot && sender.Peer == _source && id == _transferId;
 
-    private void Compare()
+    private void StartComparison()
     {
-        _pieces.Clear();
-        SendRequest(Phase.Comparing, Leader.Peer, new StateMessage.Compare(Host.Committed, Host.LineageToSend));
+        _chunks.Clear();
+        SendRequest(Phase.Comparing, Leader.Peer, new StateMessage.CompareRequest(Host.Committed, Host.LineageToSend));
     }
 
-    private void OnCompared(StateMessage.Compared response)
+    private void OnCompareResponse(StateMessage.CompareResponse response)
     {
         if (_phase == Phase.Comparing && response.Cursor == Host.Committed)
         {
             if (response.IsSame && !Host.IsUnloaded)
-                Fetch(Host.Committed.Index.Value + 1);
+                FetchEntries(Host.Committed.Index.Value + 1);
             else
                 RequestSnapshot();
         }
         else if (_phase == Phase.Comparing && response.IsSame)
         {
-            _shared = response.Cursor;
+            _lastCommonEntry = response.Cursor;
         }
-        else if (_phase == Phase.Confirming && response.Cursor == _offer?.Cursor)
+        else if (_phase == Phase.ConfirmingSnapshot && response.Cursor == _offer?.Cursor)
         {
             if (!response.IsSame)
             {
-                _refused.Add(_source);
+                _failedSources.Add(_source);
                 RequestSnapshot();
                 return;
             }
 
-            (_inFlight, _largestPiece, SnapshotBytes) = (0, 0, 0);
-            RequestPieces();
+            (_inFlightCount, _largestChunkBytes, SnapshotBytes) = (0, 0, 0);
+            RequestChunks();
         }
     }
 
@@ -158,48 +158,48 @@ internal sealed class StateCatchUp : CatchUp
         PeerId? source = null;
         foreach (var bond in Host.Bonds)
         {
-            if (bond.Peer != Leader.Peer && !_refused.Contains(bond.Peer))
+            if (bond.Peer != Leader.Peer && !_failedSources.Contains(bond.Peer))
                 source ??= bond.Peer;
         }
 
-        if (source is null && _refused.Contains(Leader.Peer))
+        if (source is null && _failedSources.Contains(Leader.Peer))
         {
             // All members have refused, so all are asked again after a backoff.
-            _refused.Clear();
+            _failedSources.Clear();
             (_phase, _deadline) = (Phase.BackingOff, Host.Now + Backoff);
             return;
         }
 
         _source = source ?? Leader.Peer;
-        _transfer = Host.Random.NextUInt64();
-        SendRequest(Phase.RequestingSnapshot, _source, new StateMessage.Request(_transfer));
+        _transferId = Host.Random.NextUInt64();
+        SendRequest(Phase.RequestingSnapshot, _source, new StateMessage.Request(_transferId));
     }
 
-    private void OnPiece(StateMessage.Piece piece)
+    private void OnChunk(StateMessage.Chunk chunk)
     {
-        if (!piece.IsEnd)
+        if (!chunk.IsEnd)
         {
-            _pieces.Enqueue(piece.Bytes);
-            SnapshotBytes += (ulong)piece.Bytes.Length;
-            Host.MakeRoomFor(_offer!.Cursor.Index, (long)SnapshotBytes.GetValueOrDefault()); // _offer is set in this phase
-            _inFlight--;
-            _largestPiece = Math.Max(_largestPiece, piece.Bytes.Length);
-            RequestPieces();
+            _chunks.Enqueue(chunk.Bytes);
+            SnapshotBytes += (ulong)chunk.Bytes.Length;
+            Host.FreeMemoryForSnapshot(_offer!.Cursor.Index, (long)SnapshotBytes.GetValueOrDefault()); // _offer is set in this phase
+            _inFlightCount--;
+            _largestChunkBytes = Math.Max(_largestChunkBytes, chunk.Bytes.Length);
+            RequestChunks();
             return;
         }
 
-        if (_store is IFetchingStore fetching)
-            (_fetch, _phase, _deadline) = (fetching.Fetch(_source, [.. _pieces]), Phase.AwaitingCustomFetch, Host.Now + PollInterval);
+        if (_store is IFetchingStore fetchingStore)
+            (_fetch, _phase, _deadline) = (fetchingStore.StartFetch(_source, [.. _chunks]), Phase.AwaitingCustomFetch, Host.Now + PollInterval);
         else
-            Load(_pieces);
+            LoadSnapshot(_chunks);
     }
 
     /// <summary>Polls the state machine's own transfer. Returns false if it has failed.</summary>
     private bool TryPollCustomFetch(TimeSpan now)
     {
-        var progress = _fetch!.Poll(out var pieces); // _fetch is set in this phase
+        var progress = _fetch!.Poll(out var chunks); // _fetch is set in this phase
         if (progress == FetchProgress.Done)
-            Load(new(pieces));
+            LoadSnapshot(new(chunks));
         else
             _deadline = now + PollInterval;
 
@@ -208,60 +208,60 @@ internal sealed class StateCatchUp : CatchUp
         return progress != FetchProgress.Failed && !_isMalformed;
     }
 
-    private void Load(Queue<ReadOnlyMemory<byte>> pieces)
+    private void LoadSnapshot(Queue<ReadOnlyMemory<byte>> chunks)
     {
         var offer = _offer!; // _offer is set in this phase
-        _store.Consume(pieces);
-        _pieces.Clear();
+        _store.Consume(chunks);
+        _chunks.Clear();
 
         // Prefer the term histories, which give the exact divergence point. The leader's value (_lastCommonEntry) is only an upper bound,
         // and is missing if the leader has compacted that part of its log.
-        var shared = (_terms.Last == Host.Committed ? offer.Terms?.LastShared(_terms) : null) ?? offer.Terms?.LastUpTo(Host.Committed.Term) ?? _shared;
-        _terms.ResetTo(offer.Terms ?? TermHistory.Since(offer.Cursor));
-        Host.Install(Leader, offer.Cursor, offer.Lineage, offer.VoterSet, shared);
-        _shared = null;
-        Fetch(offer.Cursor.Index.Value + 1);
+        var lastCommonEntry = (_terms.Last == Host.Committed ? offer.Terms?.FindLastCommonEntry(_terms) : null) ?? offer.Terms?.FindLastEntry(Host.Committed.Term) ?? _lastCommonEntry;
+        _terms.ResetTo(offer.Terms ?? TermHistory.Create(offer.Cursor));
+        Host.InstallSnapshot(Leader, offer.Cursor, offer.Lineage, offer.VoterSet, lastCommonEntry);
+        _lastCommonEntry = null;
+        FetchEntries(offer.Cursor.Index.Value + 1);
     }
 
     /// <summary>Pipelines chunk requests in a growing window, so that small chunks do not cost one round trip each.</summary>
-    private void RequestPieces()
+    private void RequestChunks()
     {
-        (_phase, _deadline) = (Phase.Receiving, Host.Now + ResponseTimeout);
-        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_largestPiece, 1), MinInFlight, MaxInFlight);
-        for (var i = 0; i < MinInFlight && _inFlight < window; i++, _inFlight++)
-            Host.Send(_source, new StateMessage.Next(_transfer).ToFrame());
+        (_phase, _deadline) = (Phase.ReceivingSnapshot, Host.Now + ResponseTimeout);
+        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_largestChunkBytes, 1), MinInFlight, MaxInFlight);
+        for (var i = 0; i < MinInFlight && _inFlightCount < window; i++, _inFlightCount++)
+            Host.Send(_source, new StateMessage.ChunkRequest(_transferId).ToFrame());
     }
 
-    private void Fetch(ulong from)
+    private void FetchEntries(ulong from)
     {
-        _next = from;
-        var target = Buffered.Target.Index.Value;
-        if (_next > target)
+        _nextIndex = from;
+        var target = MessageBuffer.Target.Index.Value;
+        if (_nextIndex > target)
         {
             Finish();
             return;
         }
 
-        var end = Math.Min(target, _next + (ulong)Host.Settings.ReplayBatchSize - 1);
-        (_phase, _deadline) = (Phase.Fetching, Host.Now + ResponseTimeout);
-        Host.Send(Leader.Peer, ReplayMessage.FetchRequestFrame(LogRange.Of(_next, end)));
+        var end = Math.Min(target, _nextIndex + (ulong)Host.Settings.ReplayBatchSize - 1);
+        (_phase, _deadline) = (Phase.FetchingEntries, Host.Now + ResponseTimeout);
+        Host.Send(Leader.Peer, ReplayMessage.EncodeFetchRequest(LogRange.FromBounds(_nextIndex, end)));
     }
 
     /// <summary>Appends fetched entries. Returns false if one of them is invalid.</summary>
-    private bool OnFetched(BondView sender, ReplayMessage.FetchResponse response)
+    private bool OnFetchResponse(BondView sender, ReplayMessage.FetchResponse response)
     {
         if (!Host.IsWellFormed(response.Entries))
             return false;
-        if (IsDone || _phase != Phase.Fetching || sender.Peer != Leader.Peer)
+        if (IsDone || _phase != Phase.FetchingEntries || sender.Peer != Leader.Peer)
             return true;
-        if (response.Entries.Count == 0 || response.Range.Start.Value != _next || response.Range.Count != (ulong)response.Entries.Count)
+        if (response.Entries.Count == 0 || response.Range.Start.Value != _nextIndex || response.Range.Count != (ulong)response.Entries.Count)
         {
             // The entries were compacted in the meantime, or the leader has stepped down.
             (_phase, _deadline) = (Phase.BackingOff, Host.Now + Backoff);
             return true;
         }
 
-        var index = _next;
+        var index = _nextIndex;
         foreach (var entry in response.Entries)
         {
             if (!Host.IsSameEntry(new LogCursor(entry.Term, new LogIndex(index)), Leader, response.Lineage))
@@ -271,19 +271,19 @@ internal sealed class StateCatchUp : CatchUp
                 if (!Host.TryAppend(entry))
                     return false;
                 if (index == 1 && entry.Term == Term.One && !Host.Settings.IsMajority)
-                    Host.AdoptBootstrap(Leader, response.Lineage);
+                    Host.AdoptLineage(Leader, response.Lineage);
             }
 
             index++;
         }
 
-        Fetch(index);
+        FetchEntries(index);
         return true;
     }
 
     private void Finish()
     {
-        var target = Buffered.Target;
+        var target = MessageBuffer.Target;
         var isCommitted = target.Index <= Host.Committed.Index;
         if (!isCommitted && Host.Log.TermAt(target.Index) != target.Term)
         {
@@ -291,8 +291,8 @@ internal sealed class StateCatchUp : CatchUp
             return;
         }
 
-        var verified = isCommitted ? Host.Committed.Index : target.Index;
-        _isMalformed = !TryComplete(verified, Buffered.Messages);
+        var verifiedIndex = isCommitted ? Host.Committed.Index : target.Index;
+        _isMalformed = !TryComplete(verifiedIndex, MessageBuffer.Messages);
     }
 
     private void SendRequest(Phase phase, PeerId peer, StateMessage request)

@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 internal abstract record StateMessage
 {
-    private const int MaxSmall = 128 + MessageTail.MaxLength;
+    private const int MaxFixedFieldBytes = 128 + MessageTail.MaxLength;
 
     private StateMessage()
     {
@@ -19,12 +19,12 @@ internal abstract record StateMessage
 
     private enum Kind : uint
     {
-        Compare = 4,
-        Compared = 5,
+        CompareRequest = 4,
+        CompareResponse = 5,
         Request = 6,
         Offer = 7,
-        Next = 8,
-        Piece = 9,
+        ChunkRequest = 8,
+        Chunk = 9,
         Unavailable = 10,
     }
 
@@ -33,36 +33,36 @@ internal abstract record StateMessage
     /// removed.
     /// </summary>
     public static bool IsSnapshotMessage(ReadOnlySpan<byte> message) =>
-        message.Length > 1 && message[1] is >= (byte)Kind.Compare and <= (byte)Kind.Unavailable;
+        message.Length > 1 && message[1] is >= (byte)Kind.CompareRequest and <= (byte)Kind.Unavailable;
 
-    /// <summary>Decodes a message, or returns null if it is malformed. The bytes of a <see cref="Piece"/> are a slice of the input.</summary>
-    public static StateMessage? Read(ReadOnlyMemory<byte> message, int voters)
+    /// <summary>Decodes a message, or returns null if it is malformed. The bytes of a <see cref="Chunk"/> are a slice of the input.</summary>
+    public static StateMessage? Read(ReadOnlyMemory<byte> message, int voterCount)
     {
         var reader = new PostcardReader(message.Span);
         if (!reader.TryReadByte(out _) || !reader.TryReadUInt32(out var kind))
             return null;
         StateMessage? value = (Kind)kind switch
         {
-            Kind.Compare => new Compare(reader.ReadCursor(), null),
-            Kind.Compared => new Compared(reader.ReadCursor(), reader.ReadBool()),
+            Kind.CompareRequest => new CompareRequest(reader.ReadCursor(), null),
+            Kind.CompareResponse => new CompareResponse(reader.ReadCursor(), reader.ReadBool()),
             Kind.Request => new Request(reader.ReadUInt64()),
-            Kind.Offer => ReadOffer(ref reader, voters),
-            Kind.Next => new Next(reader.ReadUInt64()),
-            Kind.Piece => new Piece(reader.ReadUInt64(), reader.ReadBool(), reader.ReadSlice(message)),
+            Kind.Offer => ReadOffer(ref reader, voterCount),
+            Kind.ChunkRequest => new ChunkRequest(reader.ReadUInt64()),
+            Kind.Chunk => new Chunk(reader.ReadUInt64(), reader.ReadBool(), reader.ReadSlice(message)),
             Kind.Unavailable => new Unavailable(reader.ReadUInt64()),
             _ => null,
         };
-        if (value is Offer plain && TermHistory.FindIn(reader) is { IsEmpty: false } found)
+        if (value is Offer bareOffer && TermHistory.FindField(reader) is { IsEmpty: false } termBytes)
         {
-            var field = new PostcardReader(found);
-            value = TermHistory.Read(ref field) is { } terms && terms.Last == plain.Cursor ? plain with { Terms = terms } : null;
+            var field = new PostcardReader(termBytes);
+            value = TermHistory.Read(ref field) is { } terms && terms.Last == bareOffer.Cursor ? bareOffer with { Terms = terms } : null;
         }
 
-        if (value is null || !reader.IsValid() || !MessageTail.TryRead(ref reader, isExtended: true, out var tail))
+        if (value is null || !reader.IsValid() || !MessageTail.TryRead(ref reader, supportsExtensions: true, out var tail))
             return null;
         return value switch
         {
-            Compare compare => compare with { Lineage = tail.Lineage },
+            CompareRequest compare => compare with { Lineage = tail.Lineage },
             Offer offer => offer with { Lineage = tail.Lineage },
             _ => value,
         };
@@ -71,31 +71,31 @@ internal abstract record StateMessage
     public SharedFrame ToFrame()
     {
         var config = this is Offer { VoterSet: { } entry } ? entry.Entry.Encode().ToArray() : null;
-        var rest = this is Piece { Bytes.Length: var length } ? length : this is Offer ? TermHistory.MaxLength : 0;
-        var frame = SharedFrame.Rent(checked(MaxSmall + (config?.Length ?? 0) + rest));
-        var writer = RaftFrames.Begin(frame, RaftMessageKind.StateSync);
+        var variableBytes = this is Chunk { Bytes.Length: var length } ? length : this is Offer ? TermHistory.MaxLength : 0;
+        var frame = SharedFrame.Rent(checked(MaxFixedFieldBytes + (config?.Length ?? 0) + variableBytes));
+        var writer = RaftFrames.BeginMessage(frame, RaftMessageKind.StateSync);
         switch (this)
         {
-            case Compare compare:
-                writer.WriteVariant((uint)Kind.Compare);
+            case CompareRequest compare:
+                writer.WriteVariant((uint)Kind.CompareRequest);
                 compare.Cursor.Write(ref writer);
                 new MessageTail(compare.Lineage, null).Write(ref writer);
                 break;
-            case Compared compared:
-                writer.WriteVariant((uint)Kind.Compared);
-                compared.Cursor.Write(ref writer);
-                writer.WriteBool(compared.IsSame);
+            case CompareResponse response:
+                writer.WriteVariant((uint)Kind.CompareResponse);
+                response.Cursor.Write(ref writer);
+                writer.WriteBool(response.IsSame);
                 break;
             case Request request:
-                WriteId(ref writer, Kind.Request, request.Id);
+                WriteId(ref writer, Kind.Request, request.TransferId);
                 break;
             case Offer offer:
-                WriteId(ref writer, Kind.Offer, offer.Id);
+                WriteId(ref writer, Kind.Offer, offer.TransferId);
                 offer.Cursor.Write(ref writer);
                 writer.WriteOption(config is not null);
-                if (offer.VoterSet is { } last)
+                if (offer.VoterSet is { } voterSet)
                 {
-                    last.Index.Write(ref writer);
+                    voterSet.Index.Write(ref writer);
                     writer.WriteBytes(config);
                 }
 
@@ -103,20 +103,20 @@ internal abstract record StateMessage
                 if (offer.Terms is { } terms)
                     WriteTerms(ref writer, terms);
                 break;
-            case Next next:
-                WriteId(ref writer, Kind.Next, next.Id);
+            case ChunkRequest next:
+                WriteId(ref writer, Kind.ChunkRequest, next.TransferId);
                 break;
-            case Piece piece:
-                WriteId(ref writer, Kind.Piece, piece.Id);
-                writer.WriteBool(piece.IsEnd);
-                writer.WriteBytes(piece.Bytes.Span);
+            case Chunk chunk:
+                WriteId(ref writer, Kind.Chunk, chunk.TransferId);
+                writer.WriteBool(chunk.IsEnd);
+                writer.WriteBytes(chunk.Bytes.Span);
                 break;
             case Unavailable unavailable:
-                WriteId(ref writer, Kind.Unavailable, unavailable.Id);
+                WriteId(ref writer, Kind.Unavailable, unavailable.TransferId);
                 break;
         }
 
-        return RaftFrames.Seal(frame, ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
     }
 
     private static void WriteId(ref PostcardWriter writer, Kind kind, ulong id)
@@ -133,42 +133,42 @@ internal abstract record StateMessage
         writer.WriteBytes(value.Written);
     }
 
-    private static Offer? ReadOffer(scoped ref PostcardReader reader, int voters)
+    private static Offer? ReadOffer(scoped ref PostcardReader reader, int voterCount)
     {
         var offer = new Offer(reader.ReadUInt64(), reader.ReadCursor(), null, null);
-        if (offer.Cursor.Index.IsZero || reader.ReadBool() != (voters > 0))
+        if (offer.Cursor.Index.IsZero || reader.ReadBool() != (voterCount > 0))
             return null;
-        if (voters == 0)
+        if (voterCount == 0)
             return offer;
         var index = reader.ReadIndex();
-        return index <= offer.Cursor.Index && ConfigEntry.TryRead(reader.ReadBytes(), voters, out var entry) && entry is not null
+        return index <= offer.Cursor.Index && ConfigEntry.TryRead(reader.ReadBytes(), voterCount, out var entry) && entry is not null
             ? offer with { VoterSet = (index, entry) }
             : null;
     }
 
     /// <summary>Asks the leader whether its log contains the given entry, so that it can serve all later entries.</summary>
-    internal sealed record Compare(LogCursor Cursor, UniqueId? Lineage) : StateMessage;
+    internal sealed record CompareRequest(LogCursor Cursor, UniqueId? Lineage) : StateMessage;
 
-    /// <summary>The response to <see cref="Compare"/>.</summary>
-    internal sealed record Compared(LogCursor Cursor, bool IsSame) : StateMessage;
+    /// <summary>The response to <see cref="CompareRequest"/>.</summary>
+    internal sealed record CompareResponse(LogCursor Cursor, bool IsSame) : StateMessage;
 
     /// <summary>Asks a member to take a snapshot.</summary>
-    internal sealed record Request(ulong Id) : StateMessage;
+    internal sealed record Request(ulong TransferId) : StateMessage;
 
     /// <summary>Offers a snapshot that ends at a log position, with its voter configuration if the group has one.</summary>
     internal sealed record Offer(
-        ulong Id, LogCursor Cursor, (LogIndex Index, ConfigEntry Entry)? VoterSet, UniqueId? Lineage) : StateMessage
+        ulong TransferId, LogCursor Cursor, (LogIndex Index, ConfigEntry Entry)? VoterSet, UniqueId? Lineage) : StateMessage
     {
         /// <summary>In Available mode, the last entry of each term that the snapshot covers.</summary>
         public TermHistory? Terms { get; init; }
     }
 
     /// <summary>Requests the next chunk of the snapshot.</summary>
-    internal sealed record Next(ulong Id) : StateMessage;
+    internal sealed record ChunkRequest(ulong TransferId) : StateMessage;
 
     /// <summary>One chunk of the snapshot, or the marker for its end.</summary>
-    internal sealed record Piece(ulong Id, bool IsEnd, ReadOnlyMemory<byte> Bytes) : StateMessage;
+    internal sealed record Chunk(ulong TransferId, bool IsEnd, ReadOnlyMemory<byte> Bytes) : StateMessage;
 
     /// <summary>Refuses or aborts a transfer.</summary>
-    internal sealed record Unavailable(ulong Id) : StateMessage;
+    internal sealed record Unavailable(ulong TransferId) : StateMessage;
 }

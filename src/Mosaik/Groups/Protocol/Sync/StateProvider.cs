@@ -12,9 +12,9 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 {
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
-    private readonly LogReplayProvider _entries = new(host);
+    private readonly LogReplayProvider _entryProvider = new(host);
     private readonly SortedDictionary<PeerId, Transfer> _transfers = [];
-    private readonly ServingQueue<ulong> _requests = new(host);
+    private readonly ChunkRequestQueue<ulong> _requests = new(host);
 
     public override TermHistory? Terms => terms;
 
@@ -28,97 +28,97 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             if (_transfers.Count == 0)
                 return next;
             foreach (var transfer in _transfers.Values)
-                next = transfer.Until < next ? transfer.Until : next;
+                next = transfer.ExpiresAt < next ? transfer.ExpiresAt : next;
             return next;
         }
     }
 
-    public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
+    public override SyncMessageResult Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
         if (!StateMessage.IsSnapshotMessage(message.Span))
-            return _entries.Receive(sender, message);
-        switch (StateMessage.Read(message, host.Settings.Voters))
+            return _entryProvider.Receive(sender, message);
+        switch (StateMessage.Read(message, host.Settings.InitialVoterCount))
         {
             case null:
-                return SyncReception.Malformed;
-            case StateMessage.Compare compare:
+                return SyncMessageResult.Malformed;
+            case StateMessage.CompareRequest compare:
                 if (host.IsLeader)
-                    Answer(sender, compare);
-                return SyncReception.Handled;
+                    OnCompareRequest(sender, compare);
+                return SyncMessageResult.Handled;
             case StateMessage.Request request:
-                Begin(sender, request.Id);
-                return SyncReception.Handled;
-            case StateMessage.Next next:
-                if (_requests.TryBegin(sender, next.Id))
-                    Continue(sender, next.Id);
-                return SyncReception.Handled;
+                StartTransfer(sender, request.TransferId);
+                return SyncMessageResult.Handled;
+            case StateMessage.ChunkRequest next:
+                if (_requests.AdmitOrEnqueue(sender, next.TransferId))
+                    SendNextChunk(sender, next.TransferId);
+                return SyncMessageResult.Handled;
             default:
-                return SyncReception.ForCatchUp;
+                return SyncMessageResult.ForCatchUp;
         }
     }
 
-    public override void Committed(LogCursor committed)
+    public override void OnCommitted(LogCursor committed)
     {
-        base.Committed(committed);
+        base.OnCommitted(committed);
         if (!host.Settings.IsMajority)
             terms.Advance(host.Log, committed);
     }
 
-    public override void BondDown(BondView bond)
+    public override void OnBondDown(BondView bond)
     {
-        End(bond.Peer);
-        _requests.Forget(bond);
+        EndTransfer(bond.Peer);
+        _requests.RemoveRequests(bond);
     }
 
     public override void Advance(TimeSpan now)
     {
-        if (_requests.TryNext(out var requester, out var id))
-            Continue(requester, id);
+        if (_requests.TryDequeue(out var requester, out var id))
+            SendNextChunk(requester, id);
         if (_transfers.Count == 0)
             return;
-        foreach (var peer in _transfers.Where(t => t.Value.Until <= now).Select(static t => t.Key).ToArray())
-            End(peer);
+        foreach (var peer in _transfers.Where(t => t.Value.ExpiresAt <= now).Select(static t => t.Key).ToArray())
+            EndTransfer(peer);
     }
 
-    private void Answer(BondView sender, StateMessage.Compare compare)
+    private void OnCompareRequest(BondView sender, StateMessage.CompareRequest compare)
     {
-        var isServed = IsServed(sender, compare);
-        if (isServed)
+        var canServe = CanServeEntries(sender, compare);
+        if (canServe)
             host.AdoptCommit(compare.Cursor);
 
         // Send the divergence point first. The member could not otherwise tell that it loses committed entries, because the snapshot may
         // have a higher index.
-        if (!isServed && LogDivergence.FindDivergence(host, compare.Cursor) is { } shared)
-            Send(sender, new StateMessage.Compared(shared, IsSame: true));
-        Send(sender, new StateMessage.Compared(compare.Cursor, isServed));
+        if (!canServe && LogDivergence.FindDivergence(host, compare.Cursor) is { } lastCommonEntry)
+            Send(sender, new StateMessage.CompareResponse(lastCommonEntry, IsSame: true));
+        Send(sender, new StateMessage.CompareResponse(compare.Cursor, canServe));
     }
 
-    private bool IsServed(BondView sender, StateMessage.Compare compare)
+    private bool CanServeEntries(BondView sender, StateMessage.CompareRequest compare)
     {
-        var pruned = host.Log.Available.Start;
+        var lastPrunedIndex = host.Log.Available.Start;
         return compare.Cursor.Index.IsZero
-            ? pruned.IsZero
-            : compare.Cursor.Index >= pruned && host.IsSameEntry(compare.Cursor, sender, compare.Lineage);
+            ? lastPrunedIndex.IsZero
+            : compare.Cursor.Index >= lastPrunedIndex && host.IsSameEntry(compare.Cursor, sender, compare.Lineage);
     }
 
-    private void Begin(BondView sender, ulong id)
+    private void StartTransfer(BondView sender, ulong id)
     {
-        End(sender.Peer);
-        if (!host.Online || host.Committed.Index.IsZero || (host.Settings.IsMajority && host.CommittedConfigEntry is null))
+        EndTransfer(sender.Peer);
+        if (!host.IsOnline || host.Committed.Index.IsZero || (host.Settings.IsMajority && host.CommittedConfigEntry is null))
         {
             Send(sender, new StateMessage.Unavailable(id));
             return;
         }
 
-        var state = store is IFetchingStore fetching ? fetching.Offer() : store.Save();
-        _transfers.Add(sender.Peer, new Transfer(id, state) { Until = host.Now + IdleTimeout });
+        var reader = store is IFetchingStore fetchingStore ? fetchingStore.CreateOffer() : store.Save();
+        _transfers.Add(sender.Peer, new Transfer(id, reader) { ExpiresAt = host.Now + IdleTimeout });
         Send(sender, new StateMessage.Offer(id, host.Committed, host.CommittedConfigEntry, host.LineageToSend)
         {
             Terms = terms.Last == host.Committed ? terms : null,
         });
     }
 
-    private void Continue(BondView sender, ulong id)
+    private void SendNextChunk(BondView sender, ulong id)
     {
         if (!_transfers.TryGetValue(sender.Peer, out var transfer) || transfer.Id != id)
         {
@@ -126,25 +126,25 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             return;
         }
 
-        transfer.Until = host.Now + IdleTimeout;
-        var found = transfer.State.TakeNext(out var piece);
-        if (found != SnapshotPiece.Piece)
-            End(sender.Peer);
-        Send(sender, found == SnapshotPiece.Failed
+        transfer.ExpiresAt = host.Now + IdleTimeout;
+        var result = transfer.Reader.ReadNext(out var chunk);
+        if (result != SnapshotReadResult.Chunk)
+            EndTransfer(sender.Peer);
+        Send(sender, result == SnapshotReadResult.Failed
             ? new StateMessage.Unavailable(id)
-            : new StateMessage.Piece(id, found == SnapshotPiece.End, piece));
+            : new StateMessage.Chunk(id, result == SnapshotReadResult.End, chunk));
     }
 
-    private void End(PeerId peer)
+    private void EndTransfer(PeerId peer)
     {
         if (_transfers.Remove(peer, out var transfer))
-            transfer.State.Dispose();
+            transfer.Reader.Dispose();
     }
 
     private void Send(BondView to, StateMessage message) => host.Send(to.Peer, message.ToFrame());
 
-    private sealed record Transfer(ulong Id, ISnapshotReader State)
+    private sealed record Transfer(ulong Id, ISnapshotReader Reader)
     {
-        public TimeSpan Until { get; set; }
+        public TimeSpan ExpiresAt { get; set; }
     }
 }

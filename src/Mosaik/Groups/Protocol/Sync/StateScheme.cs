@@ -9,20 +9,20 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 internal sealed class StateScheme(IStateStore store) : ISyncScheme
 {
-    private readonly TermHistory _terms = TermHistory.Since(LogCursor.Zero);
+    private readonly TermHistory _terms = TermHistory.Create(LogCursor.Zero);
 
-    public int TailEntries { get; init; } = 100_000;
+    public int MaxRetainedEntries { get; init; } = 100_000;
 
-    public long TailBytes { get; init; } = 64L * 1024 * 1024;
+    public long MaxRetainedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <inheritdoc/>
-    public ISnapshotStore State => store;
+    public ISnapshotStore SnapshotStore => store;
 
     /// <inheritdoc/>
     public SyncProvider CreateProvider(ISyncHost host)
     {
-        _terms.ResetTo(TermHistory.Since(LogCursor.Zero));
-        return new StateProvider(host, store, new RetainedTail(host, TailEntries, TailBytes, host.Settings.MaxBufferedBytes), _terms);
+        _terms.ResetTo(TermHistory.Create(LogCursor.Zero));
+        return new StateProvider(host, store, new RetainedTail(host, MaxRetainedEntries, MaxRetainedBytes, host.Settings.MaxBufferedBytes), _terms);
     }
 
     /// <inheritdoc/>

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal abstract class SyncProvider
 {
     /// <summary>The last entry that log compaction may remove.</summary>
-    public virtual LogIndex SafeToPrune => Tail?.SafeToPrune ?? LogIndex.Zero;
+    public virtual LogIndex MaxPrunableIndex => Tail?.MaxPrunableIndex ?? LogIndex.Zero;
 
     /// <summary>When <see cref="Advance"/> is due.</summary>
     public abstract TimeSpan NextDeadline { get; }
@@ -20,20 +20,20 @@ internal abstract class SyncProvider
     /// <summary>The entries that compaction retains, or null if the log is never compacted.</summary>
     public virtual RetainedTail? Tail => null;
 
-    public abstract SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message);
+    public abstract SyncMessageResult Receive(BondView sender, ReadOnlyMemory<byte> message);
 
-    public virtual void Committed(LogCursor committed) => Tail?.Advance(committed.Index);
+    public virtual void OnCommitted(LogCursor committed) => Tail?.Advance(committed.Index);
 
     /// <summary>
     /// Called with a call's first command before this node proposes the call. Returning false fails the call with a "no leader" error.
     /// </summary>
-    public virtual bool TryPrepare(ReadOnlyMemory<byte> command) => true;
+    public virtual bool TryPrepareCall(ReadOnlyMemory<byte> command) => true;
 
-    public virtual void BondUp(BondView bond)
+    public virtual void OnBondUp(BondView bond)
     {
     }
 
-    public abstract void BondDown(BondView bond);
+    public abstract void OnBondDown(BondView bond);
 
     /// <summary>Serves queued requests and expires idle transfers.</summary>
     public abstract void Advance(TimeSpan now);

@@ -18,39 +18,39 @@ internal sealed class TermHistory
 
     private const int MaxTerms = 256;
 
-    private readonly List<LogCursor> _ends;
+    private readonly List<LogCursor> _termEnds;
 
-    private TermHistory(List<LogCursor> ends) => _ends = ends;
+    private TermHistory(List<LogCursor> termEnds) => _termEnds = termEnds;
 
     /// <summary>The last entry of each term, in ascending order. A complete history starts with the zero cursor.</summary>
-    public IReadOnlyList<LogCursor> All => _ends;
+    public IReadOnlyList<LogCursor> TermEnds => _termEnds;
 
-    public LogCursor Last => _ends[^1];
+    public LogCursor Last => _termEnds[^1];
 
     /// <summary>Creates a history that starts at <paramref name="first"/>, with no information about earlier terms.</summary>
-    public static TermHistory Since(LogCursor first) => new([first]);
+    public static TermHistory Create(LogCursor first) => new([first]);
 
     /// <summary>Reads what <see cref="Write"/> wrote; null when it is malformed.</summary>
     public static TermHistory? Read(scoped ref PostcardReader reader)
     {
         if (!reader.TryReadCount(2, out var count) || count is 0 or > MaxTerms)
             return null;
-        var ends = new List<LogCursor>(count);
+        var termEnds = new List<LogCursor>(count);
         for (; count > 0; count--)
         {
             if (!LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsInRange(end)
-                || (ends.Count > 0 && (end.Term <= ends[^1].Term || end.Index <= ends[^1].Index)))
+                || (termEnds.Count > 0 && (end.Term <= termEnds[^1].Term || end.Index <= termEnds[^1].Index)))
                 return null;
-            ends.Add(end);
+            termEnds.Add(end);
         }
 
-        return new TermHistory(ends);
+        return new TermHistory(termEnds);
     }
 
     /// <summary>
     /// Returns the value of the <see cref="TlvType"/> field among a message's trailing fields, or an empty span if it is absent.
     /// </summary>
-    public static ReadOnlySpan<byte> FindIn(PostcardReader tail)
+    public static ReadOnlySpan<byte> FindField(PostcardReader tail)
     {
         while (!tail.IsAtEnd && tail.TryReadUInt64(out var type) && tail.TryReadBytes(out var value))
         {
@@ -64,15 +64,15 @@ internal sealed class TermHistory
     /// <summary>Extends the history to <paramref name="last"/>, which must be in the last recorded term or in the log's next term.</summary>
     public void Advance(LogCursor last)
     {
-        if (_ends[^1].Term == last.Term)
+        if (_termEnds[^1].Term == last.Term)
         {
-            _ends[^1] = last;
+            _termEnds[^1] = last;
             return;
         }
 
-        if (_ends.Count == MaxTerms)
-            _ends.RemoveAt(0);
-        _ends.Add(last);
+        if (_termEnds.Count == MaxTerms)
+            _termEnds.RemoveAt(0);
+        _termEnds.Add(last);
     }
 
     /// <summary>
@@ -83,8 +83,8 @@ internal sealed class TermHistory
     {
         var start = log.Available.Start;
         if (Last.Index < start || Last.Index > last.Index)
-            ResetTo(Since(GetCursor(start)));
-        while (Last.Term < last.Term && LogDivergence.LastShared(log, new LogCursor(Last.Term, last.Index)) is { } end)
+            ResetTo(Create(GetCursor(start)));
+        while (Last.Term < last.Term && LogDivergence.FindLastCommonEntry(log, new LogCursor(Last.Term, last.Index)) is { } end)
         {
             Advance(end);
             Advance(GetCursor(end.Index.Next));
@@ -97,14 +97,14 @@ internal sealed class TermHistory
 
     public void ResetTo(TermHistory other)
     {
-        _ends.Clear();
-        _ends.AddRange(other._ends);
+        _termEnds.Clear();
+        _termEnds.AddRange(other._termEnds);
     }
 
     /// <summary>Returns a copy of this history that is extended to <paramref name="last"/>.</summary>
-    public TermHistory At(LogCursor last)
+    public TermHistory WithLast(LogCursor last)
     {
-        var copy = new TermHistory([.. _ends]);
+        var copy = new TermHistory([.. _termEnds]);
         copy.Advance(last);
         return copy;
     }
@@ -114,18 +114,18 @@ internal sealed class TermHistory
     /// </summary>
     public TermHistory InferFrom(LogCursor entry)
     {
-        var at = _ends.FindLastIndex(e => e.Term == entry.Term);
-        return at > 0 && _ends[at - 1].Index < entry.Index ? new([.. _ends[..at], entry]) : Since(entry);
+        var index = _termEnds.FindLastIndex(e => e.Term == entry.Term);
+        return index > 0 && _termEnds[index - 1].Index < entry.Index ? new([.. _termEnds[..index], entry]) : Create(entry);
     }
 
     /// <summary>Returns the last entry that two logs from the same bootstrap have in common, or null if their histories share no term.</summary>
-    public LogCursor? LastShared(TermHistory other)
+    public LogCursor? FindLastCommonEntry(TermHistory other)
     {
-        for (var i = _ends.Count - 1; i >= 0; i--)
+        for (var i = _termEnds.Count - 1; i >= 0; i--)
         {
-            var own = _ends[i];
-            if (other._ends.FindLastIndex(e => e.Term == own.Term) is >= 0 and var at)
-                return own.Index < other._ends[at].Index ? own : other._ends[at];
+            var localEnd = _termEnds[i];
+            if (other._termEnds.FindLastIndex(e => e.Term == localEnd.Term) is >= 0 and var index)
+                return localEnd.Index < other._termEnds[index].Index ? localEnd : other._termEnds[index];
         }
 
         return null;
@@ -134,12 +134,12 @@ internal sealed class TermHistory
     /// <summary>
     /// Returns the last entry whose term is at most <paramref name="term"/>, or null if the history does not reach back that far.
     /// </summary>
-    public LogCursor? LastUpTo(Term term) => _ends.FindLastIndex(e => e.Term <= term) is >= 0 and var at ? _ends[at] : null;
+    public LogCursor? FindLastEntry(Term term) => _termEnds.FindLastIndex(e => e.Term <= term) is >= 0 and var index ? _termEnds[index] : null;
 
     public void Write(ref PostcardWriter writer)
     {
-        writer.WriteCount(_ends.Count);
-        foreach (var end in _ends)
+        writer.WriteCount(_termEnds.Count);
+        foreach (var end in _termEnds)
             end.Write(ref writer);
     }
 }

@@ -31,7 +31,7 @@ internal sealed class TraceCorrelator
     public List<ApplySpan> Spans { get; } = [];
 
     /// <summary>The number of records that expired, were evicted or arrived too late to match.</summary>
-    public long Dropped { get; private set; }
+    public long DroppedCount { get; private set; }
 
     public bool IsEmpty => _head == _batches.Count && _records.Count == 0;
 
@@ -40,7 +40,7 @@ internal sealed class TraceCorrelator
     {
         get
         {
-            var batch = _head < _batches.Count ? _batches[_head].Until : TimeSpan.MaxValue;
+            var batch = _head < _batches.Count ? _batches[_head].ExpiresAt : TimeSpan.MaxValue;
             return _records is [var (_, record), ..] && record < batch ? record : batch;
         }
     }
@@ -49,9 +49,9 @@ internal sealed class TraceCorrelator
     public void OnApplied(in AppliedBatch batch, TimeSpan now)
     {
         if (_head < _batches.Count && batch.Range.Start <= _batches[^1].Batch.Range.End)
-            Release(_batches.Count - _head); // the state machine was rebuilt, so positions repeat
+            RemoveOldest(_batches.Count - _head); // the state machine was rebuilt, so positions repeat
         else if (_batches.Count - _head == MaxBatches)
-            Release(1);
+            RemoveOldest(1);
         var isMatched = false;
         for (var i = 0; i < _records.Count; i++)
         {
@@ -62,7 +62,7 @@ internal sealed class TraceCorrelator
                 continue;
             _records.RemoveAt(i--);
             if (!isMatch)
-                Dropped++; // a different entry was committed at the record's position
+                DroppedCount++; // a different entry was committed at the record's position
         }
 
         _batches.Add(new RetainedBatch(batch, now + Retention) { IsMatched = isMatched });
@@ -73,7 +73,7 @@ internal sealed class TraceCorrelator
     {
         var batches = CollectionsMarshal.AsSpan(_batches);
         var isFound = false;
-        for (var i = LowerBound(record.Range.Start); i < batches.Length && batches[i].Batch.Range.Start <= record.Range.End; i++)
+        for (var i = FindFirstBatch(record.Range.Start); i < batches.Length && batches[i].Batch.Range.Start <= record.Range.End; i++)
         {
             if (!TryMatch(record, batches[i].Batch))
                 continue;
@@ -84,7 +84,7 @@ internal sealed class TraceCorrelator
         if (_head < batches.Length && record.Range.End <= batches[^1].Batch.Range.End)
         {
             if (!isFound)
-                Dropped++;
+                DroppedCount++;
             return;
         }
 
@@ -92,7 +92,7 @@ internal sealed class TraceCorrelator
         if (_records.Count == MaxRecords)
         {
             _records.RemoveAt(0);
-            Dropped++;
+            DroppedCount++;
         }
 
         _records.Add((record, now + Retention));
@@ -101,33 +101,33 @@ internal sealed class TraceCorrelator
     /// <summary>Returns the retained batch that contains an index, or null.</summary>
     public AppliedBatch? Find(LogIndex index)
     {
-        var i = LowerBound(index);
+        var i = FindFirstBatch(index);
         return i < _batches.Count && _batches[i].Batch.Range.Contains(index) ? _batches[i].Batch : null;
     }
 
     /// <summary>Removes the expired batches and records.</summary>
     public void Advance(TimeSpan now)
     {
-        var due = _head;
-        while (due < _batches.Count && _batches[due].Until <= now)
-            due++;
-        Release(due - _head);
-        var late = 0;
-        while (late < _records.Count && _records[late].ExpiresAt <= now)
-            late++;
-        _records.RemoveRange(0, late);
-        Dropped += late;
+        var firstLiveBatch = _head;
+        while (firstLiveBatch < _batches.Count && _batches[firstLiveBatch].ExpiresAt <= now)
+            firstLiveBatch++;
+        RemoveOldest(firstLiveBatch - _head);
+        var expiredCount = 0;
+        while (expiredCount < _records.Count && _records[expiredCount].ExpiresAt <= now)
+            expiredCount++;
+        _records.RemoveRange(0, expiredCount);
+        DroppedCount += expiredCount;
     }
 
     /// <summary>Releases all batches and records when the group stops.</summary>
     public void Flush()
     {
-        Release(_batches.Count - _head);
+        RemoveOldest(_batches.Count - _head);
         _records.Clear();
     }
 
     /// <summary>The first retained batch that ends at or after an index.</summary>
-    private int LowerBound(LogIndex index)
+    private int FindFirstBatch(LogIndex index)
     {
         var (low, high) = (_head, _batches.Count);
         while (low < high)
@@ -148,12 +148,12 @@ internal sealed class TraceCorrelator
         var end = Math.Min(record.Range.End.Value, batch.Range.End.Value);
         if (start > end || record.Term != batch.Term)
             return false;
-        Spans.Add(new ApplySpan(record.Call, batch with { Range = LogRange.Of(start, end) }));
+        Spans.Add(new ApplySpan(record.Call, batch with { Range = LogRange.FromBounds(start, end) }));
         return true;
     }
 
     /// <summary>Removes the oldest batches, and adds root spans for those without a match.</summary>
-    private void Release(int count)
+    private void RemoveOldest(int count)
     {
         for (; count > 0; count--)
         {
@@ -169,7 +169,7 @@ internal sealed class TraceCorrelator
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private record struct RetainedBatch(AppliedBatch Batch, TimeSpan Until)
+    private record struct RetainedBatch(AppliedBatch Batch, TimeSpan ExpiresAt)
     {
         public bool IsMatched { get; set; }
     }

@@ -32,14 +32,14 @@ internal static class TraceRecordCodec
             record.Call.SpanId.CopyTo(writer.Take(SpanIdLength));
         }
 
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
     public static bool TryDecode(ReadOnlySpan<byte> payload, [NotNullWhen(true)] out TraceRecord[]? records)
     {
         var reader = new PostcardReader(payload);
-        var read = reader.ReadList(MaxRecords, static (ref r) => r.Require(TryRead(ref r, out var record)) ? record : default, MinRecordBytes);
-        records = reader.IsValid() ? read : null;
+        var decodedRecords = reader.ReadList(MaxRecords, static (ref r) => r.Require(TryRead(ref r, out var record)) ? record : default, MinRecordBytes);
+        records = reader.IsValid() ? decodedRecords : null;
         return records is not null;
     }
 
@@ -56,7 +56,7 @@ internal static class TraceRecordCodec
         // Peers send only the contexts of sampled calls.
         var call = new ActivityContext(
             ActivityTraceId.CreateFromBytes(trace), ActivitySpanId.CreateFromBytes(span), ActivityTraceFlags.Recorded, traceState: null, isRemote: true);
-        record = new TraceRecord(GroupId.FromRaw(group), new Term(term), LogRange.Of(first, first + (count - 1)), call);
+        record = new TraceRecord(GroupId.FromRaw(group), new Term(term), LogRange.FromBounds(first, first + (count - 1)), call);
         return true;
     }
 }

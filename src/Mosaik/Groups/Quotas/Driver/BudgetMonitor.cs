@@ -16,20 +16,20 @@ namespace Mosaik.Groups.Quotas.Driver;
 /// </summary>
 internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 {
-    private const int RecoveredPercent = 75, CollectPercent = 95;
+    private const int RecoveredPercent = 75, ForceGcPercent = 95;
 
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200), PollInterval = TimeSpan.FromSeconds(5), CollectInterval = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(200), PollInterval = TimeSpan.FromSeconds(5), ForceGcInterval = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(30);
 
     private readonly Signal _signal = new(context.Scheduler, context.TimeProvider);
-    private readonly HeapEstimator _heap = new();
+    private readonly HeapEstimator _heapEstimator = new();
     private readonly HeapGuard? _guard = context.Budget is { Probe: SystemProbe probe, MemoryQuota: < Usage.Unlimited } ? new(probe.HeapLimit) : null;
-    private readonly HashSet<string> _warned = [];
-    private readonly GuardedGauge _used = context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
-    private readonly GuardedGauge _limit = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
-    private UsageReport? _announced;
-    private long _recomputable;
-    private TimeSpan _measureDiskAt, _collectAt, _reclaimAt;
+    private readonly HashSet<string> _warnedResources = [];
+    private readonly GuardedGauge _usedGauge = context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
+    private readonly GuardedGauge _limitGauge = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
+    private UsageReport? _lastAnnouncedReport;
+    private long _recomputableBytes;
+    private TimeSpan _nextDiskMeasurementAt, _nextGcAt, _nextReclaimAt;
     private volatile bool _isMeasuringDisk, _hasDiskFailed;
 
     private NodeBudget Budget => context.Budget;
@@ -38,31 +38,31 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     /// Returns the node's current usage report, or null if monitoring is off because the node has neither a configured quota nor a resource
     /// probe.
     /// </summary>
-    public static UsageReport? Read(NetworkGroups groups, int maxGroups) => groups.Context.Budget is { Changed: not null } budget
-        ? budget.Report([.. groups.Drivers.Select(static group => group.Quota.Size).OrderByDescending(static size => (size.Memory, size.Key)).Take(maxGroups)])
+    public static UsageReport? CreateReport(NetworkGroups groups, int maxGroups) => groups.Context.Budget is { RequestCheck: not null } budget
+        ? budget.CreateReport([.. groups.Drivers.Select(static group => group.Quota.Size).OrderByDescending(static size => (size.Memory, size.Key)).Take(maxGroups)])
         : null;
 
-    public Task Start(CancellationToken stop)
+    public Task Start(CancellationToken stopToken)
     {
-        if (Budget is { Probe: null, IsConfigured: false })
+        if (Budget is { Probe: null, HasExplicitQuota: false })
             return Task.CompletedTask;
-        Budget.Changed = _signal.Set;
-        return context.Scheduler.Start(() => RunAsync(stop));
+        Budget.RequestCheck = _signal.Set;
+        return context.Scheduler.Start(() => RunAsync(stopToken));
     }
 
-    private async Task RunAsync(CancellationToken stop)
+    private async Task RunAsync(CancellationToken stopToken)
     {
-        var pause = new Signal(context.Scheduler, context.TimeProvider);
+        var delayTimer = new Signal(context.Scheduler, context.TimeProvider);
         try
         {
             while (true)
             {
                 var mustPoll = CheckUsage();
-                await pause.WaitAsync(Pause, stop).ConfigureAwait(false);
-                await _signal.WaitAsync(mustPoll ? PollInterval : Timeout.InfiniteTimeSpan, stop).ConfigureAwait(false);
+                await delayTimer.WaitAsync(MinCheckInterval, stopToken).ConfigureAwait(false);
+                await _signal.WaitAsync(mustPoll ? PollInterval : Timeout.InfiniteTimeSpan, stopToken).ConfigureAwait(false);
             }
         }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (stopToken.IsCancellationRequested)
         {
             // The node is stopping.
         }
@@ -81,7 +81,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         try
         {
             var drivers = groups.Drivers;
-            LimitRecomputable();
+            LimitRecomputableData();
             if (Budget.Probe is { } probe)
             {
                 MeasureHeap(probe, Array.Exists(drivers, static group => group.Quota.IsLoading));
@@ -89,13 +89,13 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
                 ReclaimDisk(drivers);
             }
 
-            foreach (var group in drivers.Where(static group => group.Quota.IsTooSmall))
+            foreach (var group in drivers.Where(static group => group.Quota.IsSuspended))
                 group.Loop.Wake(); // the group's state may fit within the quota now
-            var report = Read(groups, UsageReport.AnnouncedGroups)!; // not null, because Start has set the budget's callback
-            Report("memory", report.Memory, report.MemoryFix);
-            Report("disk", report.Disk, UsageReport.DiskFix);
+            var report = CreateReport(groups, UsageReport.MaxAnnouncedGroups)!; // not null, because Start has set the budget's callback
+            RecordUsage("memory", report.Memory, report.MemoryFix);
+            RecordUsage("disk", report.Disk, UsageReport.DiskFix);
             Announce(report);
-            return _warned.Count > 0 || Array.Exists(drivers, static group => group.Quota.IsTooSmall);
+            return _warnedResources.Count > 0 || Array.Exists(drivers, static group => group.Quota.IsSuspended);
         }
         catch (OutOfMemoryException)
         {
@@ -103,33 +103,33 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         }
     }
 
-    private void LimitRecomputable()
+    private void LimitRecomputableData()
     {
-        var ceiling = (Budget.Probe?.HeapLimit ?? Budget.MemoryQuota) / 16;
-        context.Memory.TailLimit = Math.Min(ceiling, Budget.Spare / 2);
-        var decoded = Budget.LimitDecoded?.Invoke(Math.Min(ceiling, Budget.Spare / 4)) ?? 0;
-        Budget.Recomputable.Set(ref _recomputable, context.Memory.TailBytes + decoded);
+        var maxBytes = (Budget.Probe?.HeapLimit ?? Budget.MemoryQuota) / 16;
+        context.Memory.TailLimit = Math.Min(maxBytes, Budget.SpareBytes / 2);
+        var decodedBytes = Budget.LimitDecodedValues?.Invoke(Math.Min(maxBytes, Budget.SpareBytes / 4)) ?? 0;
+        Budget.RecomputableData.Set(ref _recomputableBytes, context.Memory.TailBytes + decodedBytes);
     }
 
     private void MeasureHeap(IResourceProbe probe, bool isLoading)
     {
         // A node that uses little of the heap leaves garbage collection to the runtime.
-        _guard?.SetEnabled(Budget.Accounted + Budget.Incoming.Bytes + (isLoading ? Budget.FileBytes : 0) > probe.HeapLimit / 3);
-        Budget.OnHeapMeasured(probe.HeapLimit, _heap.Update(probe.ReadHeap(), Budget.Accounted, isLoading));
+        _guard?.SetEnabled(Budget.TrackedBytes + Budget.IncomingState.Bytes + (isLoading ? Budget.FileBytes : 0) > probe.HeapLimit / 3);
+        Budget.OnHeapMeasured(probe.HeapLimit, _heapEstimator.Update(probe.ReadHeap(), Budget.TrackedBytes, isLoading));
 
         // Force a garbage collection if the application's own allocations have reduced the quota. A node that rejects writes allocates
         // little, so no collection would run to reveal that the application has released memory.
-        if (Budget.Memory is not { Percent: >= CollectPercent } memory || memory.Limit == Budget.MemoryQuota || context.Now < _collectAt)
+        if (Budget.Memory is not { Percent: >= ForceGcPercent } memory || memory.Limit == Budget.MemoryQuota || context.Now < _nextGcAt)
             return;
-        _collectAt = context.Now + CollectInterval;
-        probe.Collect();
+        _nextGcAt = context.Now + ForceGcInterval;
+        probe.CollectGarbage();
     }
 
     private void MeasureDisk(IResourceProbe probe)
     {
-        if (context.Data is not { } data || !Budget.MeasuresDisk || _isMeasuringDisk || context.Now < _measureDiskAt)
+        if (context.Data is not { } data || !Budget.MeasuresDisk || _isMeasuringDisk || context.Now < _nextDiskMeasurementAt)
             return;
-        (_isMeasuringDisk, _measureDiskAt) = (true, context.Now + PollInterval);
+        (_isMeasuringDisk, _nextDiskMeasurementAt) = (true, context.Now + PollInterval);
         (long Free, long Files) space = default;
         data.Workers.Start(new DiskJob(() => space = probe.ReadDisk(data.Groups.Path)), job =>
         {
@@ -148,39 +148,39 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     /// </summary>
     private void ReclaimDisk(GroupDriver[] drivers)
     {
-        if (context.Data is not { } data || context.Now < _reclaimAt || !Budget.ShouldReclaimDisk(drivers.Length * data.Limits.Segments.Smallest))
+        if (context.Data is not { } data || context.Now < _nextReclaimAt || !Budget.ShouldReclaimDisk(drivers.Length * data.Limits.Segments.Smallest))
             return;
-        _reclaimAt = context.Now + ReclaimInterval;
+        _nextReclaimAt = context.Now + ReclaimInterval;
         foreach (var group in drivers)
             group.ReclaimDisk();
     }
 
-    private void Report(string resource, Usage usage, string fix)
+    private void RecordUsage(string resource, Usage usage, string fix)
     {
         if (!usage.HasLimit)
             return;
         var labels = new TagList { { "network", context.NetworkId.ToString("S", null) }, { "resource", resource } };
-        _used.Record(usage.Used, labels);
-        _limit.Record(usage.Limit, labels);
-        if (usage.Percent >= Usage.WarningPercent && _warned.Add(resource))
+        _usedGauge.Record(usage.UsedBytes, labels);
+        _limitGauge.Record(usage.Limit, labels);
+        if (usage.Percent >= Usage.WarningPercent && _warnedResources.Add(resource))
             QuotasLog.NearlyFull(context.Logger, usage.Percent, resource, usage, fix);
-        else if (usage.Percent < RecoveredPercent && _warned.Remove(resource))
+        else if (usage.Percent < RecoveredPercent && _warnedResources.Remove(resource))
             QuotasLog.Recovered(context.Logger, usage.Percent, resource);
     }
 
     private void Announce(UsageReport report)
     {
         // Always announce an explicitly configured quota at least once, because it may be so small that the very first writes exceed it.
-        if (!report.DiffersFrom(_announced) && (_announced is not null || !Budget.IsConfigured))
+        if (!report.DiffersSignificantlyFrom(_lastAnnouncedReport) && (_lastAnnouncedReport is not null || !Budget.HasExplicitQuota))
             return;
         try
         {
             context.Discovery.ReplaceTicket(new Ticket(Descriptions.QuotaUsage, report.Encode()));
-            _announced = report;
+            _lastAnnouncedReport = report;
         }
         catch (MosaikException error)
         {
-            if (error is EntryLimitException && context.LogLimiter.TryPass(nameof(QuotasLog.NotAnnounced), out _))
+            if (error is EntryLimitException && context.LogLimiter.ShouldLog(nameof(QuotasLog.NotAnnounced), out _))
                 QuotasLog.NotAnnounced(context.Logger, error); // any other error means that the node is stopping
         }
     }

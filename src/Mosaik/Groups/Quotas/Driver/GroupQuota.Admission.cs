@@ -17,15 +17,15 @@ internal sealed partial class GroupQuota
     /// <param name="bytes">An upper bound on the number of bytes that the write adds to the state.</param>
     /// <param name="state">The argument to pass to both callbacks.</param>
     /// <param name="submit">Submits the write. It runs before this method returns, so writes keep their order.</param>
-    /// <param name="growthOf">
+    /// <param name="getGrowth">
     /// Computes the exact number of bytes added. Called only if the upper bound does not fit, so that removals and overwrites are still
     /// admitted.
     /// </param>
     /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<T> AdmitAsync<TState, T>(long bytes, TState state, Func<TState, ValueTask<T>> submit, Func<TState, long>? growthOf = null)
+    public async ValueTask<T> AdmitAsync<TState, T>(long bytes, TState state, Func<TState, ValueTask<T>> submit, Func<TState, long>? getGrowth = null)
     {
-        bytes = Reserve(bytes, state, growthOf);
+        bytes = Reserve(bytes, state, getGrowth);
         try
         {
             return await submit(state).ConfigureAwait(false);
@@ -41,20 +41,20 @@ internal sealed partial class GroupQuota
     /// to pass to <see cref="Release"/> afterwards.
     /// </summary>
     /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
-    public long Reserve<TState>(long bytes, TState state, Func<TState, long>? growthOf) =>
-        TryReserve(bytes) || (growthOf is not null && TryReserve(bytes = Math.Max(0, growthOf(state)))) ? bytes : throw ReportQuotaExceeded(bytes);
+    public long Reserve<TState>(long bytes, TState state, Func<TState, long>? getGrowth) =>
+        TryReserve(bytes) || (getGrowth is not null && TryReserve(bytes = Math.Max(0, getGrowth(state)))) ? bytes : throw ReportQuotaExceeded(bytes);
 
     /// <summary>
     /// Verifies that the group's state can grow to <paramref name="stateBytes"/> in total. Used before a bulk copy that must not fail
     /// halfway.
     /// </summary>
     /// <exception cref="QuotaExceededException">A state of that size would exceed a quota.</exception>
-    public void RequireCapacityFor(long stateBytes) => Release(Reserve(Math.Max(0, stateBytes - Size.Memory), this, growthOf: null));
+    public void ThrowIfStateExceedsQuota(long stateBytes) => Release(Reserve(Math.Max(0, stateBytes - Size.Memory), this, getGrowth: null));
 
     private bool TryReserve(long bytes)
     {
-        var inFlight = Budget.AddInFlight(bytes);
-        if (bytes == 0 || bytes + (inFlight * Math.Min(_members.Length + 1, MaxShares)) <= FindTightestQuota().FreeBytes)
+        var inFlightBytes = Budget.AddInFlight(bytes);
+        if (bytes == 0 || bytes + (inFlightBytes * Math.Min(_members.Length + 1, MaxShares)) <= FindTightestQuota().FreeBytes)
             return true;
         Release(bytes);
         return false;
@@ -62,36 +62,36 @@ internal sealed partial class GroupQuota
 
     private (long FreeBytes, MemberUsage? Member, bool IsDisk) FindTightestQuota()
     {
-        var smallest = FreeCapacityOn(null, Budget.Memory, Budget.Disk, 0);
+        var tightestQuota = GetFreeCapacity(null, Budget.Memory, Budget.Disk, 0);
         foreach (var member in _members)
         {
             // The member's report may be outdated. The member applies the same writes as this node, so assume that its state has since
             // grown to the size of the local state.
-            if (member is { MayVote: true, Report: { } report }
-                && FreeCapacityOn(member, report.Memory, report.Disk, Math.Max(0, (Volatile.Read(ref _state) - member.Size?.Memory) ?? 0)) is var other
-                && other.FreeBytes < smallest.FreeBytes)
-                smallest = other;
+            if (member is { CanVote: true, Report: { } report }
+                && GetFreeCapacity(member, report.Memory, report.Disk, Math.Max(0, (Volatile.Read(ref _stateBytes) - member.Size?.Memory) ?? 0)) is var memberQuota
+                && memberQuota.FreeBytes < tightestQuota.FreeBytes)
+                tightestQuota = memberQuota;
         }
 
-        return smallest;
+        return tightestQuota;
     }
 
-    private (long FreeBytes, MemberUsage? Member, bool IsDisk) FreeCapacityOn(MemberUsage? member, Usage memory, Usage disk, long growth) =>
-        IsStored && disk.Room / QuotaRules.DiskCopies is var room && room < memory.Room ? (room - growth, member, true) : (memory.Room - growth, member, false);
+    private (long FreeBytes, MemberUsage? Member, bool IsDisk) GetFreeCapacity(MemberUsage? member, Usage memory, Usage disk, long growth) =>
+        IsStored && disk.FreeBytes / QuotaRules.DiskAmplification is var freeBytes && freeBytes < memory.FreeBytes ? (freeBytes - growth, member, true) : (memory.FreeBytes - growth, member, false);
 
     private QuotaExceededException ReportQuotaExceeded(long bytes)
     {
-        var (room, member, isDisk) = FindTightestQuota();
-        var report = member?.Report ?? Budget.Report([]);
+        var (freeBytes, member, isDisk) = FindTightestQuota();
+        var report = member?.Report ?? Budget.CreateReport([]);
         var (resource, usage, fix) = isDisk ? ("disk", report.Disk, UsageReport.DiskFix) : ("memory", report.Memory, report.MemoryFix);
-        usage = usage with { Used = usage.Limit - (room * (isDisk ? QuotaRules.DiskCopies : 1)) };
+        usage = usage with { UsedBytes = usage.Limit - (freeBytes * (isDisk ? QuotaRules.DiskAmplification : 1)) };
         var node = member is null ? "this node" : $"the voter {member.Name ?? member.Entry.Id.ToString("S", null)}";
         var error = new QuotaExceededException(
-            $"A write of {Usage.TextOf(bytes)} to {context.GroupId:N} was refused, because {(bytes <= room ? "with the writes in flight it could" : "it would")} "
+            $"A write of {Usage.FormatBytes(bytes)} to {context.GroupId:N} was refused, because {(bytes <= freeBytes ? "with the writes in flight it could" : "it would")} "
             + $"exceed the {resource} quota of {node} ({usage} in use). Reads and removals continue. {fix}");
-        context.Metrics.QuotaExceeded();
-        Budget.Changed?.Invoke(); // request a new measurement, because the last one may be outdated
-        if (context.LogLimiter.TryPass(nameof(QuotasLog.Refused), out _))
+        context.Metrics.RecordQuotaExceeded();
+        Budget.RequestCheck?.Invoke(); // request a new measurement, because the last one may be outdated
+        if (context.LogLimiter.ShouldLog(nameof(QuotasLog.Refused), out _))
             QuotasLog.Refused(context.Logger, error.Message);
         return error;
     }

@@ -18,20 +18,20 @@ namespace Mosaik.Groups.Quotas.Driver;
 /// </param>
 internal sealed partial class GroupQuota(GroupContext context, ILargeState? machine)
 {
-    private long _state, _history, _stored, _incoming, _removed, _snapshotState;
+    private long _stateBytes, _historyBytes, _snapshotBytes, _incomingBytes, _removedBytes, _peakStateBytesDuringSnapshot;
     private volatile MemberUsage[] _members = [];
-    private volatile GroupSuspension? _tooSmall;
+    private volatile GroupSuspension? _suspension;
     private volatile bool _isLoading = true;
-    private MemberUsage? _sizeSource;
+    private MemberUsage? _leaderUsage;
     private PeerId? _leader;
     private bool _isOnline, _isLearner, _isUnloaded;
 
-    public GroupSize Size => new(GroupSize.KeyOf(context.GroupId), Volatile.Read(ref _state), Volatile.Read(ref _stored));
+    public GroupSize Size => new(GroupSize.GetKey(context.GroupId), Volatile.Read(ref _stateBytes), Volatile.Read(ref _snapshotBytes));
 
     /// <summary>Whether the group is loading or fetching state that is not included in the budget yet.</summary>
     public bool IsLoading => _isLoading;
 
-    public bool IsTooSmall => _tooSmall is not null;
+    public bool IsSuspended => _suspension is not null;
 
     private NodeBudget Budget => context.Node.Budget;
 
@@ -42,31 +42,31 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     /// </summary>
     public void Update(RaftCore core, long logBytes, bool isCompacted, long diskBytes, bool isSavingSnapshot)
     {
-        (_isOnline, _isLoading, _isLearner) = (core.Online, core.IsCatchingUp, context.RequiresQuorum && !core.IsVoter);
+        (_isOnline, _isLoading, _isLearner) = (core.IsOnline, core.IsCatchingUp, context.RequiresQuorum && !core.IsVoter);
         (_leader, _isUnloaded) = (core.Leader, core.IsUnloaded);
-        var state = (machine?.StateBytes ?? 0) + (isCompacted ? 0 : logBytes);
-        if (state != _state)
-            context.Metrics.RecordStateSize(state);
+        var stateBytes = (machine?.StateBytes ?? 0) + (isCompacted ? 0 : logBytes);
+        if (stateBytes != _stateBytes)
+            context.Metrics.RecordStateSize(stateBytes);
 
         // A snapshot references the state as it was when the snapshot began, so removed items stay on the heap until it is saved.
-        _snapshotState = isSavingSnapshot ? Math.Max(_snapshotState, state) : state;
-        Budget.Removed.Set(ref _removed, isSavingSnapshot ? Math.Min(_snapshotState, _removed + Math.Max(0, _state - state)) : 0);
+        _peakStateBytesDuringSnapshot = isSavingSnapshot ? Math.Max(_peakStateBytesDuringSnapshot, stateBytes) : stateBytes;
+        Budget.RemovedItems.Set(ref _removedBytes, isSavingSnapshot ? Math.Min(_peakStateBytesDuringSnapshot, _removedBytes + Math.Max(0, _stateBytes - stateBytes)) : 0);
 
         // A group that uses no quorum cannot trim its retained log to free memory, because the log is needed to merge data after a
         // partition.
-        var history = (machine?.TombstoneBytes ?? 0) + (isCompacted && !context.RequiresQuorum ? logBytes : 0);
+        var historyBytes = (machine?.TombstoneBytes ?? 0) + (isCompacted && !context.RequiresQuorum ? logBytes : 0);
 
         // Estimate the snapshot size as the smaller of two upper bounds. The heap size is too high when items are small, and the journal
         // size is too high when items have been overwritten.
-        Record(state, history, Math.Min(state, diskBytes));
+        RecordSizes(stateBytes, historyBytes, Math.Min(stateBytes, diskBytes));
     }
 
     /// <summary>Removes a group that has stopped from the budget.</summary>
     public void Close()
     {
-        Record(0, 0, 0);
-        Budget.Removed.Set(ref _removed, 0);
-        Budget.Incoming.Set(ref _incoming, 0);
+        RecordSizes(0, 0, 0);
+        Budget.RemovedItems.Set(ref _removedBytes, 0);
+        Budget.IncomingState.Set(ref _incomingBytes, 0);
     }
 
     /// <summary>Returns the reason why this replica must not fetch the group's state, or null if the state fits.</summary>
@@ -75,52 +75,52 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     /// </remarks>
     public GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds)
     {
-        Refresh(bonds);
-        var size = _sizeSource?.Size ?? default;
-        var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_state, size.Memory);
+        RefreshMembers(bonds);
+        var size = _leaderUsage?.Size ?? default;
+        var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_stateBytes, size.Memory);
 
         // Writers ignore a learner's quota, so a learner is also suspended when the group grows beyond that quota. A voter that has
         // unloaded its state to receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
         var cause = (mustFetch && !_isUnloaded) || _isLearner ? FindShortage(size) : null;
-        Budget.Incoming.Set(ref _incoming, mustFetch && cause is null ? size.Memory - _state : 0);
-        return _tooSmall = cause is null ? null : _tooSmall ?? new(SuspensionKind.Rejoining, cause) { LacksState = true };
+        Budget.IncomingState.Set(ref _incomingBytes, mustFetch && cause is null ? size.Memory - _stateBytes : 0);
+        return _suspension = cause is null ? null : _suspension ?? new(SuspensionKind.Rejoining, cause) { LacksState = true };
     }
 
     private string? FindShortage(GroupSize size)
     {
         // Do not suspend a small group, because that would save very little memory.
-        var memory = Budget.State.Bytes - _state + Budget.Incoming.Bytes - _incoming + size.Memory;
-        if (size.Memory > Budget.MemoryQuota / 16 && !QuotaRules.Fits(memory, Budget.MemoryQuota))
-            return Describe("memory", memory, Budget.MemoryQuota, "raise its memory limit or Mosaik:MemoryQuota");
+        var requiredMemory = Budget.State.Bytes - _stateBytes + Budget.IncomingState.Bytes - _incomingBytes + size.Memory;
+        if (size.Memory > Budget.MemoryQuota / 16 && !QuotaRules.Fits(requiredMemory, Budget.MemoryQuota))
+            return Describe("memory", requiredMemory, Budget.MemoryQuota, "raise its memory limit or Mosaik:MemoryQuota");
 
         // A replica can operate if its disk fits two snapshots. The disk quota then prevents further growth.
-        var (disk, limit) = (2 * (Budget.Stored.Bytes - _stored + size.Stored), Budget.Disk.Limit);
-        return IsStored && size.Stored > limit / 64 && disk > limit ? Describe("disk", disk, limit, "enlarge its volume or Mosaik:DiskQuota") : null;
+        var (requiredDisk, limit) = (2 * (Budget.Snapshots.Bytes - _snapshotBytes + size.SnapshotBytes), Budget.Disk.Limit);
+        return IsStored && size.SnapshotBytes > limit / 64 && requiredDisk > limit ? Describe("disk", requiredDisk, limit, "enlarge its volume or Mosaik:DiskQuota") : null;
 
-        static string Describe(string resource, long needed, long quota, string fix) =>
-            $"this replica is too small: the data needs {Usage.TextOf(needed)}, and its {resource} quota is {Usage.TextOf(quota)}; {fix}, or remove data";
+        static string Describe(string resource, long requiredBytes, long quota, string fix) =>
+            $"this replica is too small: the data needs {Usage.FormatBytes(requiredBytes)}, and its {resource} quota is {Usage.FormatBytes(quota)}; {fix}, or remove data";
     }
 
-    private void Refresh(ReadOnlySpan<BondConnection> bonds)
+    private void RefreshMembers(ReadOnlySpan<BondConnection> bonds)
     {
-        var known = _members;
-        var isSame = bonds.Length == known.Length;
+        var knownMembers = _members;
+        var isSame = bonds.Length == knownMembers.Length;
         for (var i = 0; isSame && i < bonds.Length; i++)
-            isSame = ReferenceEquals(bonds[i].Peer, known[i].Entry) && MayVote(bonds[i]) == known[i].MayVote;
+            isSame = ReferenceEquals(bonds[i].Peer, knownMembers[i].Entry) && CanVote(bonds[i]) == knownMembers[i].CanVote;
         if (!isSame)
-            _members = [.. bonds.ToArray().Select(bond => MemberUsage.Of(bond.Peer, context.GroupId) with { MayVote = MayVote(bond), Name = bond.Extension?.Profile.Name })];
+            _members = [.. bonds.ToArray().Select(bond => MemberUsage.FromPeerEntry(bond.Peer, context.GroupId) with { CanVote = CanVote(bond), Name = bond.Extension?.Profile.Name })];
 
         // Use only the size that the leader reports, because a stale member may still hold removed data. A suspended replica has no
         // connections to members, so it reads the last known leader's reports from the discovery catalog.
-        if (_tooSmall is null)
-            _sizeSource = FindLeader();
-        else if (_sizeSource is null || !context.Discovery.Driver.State.Signed.TryGetValue(_sizeSource.Entry.Id, out var entry))
-            _sizeSource = null;
-        else if (entry.Version.IsNewerThan(_sizeSource.Entry.Version))
-            _sizeSource = MemberUsage.Of(entry, context.GroupId);
+        if (_suspension is null)
+            _leaderUsage = FindLeaderUsage();
+        else if (_leaderUsage is null || !context.Discovery.Driver.State.SignedEntries.TryGetValue(_leaderUsage.Entry.Id, out var entry))
+            _leaderUsage = null;
+        else if (entry.Version.IsNewerThan(_leaderUsage.Entry.Version))
+            _leaderUsage = MemberUsage.FromPeerEntry(entry, context.GroupId);
     }
 
-    private MemberUsage? FindLeader()
+    private MemberUsage? FindLeaderUsage()
     {
         foreach (var member in _members)
         {
@@ -131,12 +131,12 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         return null;
     }
 
-    private bool MayVote(BondConnection bond) => !context.RequiresQuorum || bond.Extension?.Role == GroupRole.Voter;
+    private bool CanVote(BondConnection bond) => !context.RequiresQuorum || bond.Extension?.Role == GroupRole.Voter;
 
-    private void Record(long state, long history, long stored)
+    private void RecordSizes(long stateBytes, long historyBytes, long snapshotBytes)
     {
-        Budget.State.Set(ref _state, state);
-        Budget.History.Set(ref _history, history);
-        Budget.Stored.Set(ref _stored, stored);
+        Budget.State.Set(ref _stateBytes, stateBytes);
+        Budget.History.Set(ref _historyBytes, historyBytes);
+        Budget.Snapshots.Set(ref _snapshotBytes, snapshotBytes);
     }
 }

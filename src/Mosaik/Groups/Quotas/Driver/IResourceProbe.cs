@@ -10,7 +10,7 @@ internal interface IResourceProbe
     HeapSample ReadHeap();
 
     /// <summary>Starts a full garbage collection, in the background if possible.</summary>
-    void Collect();
+    void CollectGarbage();
 
     /// <summary>Returns the free bytes of the volume, and the size of all files in the directory. The call blocks.</summary>
     (long Free, long Files) ReadDisk(string directory);

@@ -12,13 +12,13 @@ namespace Mosaik.Groups.Quotas.Driver;
 internal sealed record MemberUsage(SignedPeerEntry Entry, UsageReport? Report, GroupSize? Size)
 {
     /// <summary>Whether the member is a voter or a standby voter. Writes are checked only against the quotas of such members.</summary>
-    public bool MayVote { get; init; }
+    public bool CanVote { get; init; }
 
     public string? Name { get; init; }
 
-    public static MemberUsage Of(SignedPeerEntry entry, GroupId group)
+    public static MemberUsage FromPeerEntry(SignedPeerEntry entry, GroupId group)
     {
         var report = entry.Entry.TicketsOf(Descriptions.QuotaUsage).FirstOrDefault() is { } ticket ? UsageReport.Decode(ticket.Data.Span) : null;
-        return new(entry, report, report?.Find(GroupSize.KeyOf(group)));
+        return new(entry, report, report?.FindGroup(GroupSize.GetKey(group)));
     }
 }

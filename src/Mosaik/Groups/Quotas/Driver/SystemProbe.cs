@@ -10,18 +10,18 @@ internal sealed class SystemProbe : IResourceProbe
     public HeapSample ReadHeap()
     {
         var (blocking, background) = (GC.GetGCMemoryInfo(GCKind.FullBlocking), GC.GetGCMemoryInfo(GCKind.Background));
-        var last = blocking.Index > background.Index ? blocking : background;
-        return new(last.Index, last.PromotedBytes, GC.GetTotalMemory(forceFullCollection: false));
+        var lastCollection = blocking.Index > background.Index ? blocking : background;
+        return new(lastCollection.Index, lastCollection.PromotedBytes, GC.GetTotalMemory(forceFullCollection: false));
     }
 
-    public void Collect() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+    public void CollectGarbage() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
 
     public (long Free, long Files) ReadDisk(string directory)
     {
         // Exists caches the file's status, so Length does not throw for a file that compaction has just deleted.
-        var files = new DirectoryInfo(directory).EnumerateFiles("*", new EnumerationOptions { RecurseSubdirectories = true })
+        var fileBytes = new DirectoryInfo(directory).EnumerateFiles("*", new EnumerationOptions { RecurseSubdirectories = true })
             .Sum(static file => file.Exists ? file.Length : 0);
         var drive = new DriveInfo(directory);
-        return drive.TotalSize > 0 ? (drive.AvailableFreeSpace, files) : throw new IOException("The file system does not report its size.");
+        return drive.TotalSize > 0 ? (drive.AvailableFreeSpace, fileBytes) : throw new IOException("The file system does not report its size.");
     }
 }

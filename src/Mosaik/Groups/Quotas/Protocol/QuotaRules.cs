@@ -10,7 +10,7 @@ internal static class QuotaRules
     /// The peak disk usage as a multiple of the snapshot size. While a journal writes a new snapshot, it still keeps two older snapshots
     /// and two logs, each about as large as a snapshot.
     /// </summary>
-    public const int DiskCopies = 5;
+    public const int DiskAmplification = 5;
 
     private const long DiskReserve = 64 << 20, HeapReserve = 96 << 20;
 
@@ -19,54 +19,54 @@ internal static class QuotaRules
     /// application, the garbage collector, and replication and recovery buffers. Part of that overhead is fixed, so the quota is a smaller
     /// fraction of a small heap.
     /// </summary>
-    public static long DefaultMemoryQuota(long heapLimit) => Math.Clamp(heapLimit - HeapReserve, heapLimit / 3, heapLimit / 100 * 62);
+    public static long GetDefaultMemoryQuota(long heapLimit) => Math.Clamp(heapLimit - HeapReserve, heapLimit / 3, heapLimit / 100 * 62);
 
     /// <summary>
     /// Returns the effective memory limit: the quota, reduced if the application's own allocations leave too little heap. The limit is at
     /// least one eighth of the quota, so that writes are never rejected for an application that stores little data.
     /// </summary>
-    public static long MemoryLimit(long quota, long heapLimit, long otherHeap) =>
-        Math.Clamp((heapLimit / 100 * MaxHeapPercent) - otherHeap, quota / 8, quota);
+    public static long GetMemoryLimit(long quota, long heapLimit, long untrackedHeapBytes) =>
+        Math.Clamp((heapLimit / 100 * MaxHeapPercent) - untrackedHeapBytes, quota / 8, quota);
 
     /// <summary>
     /// Returns the number of bytes that the node cannot discard. History (tombstones and logs kept for merging) is counted only up to one
     /// eighth of the limit. Removing items does not free history, so without this cap an emptied collection might still reject writes.
     /// </summary>
-    public static long Retained(long limit, long state, long history) => state + Math.Min(history, limit / 8);
+    public static long GetRetainedBytes(long limit, long stateBytes, long historyBytes) => stateBytes + Math.Min(historyBytes, limit / 8);
 
     /// <summary>
     /// Returns how many of the removed bytes that snapshots still reference count against the limit. One eighth of the limit is exempt, so
     /// that writes can always resume immediately after a removal.
     /// </summary>
-    public static long CountRemoved(long limit, long removed) => Math.Max(0, removed - (limit / 8));
+    public static long GetChargedRemovedBytes(long limit, long removedBytes) => Math.Max(0, removedBytes - (limit / 8));
 
     /// <summary>
     /// Returns the minimum memory reserved for caches, retained logs and deserialized values, which otherwise shrink as the replicated data
     /// grows.
     /// </summary>
-    public static long MinSpare(long limit) => limit / 16;
+    public static long GetMinSpareBytes(long limit) => limit / 16;
 
     /// <summary>
     /// Returns one consumer's limit in a shared pool: the larger of an equal share and the amount that the other consumers leave unused.
     /// </summary>
-    public static long ShareOf(long pool, long usedByOthers, long consumers) => Math.Max(pool / Math.Max(1, consumers), pool - usedByOthers);
+    public static long GetFairShare(long pool, long usedByOthers, long consumerCount) => Math.Max(pool / Math.Max(1, consumerCount), pool - usedByOthers);
 
     /// <summary>
     /// Estimates the peak size of the data directory. The current file size is considered too, because the files may still contain removed
     /// data. A reserve is added so that removals can still be written to the log when the quota is reached.
     /// </summary>
-    public static Usage Disk(long limit, long stored, long files) =>
-        new(Math.Max(DiskCopies * stored, files + stored) + Math.Min(DiskReserve, limit / 8), limit);
+    public static Usage EstimateDiskUsage(long limit, long snapshotBytes, long fileBytes) =>
+        new(Math.Max(DiskAmplification * snapshotBytes, fileBytes + snapshotBytes) + Math.Min(DiskReserve, limit / 8), limit);
 
     /// <summary>
     /// Returns whether data fits within a quota, with a tolerance of one eighth. The tolerance lets a new replica join members that have
     /// the same quota and have slightly exceeded it.
     /// </summary>
-    public static bool Fits(long needed, long quota) => needed <= quota + (quota / 8);
+    public static bool Fits(long requiredBytes, long quota) => requiredBytes <= quota + (quota / 8);
 
     /// <summary>
     /// Returns whether the local state is much smaller than the state size that another member announced. Small differences are ignored,
-    /// because members announce only significant size changes (<see cref="UsageReport.DiffersFrom"/>).
+    /// because members announce only significant size changes (<see cref="UsageReport.DiffersSignificantlyFrom"/>).
     /// </summary>
-    public static bool IsFarBehind(long own, long announced) => announced - own > announced / 8;
+    public static bool IsFarBehind(long localBytes, long announcedBytes) => announcedBytes - localBytes > announcedBytes / 8;
 }

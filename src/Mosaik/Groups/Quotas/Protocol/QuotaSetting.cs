@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Quotas.Protocol;
 /// <summary>A configured quota: either a size or a percentage of the capacity. Both values are null if the quota is disabled.</summary>
 internal sealed record QuotaSetting(long? Bytes, int? Percent)
 {
-    public const string Requirement = "must be a percentage such as 50%, an integer with the unit MiB or GiB such as 512MiB, or off";
+    public const string FormatRequirement = "must be a percentage such as 50%, an integer with the unit MiB or GiB such as 512MiB, or off";
 
     public bool IsOff => Bytes is null && Percent is null;
 
@@ -15,10 +15,10 @@ internal sealed record QuotaSetting(long? Bytes, int? Percent)
         var setting = text?.Trim().ToUpperInvariant() ?? "";
         if (setting == "OFF")
             return new(null, null);
-        var digits = setting.AsSpan().IndexOfAnyExceptInRange('0', '9');
-        if (digits is < 1 or > 7 || int.Parse(setting.AsSpan(0, digits), CultureInfo.InvariantCulture) is not (> 0 and var number))
+        var digitCount = setting.AsSpan().IndexOfAnyExceptInRange('0', '9');
+        if (digitCount is < 1 or > 7 || int.Parse(setting.AsSpan(0, digitCount), CultureInfo.InvariantCulture) is not (> 0 and var number))
             return null;
-        return setting[digits..].TrimStart() switch
+        return setting[digitCount..].TrimStart() switch
         {
             "%" when number <= 100 => new(null, number),
             "MI" or "MIB" => new((long)number << 20, null),
@@ -28,6 +28,6 @@ internal sealed record QuotaSetting(long? Bytes, int? Percent)
     }
 
     /// <summary>Returns the quota in bytes. <paramref name="capacity"/> is null if the capacity is unknown, as it is in a simulation.</summary>
-    public long Of(long? capacity, int maxPercent) => IsOff ? Usage.Unlimited
+    public long GetLimitBytes(long? capacity, int maxPercent) => IsOff ? Usage.Unlimited
         : Math.Min(Bytes ?? Usage.Unlimited, (capacity / 100 * Math.Min(Percent ?? maxPercent, maxPercent)) ?? Usage.Unlimited);
 }

@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Quotas.Protocol;
 
 /// <summary>The used bytes and the limit of a quota.</summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct Usage(long Used, long Limit)
+internal readonly record struct Usage(long UsedBytes, long Limit)
 {
     /// <summary>
     /// The limit that represents "no quota". It is small enough that adding limits or multiplying by a small factor does not overflow.
@@ -16,14 +16,14 @@ internal readonly record struct Usage(long Used, long Limit)
 
     public bool HasLimit => Limit < Unlimited;
 
-    public long Room => Limit - Used;
+    public long FreeBytes => Limit - UsedBytes;
 
-    public long Percent => 100 * Used / Math.Max(1, Limit);
+    public long Percent => 100 * UsedBytes / Math.Max(1, Limit);
 
     /// <summary>How much the remaining capacity must change, in bytes, before the change is announced to peers.</summary>
-    public long Step => Math.Max(Room / 4, Limit / 256);
+    public long AnnounceThreshold => Math.Max(FreeBytes / 4, Limit / 256);
 
-    public static string TextOf(long bytes) => bytes switch
+    public static string FormatBytes(long bytes) => bytes switch
     {
         < 1 << 20 => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1024.0:0.#} KiB"),
         < 1 << 30 => string.Create(CultureInfo.InvariantCulture, $"{bytes / (double)(1 << 20):0.#} MiB"),
@@ -34,7 +34,7 @@ internal readonly record struct Usage(long Used, long Limit)
     /// Returns whether the usage has changed enough to be announced to peers again. The threshold shrinks with the remaining capacity, so a
     /// node far below its quota rarely sends updates.
     /// </summary>
-    public bool DiffersFrom(Usage announced) => Math.Abs(Room - announced.Room) > Math.Min(Step, announced.Step);
+    public bool DiffersSignificantlyFrom(Usage lastAnnouncedUsage) => Math.Abs(FreeBytes - lastAnnouncedUsage.FreeBytes) > Math.Min(AnnounceThreshold, lastAnnouncedUsage.AnnounceThreshold);
 
-    public override string ToString() => $"{TextOf(Used)} of {TextOf(Limit)}";
+    public override string ToString() => $"{FormatBytes(UsedBytes)} of {FormatBytes(Limit)}";
 }

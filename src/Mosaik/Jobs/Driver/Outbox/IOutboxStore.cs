@@ -27,7 +27,7 @@ internal interface IOutboxStore
     ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Applies an acknowledgement. Returns true if it took effect and revealed a restore (<see cref="OutboxAck.ShowsRestore"/>).
+    /// Applies an acknowledgement. Returns true if it took effect and revealed a restore (<see cref="OutboxAck.IndicatesRestore"/>).
     /// </summary>
     ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken);
 }

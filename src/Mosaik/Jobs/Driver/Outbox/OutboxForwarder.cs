@@ -38,72 +38,72 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         _signal.Set();
     }
 
-    public async Task RunAsync(CancellationToken stop)
+    public async Task RunAsync(CancellationToken stopToken)
     {
         using var findings = _context.Discovery.Driver.Node.Findings.Register(GetFindings);
-        using var wakeOnStop = stop.Register(_signal.Set);
+        using var wakeOnStop = stopToken.Register(_signal.Set);
         List<Task> tasks = [];
-        while (!stop.IsCancellationRequested)
+        while (!stopToken.IsCancellationRequested)
         {
             if (_context.Now >= _core.NextPollAt)
-                await PollAsync(stop).ConfigureAwait(false);
-            List<(string Queue, string? Blocker)> due;
+                await PollAsync(stopToken).ConfigureAwait(false);
+            List<(string Queue, string? Blocker)> dueQueues;
             lock (_lock)
-                due = _core.TakeDue();
+                dueQueues = _core.TakeDueQueues();
             tasks.RemoveAll(static task => task.IsCompleted);
-            tasks.AddRange(due.Select(next => DrainAsync(next.Queue, next.Blocker, stop)));
+            tasks.AddRange(dueQueues.Select(dueQueue => DrainAsync(dueQueue.Queue, dueQueue.Blocker, stopToken)));
             await _signal.WaitAsync(TimeMath.Max(_core.NextPollAt - _context.Now, TimeSpan.Zero), CancellationToken.None).ConfigureAwait(false);
         }
 
         await Task.WhenAll(tasks).ConfigureAwait(false);
     }
 
-    private async Task PollAsync(CancellationToken stop)
+    private async Task PollAsync(CancellationToken stopToken)
     {
         try
         {
-            var oldest = await store.ListAsync(stop).ConfigureAwait(false);
+            var oldestRowTimes = await store.ListAsync(stopToken).ConfigureAwait(false);
             lock (_lock)
-                _core.OnPolled(oldest, _context.Now, _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
+                _core.OnPolled(oldestRowTimes, _context.Now, _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
         }
         catch (Exception error)
         {
-            var obstacle = Report(error, _core.PollObstacle, stop);
+            var blocker = ReportFailure(error, _core.PollBlocker, stopToken);
             lock (_lock)
-                _core.OnPollFailed(obstacle, _context.Now);
+                _core.OnPollFailed(blocker, _context.Now);
         }
     }
 
-    private async Task DrainAsync(string address, string? obstacle, CancellationToken stop)
+    private async Task DrainAsync(string address, string? blocker, CancellationToken stopToken)
     {
         try
         {
-            var queues = services.List<QueueInstance>().ConvertAll(static open => open.Driver);
+            var queues = services.GetInstances<QueueInstance>().ConvertAll(static openQueue => openQueue.Driver);
 
             // A retry starts with one job, because even a rejected batch is written to the queue's log.
-            obstacle = queues.Find(open => store.IsAddressedTo(address, open)) is { } queue
-                ? await ForwardAsync(queue, address, obstacle is null ? OutboxBatch.MaxJobs : 1, stop).ConfigureAwait(false)
+            blocker = queues.Find(openQueue => store.IsAddressedTo(address, openQueue)) is { } queue
+                ? await ForwardAsync(queue, address, blocker is null ? OutboxBatch.MaxJobs : 1, stopToken).ConfigureAwait(false)
                 : store.ExplainUnknownAddress(address, queues);
         }
         catch (Exception error)
         {
-            obstacle = Report(error, obstacle, stop);
+            blocker = ReportFailure(error, blocker, stopToken);
         }
 
         lock (_lock)
-            _core.OnDrained(address, obstacle);
+            _core.OnDrained(address, blocker);
         _signal.Set();
     }
 
     /// <summary>Forwards batches. Returns null when no rows are left, and otherwise the reason why the rows have to wait.</summary>
-    private async Task<string?> ForwardAsync(JobDriver queue, string address, int maxRows, CancellationToken stop)
+    private async Task<string?> ForwardAsync(JobDriver queue, string address, int maxRows, CancellationToken stopToken)
     {
-        for (; await store.ReadAsync(address, maxRows, stop).ConfigureAwait(false) is { } page; maxRows = OutboxBatch.MaxJobs)
+        for (; await store.ReadAsync(address, maxRows, stopToken).ConfigureAwait(false) is { } page; maxRows = OutboxBatch.MaxJobs)
         {
-            var receipt = await queue.ForwardAsync(page.CreateBatch(_context.Random.NextUInt64(), queue.WallTime), store.SharesQuota, stop).ConfigureAwait(false);
+            var receipt = await queue.ForwardAsync(page.CreateBatch(_context.Random.NextUInt64(), queue.WallTime), store.SharesQuota, stopToken).ConfigureAwait(false);
             if (page.CreateAck(receipt) is not { } ack)
                 return "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
-            if (await store.AcknowledgeAsync(ack, stop).ConfigureAwait(false))
+            if (await store.AcknowledgeAsync(ack, stopToken).ConfigureAwait(false))
                 OutboxLog.HistoriesDiffer(logger, store.Name, queue.Name);
         }
 
@@ -114,22 +114,22 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     /// Logs a failure unless it repeats the previous one. The returned text omits the exception's message, because every node can read
     /// findings.
     /// </summary>
-    private string Report(Exception error, string? previous, CancellationToken stop)
+    private string ReportFailure(Exception error, string? previousBlocker, CancellationToken stopToken)
     {
-        var obstacle = $"The last attempt failed with {error.GetType().Name.Split('`')[0]}; log event 9150 has the details.";
-        if (obstacle != previous && !stop.IsCancellationRequested)
+        var blocker = $"The last attempt failed with {error.GetType().Name.Split('`')[0]}; log event 9150 has the details.";
+        if (blocker != previousBlocker && !stopToken.IsCancellationRequested)
             OutboxLog.ForwardingFailed(logger, error, store.Name);
-        return obstacle;
+        return blocker;
     }
 
     private Finding[] GetFindings()
     {
         lock (_lock)
         {
-            return [.. _core.FindStuck(_context.Now).Select(stuck => new Finding(
+            return [.. _core.FindStuckQueues(_context.Now).Select(stuckQueue => new Finding(
                 "outbox-stuck", FindingLevel.Degraded,
-                $"The outbox of {store.Name} {(stuck.Queue is null ? "cannot be read" : $"has overdue jobs for the work queue {SettingText.Visible(stuck.Queue)}")}.",
-                FormattableString.Invariant($"The delay is {stuck.Age.TotalSeconds:F0} s. {stuck.Blocker ?? "Forwarding is slow, or is waiting for a reply."}"),
+                $"The outbox of {store.Name} {(stuckQueue.Queue is null ? "cannot be read" : $"has overdue jobs for the work queue {SettingText.Visible(stuckQueue.Queue)}")}.",
+                FormattableString.Invariant($"The delay is {stuckQueue.Age.TotalSeconds:F0} s. {stuckQueue.Blocker ?? "Forwarding is slow, or is waiting for a reply."}"),
                 "Committed jobs are kept, but do not run.",
                 "Make sure that a node can reach both the outbox and the queue, and that the queue has a quorum and free space."))];
         }

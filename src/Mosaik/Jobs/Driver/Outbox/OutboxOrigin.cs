@@ -10,20 +10,20 @@ namespace Mosaik.Jobs.Driver.Outbox;
 /// </summary>
 internal static class OutboxOrigin
 {
-    private const string Header = "mosaik-table";
+    private const string TableHeader = "mosaik-table";
 
-    public static JobOptions AddHeader(JobOptions? options, GroupId table) => (options ?? new()) with
+    public static JobOptions AddHeader(JobOptions? options, GroupId tableId) => (options ?? new()) with
     {
-        Headers = new Dictionary<string, string>(options?.Headers?.AsEnumerable() ?? [], StringComparer.Ordinal) { [Header] = table.ToString(null, null) },
+        Headers = new Dictionary<string, string>(options?.Headers?.AsEnumerable() ?? [], StringComparer.Ordinal) { [TableHeader] = tableId.ToString(null, null) },
     };
 
     /// <summary>If this node has opened the table that committed the job, waits until the local replica of that table is up to date.</summary>
-    public static async ValueTask CatchUpAsync(ServiceRegistry services, byte[] body, CancellationToken stop)
+    public static async ValueTask CatchUpAsync(ServiceRegistry services, byte[] body, CancellationToken cancellationToken)
     {
-        var table = JobBody.HasCustomHeaders(body) ? new JobBody(body).ReadHeaders().GetValueOrDefault(Header) : null;
-        if (table is null)
+        var tableId = JobBody.HasCustomHeaders(body) ? new JobBody(body).ReadHeaders().GetValueOrDefault(TableHeader) : null;
+        if (tableId is null)
             return;
-        foreach (var instance in services.List<ServiceInstance>())
-            await instance.CatchUpAsync(GroupId.From(table), stop).ConfigureAwait(false);
+        foreach (var instance in services.GetInstances<ServiceInstance>())
+            await instance.CatchUpAsync(GroupId.From(tableId), cancellationToken).ConfigureAwait(false);
     }
 }

@@ -11,21 +11,21 @@ namespace Mosaik.Jobs.Protocol.Outbox;
 internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[] Rows)
 {
     /// <summary>Returns how many of the jobs with the given sizes fit into one batch. The first job always fits.</summary>
-    public static int CountFitting(IEnumerable<int> sizes)
+    public static int CountJobsThatFit(IEnumerable<int> sizes)
     {
         long bytes = 0;
         return sizes.Take(OutboxBatch.MaxJobs).TakeWhile((size, index) => (bytes += size) <= OutboxBatch.MaxBytes || index == 0).Count();
     }
 
-    public OutboxBatch CreateBatch(ulong random, long wallTime) => new(Cursor.Source, Cursor.Token, random | 1,
+    public OutboxBatch CreateBatch(ulong random, long wallTime) => new(Cursor.OutboxId, Cursor.Token, random | 1,
     [
-        .. Rows.Take(CountFitting(Rows.Select(static row => row.Job.Length)))
-            .Select(row => new OutboxJob(row.Id, row.Job, Math.Clamp(wallTime - row.CreatedAt, 0, JobLimits.DelayMs))),
+        .. Rows.Take(CountJobsThatFit(Rows.Select(static row => row.Job.Length)))
+            .Select(row => new OutboxJob(row.Id, row.Job, Math.Clamp(wallTime - row.CreatedAt, 0, JobLimits.MaxDelayMs))),
     ]);
 
     /// <summary>Returns the acknowledgement to apply to the outbox, or null if the queue had no space for the batch.</summary>
     public OutboxAck? CreateAck(OutboxReceipt? receipt) =>
-        (receipt?.Token ?? 0) == Cursor.Token ? null : new(Queue, Cursor, receipt?.Ids ?? [], receipt?.Token ?? 0, receipt?.Previous == Cursor.Token);
+        (receipt?.Token ?? 0) == Cursor.Token ? null : new(Queue, Cursor, receipt?.Ids ?? [], receipt?.Token ?? 0, receipt?.PreviousToken == Cursor.Token);
 }
 
 /// <summary>A committed job that waits in an outbox. <c>Id</c> is random, and <c>CreatedAt</c> is in Unix milliseconds.</summary>
@@ -33,16 +33,16 @@ internal sealed record OutboxRow(UInt128 Id, long CreatedAt, byte[] Job);
 
 /// <summary>The random id under which a queue knows an outbox, and the token of the last batch whose rows the outbox has deleted.</summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct OutboxCursor(UInt128 Source, ulong Token);
+internal readonly record struct OutboxCursor(UInt128 OutboxId, ulong Token);
 
 /// <summary>Deletes enqueued rows from an outbox and moves its cursor, in one transaction.</summary>
 /// <param name="Queue">The address of the queue.</param>
-/// <param name="Expected">The acknowledgement has no effect unless the cursor still has this value.</param>
+/// <param name="ExpectedCursor">The acknowledgement has no effect unless the cursor still has this value.</param>
 /// <param name="Ids">The rows that the queue's receipt lists.</param>
 /// <param name="Token">The token of the receipt, which becomes the token of the cursor.</param>
 /// <param name="FollowsCursor">Whether the receipt's batch was read at the expected cursor.</param>
-internal sealed record OutboxAck(string Queue, OutboxCursor Expected, UInt128[] Ids, ulong Token, bool FollowsCursor)
+internal sealed record OutboxAck(string Queue, OutboxCursor ExpectedCursor, UInt128[] Ids, ulong Token, bool FollowsCursor)
 {
     /// <summary>Whether an acknowledgement that has taken effect proves that the outbox or the queue was restored, recreated or copied.</summary>
-    public bool ShowsRestore(int deletedRows) => !FollowsCursor || deletedRows != Ids.Length;
+    public bool IndicatesRestore(int deletedRows) => !FollowsCursor || deletedRows != Ids.Length;
 }

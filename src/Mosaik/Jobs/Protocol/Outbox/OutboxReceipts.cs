@@ -8,41 +8,41 @@ internal sealed class OutboxReceipts
     /// <summary>The size of the receipts, which counts against the queue's limit.</summary>
     public long Bytes { get; private set; }
 
-    public OutboxReceipt? Find(UInt128 source) => _receipts.GetValueOrDefault(source);
+    public OutboxReceipt? Find(UInt128 outboxId) => _receipts.GetValueOrDefault(outboxId);
 
     /// <summary>
     /// Enqueues the jobs of a batch until one does not fit. Ignores the batch if its expected token is not the outbox's latest token.
     /// </summary>
     public void Accept(OutboxBatch batch, Func<OutboxJob, bool> tryEnqueue)
     {
-        if ((Find(batch.Source)?.Token ?? 0) != batch.Expected)
+        if ((Find(batch.OutboxId)?.Token ?? 0) != batch.ExpectedToken)
             return;
-        UInt128[] accepted = [.. batch.Jobs.TakeWhile(tryEnqueue).Select(static job => job.Id)];
+        UInt128[] acceptedIds = [.. batch.Jobs.TakeWhile(tryEnqueue).Select(static job => job.Id)];
 
         // The token depends on the count, because a restored queue can receive the same batch again and accept more of its jobs.
-        var token = batch.Token ^ ((ulong)accepted.Length << 1);
-        if (accepted.Length > 0)
-            Add(new OutboxReceipt(batch.Source, batch.Expected, token, accepted));
+        var token = batch.Token ^ ((ulong)acceptedIds.Length << 1);
+        if (acceptedIds.Length > 0)
+            Add(new OutboxReceipt(batch.OutboxId, batch.ExpectedToken, token, acceptedIds));
     }
 
     /// <summary>Stores a receipt, and replaces the previous receipt of the same outbox.</summary>
     public void Add(OutboxReceipt receipt)
     {
-        Bytes += CountBytes(receipt) - CountBytes(Find(receipt.Source));
-        _receipts[receipt.Source] = receipt;
+        Bytes += CountBytes(receipt) - CountBytes(Find(receipt.OutboxId));
+        _receipts[receipt.OutboxId] = receipt;
     }
 
     public OutboxReceipt[] ToArray() => [.. _receipts.Values];
 
-    private static long CountBytes(OutboxReceipt? receipt) => receipt is null ? 0 : JobLimits.Overhead + (16L * receipt.Ids.Length);
+    private static long CountBytes(OutboxReceipt? receipt) => receipt is null ? 0 : JobLimits.OverheadBytes + (16L * receipt.Ids.Length);
 }
 
 /// <summary>Jobs that a forwarder has read from an outbox.</summary>
-/// <param name="Source">The random id of the outbox.</param>
-/// <param name="Expected">The token of the last batch that the outbox has deleted, or 0 before the first batch.</param>
+/// <param name="OutboxId">The random id of the outbox.</param>
+/// <param name="ExpectedToken">The token of the last batch that the outbox has deleted, or 0 before the first batch.</param>
 /// <param name="Token">A random odd number, from which the token of the receipt is derived.</param>
 /// <param name="Jobs">The jobs, oldest first.</param>
-internal sealed record OutboxBatch(UInt128 Source, ulong Expected, ulong Token, OutboxJob[] Jobs)
+internal sealed record OutboxBatch(UInt128 OutboxId, ulong ExpectedToken, ulong Token, OutboxJob[] Jobs)
 {
     public const int MaxJobs = 256;
 
@@ -59,4 +59,4 @@ internal readonly record struct OutboxJob(UInt128 Id, byte[] Job, long WaitedMs)
 /// <summary>
 /// Records the ids of the rows that a queue has enqueued from one batch, with the tokens of that batch and of the previous batch.
 /// </summary>
-internal sealed record OutboxReceipt(UInt128 Source, ulong Previous, ulong Token, UInt128[] Ids);
+internal sealed record OutboxReceipt(UInt128 OutboxId, ulong PreviousToken, ulong Token, UInt128[] Ids);

@@ -17,31 +17,31 @@ internal static class LevelOneSchedules
 
     public static ulong Hash(string text) => XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(text));
 
-    public static string FormatDefinition(ScheduleRule rule) => JobText.Shorten($"{rule.Zone} {rule.Cron}", JobLimits.TextLength);
+    public static string FormatDefinition(ScheduleRule rule) => JobText.Truncate($"{rule.TimeZoneId} {rule.Cron}", JobLimits.MaxTextLength);
 
     /// <summary>Returns the occurrence record and the declaration records of one schedule.</summary>
-    public static Occurrence[] FindRecords(IEnumerable<Occurrence> records, string name)
+    public static ScheduleOccurrence[] FindRecords(IEnumerable<ScheduleOccurrence> records, string name)
     {
         var prefix = GetPrefix(name);
         return [.. records.Where(record => record.Name == name || record.Name.StartsWith(prefix, StringComparison.Ordinal))];
     }
 
-    public static ScheduleVersion GetVersion(Occurrence[] records) =>
-        new(0, Array.Find(records, IsProgress)?.At ?? 0, records.Select(GetNumber).DefaultIfEmpty().Max());
+    public static ScheduleVersion GetVersion(ScheduleOccurrence[] records) =>
+        new(0, Array.Find(records, IsOccurrenceRecord)?.Time ?? 0, records.Select(GetDeclarationNumber).DefaultIfEmpty().Max());
 
-    public static IEnumerable<StoredSchedule> Read(IEnumerable<Occurrence> records) => records
-        .GroupBy(static record => IsProgress(record) ? record.Name : record.Definition.Split(Separator)[0], StringComparer.Ordinal)
+    public static IEnumerable<StoredSchedule> ReadSchedules(IEnumerable<ScheduleOccurrence> records) => records
+        .GroupBy(static record => IsOccurrenceRecord(record) ? record.Name : record.Definition.Split(Separator)[0], StringComparer.Ordinal)
         .Select(static group => ReadSchedule(group.Key, [.. group]));
 
     /// <summary>Returns the operation that records a change without a run, or null if level 1 cannot represent the new state.</summary>
-    public static Operation? CreateDeclaration(ScheduleChange change)
+    public static QueueOperation? CreateDeclaration(ScheduleChange change)
     {
-        if (change.Value is not { Job: null, IsPaused: false, Triggers: 0, Rule: { Missed: MissedRuns.RunOnce, Overlap: OverlappingRuns.Wait } } value)
+        if (change.Value is not { Job: null, IsPaused: false, PendingTriggerCount: 0, Rule: { Missed: MissedRuns.RunOnce, Overlap: OverlappingRuns.Wait } } value)
             return null;
-        var text = string.Join(Separator, value.Name, value.Rule.Cron, value.Rule.Zone, FormattableString.Invariant(
-            $"{value.Application} {value.Declarer} {change.Expected.Progress} {value.After} {value.LastRun} {value.RetiredAt}"));
-        var name = GetPrefix(value.Name) + (change.Expected.Declaration + 1).ToString(CultureInfo.InvariantCulture);
-        return text.Length <= JobLimits.TextLength ? new(Verb.AddSchedule, name, 0, text) : null;
+        var text = string.Join(Separator, value.Name, value.Rule.Cron, value.Rule.TimeZoneId, FormattableString.Invariant(
+            $"{value.ApplicationHash} {value.DeclarerHash} {change.ExpectedVersion.LastOccurrenceAt} {value.ProcessedUntil} {value.LastRunAt} {value.RetiredAt}"));
+        var name = GetPrefix(value.Name) + (change.ExpectedVersion.DeclarationNumber + 1).ToString(CultureInfo.InvariantCulture);
+        return text.Length <= JobLimits.MaxTextLength ? new(Verb.AddSchedule, name, 0, text) : null;
     }
 
     /// <summary>Returns the request for a run that is due.</summary>
@@ -50,43 +50,43 @@ internal static class LevelOneSchedules
     /// clock can be ahead of the wall clocks. The request then uses a time at least 1 ms after the recorded occurrence, and appends the
     /// actual wall-clock time to the definition.
     /// </remarks>
-    public static Occurrence CreateOccurrence(ScheduleChange change, ScheduleRule rule, long wall, long agreed)
+    public static ScheduleOccurrence CreateOccurrence(ScheduleChange change, ScheduleRule rule, long wallTime, long queueTime)
     {
-        var (definition, last) = (FormatDefinition(rule), change.Expected.Progress);
-        if (change.RunAt <= last || agreed - wall > QuorumClock.ToleranceMs)
-            definition = JobText.Shorten(definition, JobLimits.TextLength - SuffixLength) + Separator + wall.ToString(CultureInfo.InvariantCulture);
-        return new(change.Name, definition, Math.Max(change.RunAt, last + 1));
+        var (definition, lastOccurrenceAt) = (FormatDefinition(rule), change.ExpectedVersion.LastOccurrenceAt);
+        if (change.RunAt <= lastOccurrenceAt || queueTime - wallTime > QuorumClock.ToleranceMs)
+            definition = JobText.Truncate(definition, JobLimits.MaxTextLength - SuffixLength) + Separator + wallTime.ToString(CultureInfo.InvariantCulture);
+        return new(change.Name, definition, Math.Max(change.RunAt, lastOccurrenceAt + 1));
     }
 
-    private static StoredSchedule ReadSchedule(string name, Occurrence[] records)
+    private static StoredSchedule ReadSchedule(string name, ScheduleOccurrence[] records)
     {
-        var (version, progress) = (GetVersion(records), (Array.Find(records, IsProgress)?.Definition ?? "").Split(Separator));
-        var ranAt = progress is [_, var wall] ? ParseTime(wall) : Math.Clamp(version.Progress, 0, CronCalendar.Never);
-        if (records.MaxBy(GetNumber)?.Definition.Split(Separator) is not [_, var cron, var zone, var numbers]
-            || numbers.Split(' ') is not [var application, var declarer, var seenProgress, var after, var lastRun, var retiredAt])
-            return new(name, new(progress[0], "", default, default)) { Version = version, After = ranAt, Next = CronCalendar.Never };
+        var (version, progress) = (GetVersion(records), (Array.Find(records, IsOccurrenceRecord)?.Definition ?? "").Split(Separator));
+        var ranAt = progress is [_, var wallTime] ? ParseTime(wallTime) : Math.Clamp(version.LastOccurrenceAt, 0, CronSchedule.Never);
+        if (records.MaxBy(GetDeclarationNumber)?.Definition.Split(Separator) is not [_, var cron, var zone, var numbers]
+            || numbers.Split(' ') is not [var application, var declarer, var progressAtDeclaration, var processedUntil, var lastRun, var retiredAt])
+            return new(name, new(progress[0], "", default, default)) { Version = version, ProcessedUntil = ranAt, NextRunAt = CronSchedule.Never };
 
-        var hasRunSince = version.Progress > ParseTime(seenProgress);
+        var hasRunSince = version.LastOccurrenceAt > ParseTime(progressAtDeclaration);
         var schedule = new StoredSchedule(name, new(cron, zone, default, default))
         {
             Version = version,
-            Application = ParseNumber(application),
-            Declarer = ParseNumber(declarer),
-            After = hasRunSince ? ranAt : ParseTime(after),
-            LastRun = hasRunSince ? ranAt : ParseTime(lastRun),
+            ApplicationHash = ParseNumber(application),
+            DeclarerHash = ParseNumber(declarer),
+            ProcessedUntil = hasRunSince ? ranAt : ParseTime(processedUntil),
+            LastRunAt = hasRunSince ? ranAt : ParseTime(lastRun),
             RetiredAt = ParseTime(retiredAt),
         };
-        return schedule with { Next = CronCalendar.Find(schedule.Rule)?.FindNext(schedule.After) ?? CronCalendar.Never };
+        return schedule with { NextRunAt = CronSchedule.FromRule(schedule.Rule)?.FindNextOccurrence(schedule.ProcessedUntil) ?? CronSchedule.Never };
     }
 
     // The separator is invisible, so no application can give a schedule a name with this prefix.
     private static string GetPrefix(string name) => Separator + Hash(name).ToString("x16", CultureInfo.InvariantCulture);
 
-    private static bool IsProgress(Occurrence record) => record.Name is not ([Separator, ..] and { Length: > PrefixLength });
+    private static bool IsOccurrenceRecord(ScheduleOccurrence record) => record.Name is not ([Separator, ..] and { Length: > PrefixLength });
 
-    private static int GetNumber(Occurrence record) => IsProgress(record) ? 0 : (int)Math.Min(ParseNumber(record.Name[PrefixLength..]), int.MaxValue - 1);
+    private static int GetDeclarationNumber(ScheduleOccurrence record) => IsOccurrenceRecord(record) ? 0 : (int)Math.Min(ParseNumber(record.Name[PrefixLength..]), int.MaxValue - 1);
 
-    private static long ParseTime(string text) => (long)Math.Min(ParseNumber(text), CronCalendar.Never);
+    private static long ParseTime(string text) => (long)Math.Min(ParseNumber(text), CronSchedule.Never);
 
     private static ulong ParseNumber(string text) => ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : 0;
 }

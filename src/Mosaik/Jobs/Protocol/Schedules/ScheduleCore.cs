@@ -7,16 +7,16 @@ namespace Mosaik.Jobs.Protocol.Schedules;
 /// due, and reconciles the stored schedules with the schedules that its release declares. Every change is a compare-and-swap, so any
 /// number of nodes can propose the same change.
 /// </summary>
-/// <param name="self">The hash of this node's id.</param>
-/// <param name="startWall">
+/// <param name="localNodeHash">The hash of this node's id.</param>
+/// <param name="startWallTime">
 /// The time from which declarations apply if a test controls the wall clock. Null derives that time from the monotonic clock, so that a
 /// wrong wall clock at startup has no lasting effect.
 /// </param>
-internal sealed class ScheduleCore(ulong self, long? startWall = null)
+internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = null)
 {
     public const int MaxInFlight = 64;
 
-    private const long MissedAfterMs = 60_000, OverdueAfterMs = 300_000, KeepRetiredMs = 30 * TimeSpan.MillisecondsPerDay;
+    private const long MissedThresholdMs = 60_000, OverdueThresholdMs = 300_000, RetiredRetentionMs = 30 * TimeSpan.MillisecondsPerDay;
 
     // The hashes of applications are odd, so no application owns a schedule with this value.
     private const ulong NoOwner = 2;
@@ -27,142 +27,142 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
     // If the last occurrence stays more than MaxWaitMs in the future for RestartDelay, the schedule restarts from the corrected time. After
     // a smaller or briefer backward clock jump, the schedule waits instead, so that no occurrence runs twice.
     private const long MaxWaitMs = 50_000;
-    private static readonly TimeSpan RestartAfter = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(20);
 
     private static readonly TimeSpan TakeoverDelay = TimeSpan.FromSeconds(5), RetryDelay = TimeSpan.FromSeconds(10), MaxRolloutDuration = TimeSpan.FromHours(1);
 
-    private readonly Dictionary<string, Observation> _observations = new(StringComparer.Ordinal);
-    private readonly HashSet<string> _inFlight = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, ScheduleTimers> _timersByName = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _inFlightNames = new(StringComparer.Ordinal);
     private readonly SortedList<string, ScheduleDeclaration> _declarations = new(StringComparer.Ordinal);
 
     // The schedules that this process has not yet reconciled with its declarations since it started. Null before the first plan.
-    private HashSet<string>? _unreconciled;
-    private ulong? _application;
+    private HashSet<string>? _unreconciledNames;
+    private ulong? _applicationHash;
     private TimeSpan _declaredAt;
 
     /// <summary>The wall-clock time at which this node next has an occurrence to enqueue, according to the last plan.</summary>
-    public long NextDue { get; private set; }
+    public long NextDueAt { get; private set; }
 
     /// <summary>The number of schedules whose occurrence was more than five minutes late in the last plan.</summary>
-    public int Overdue { get; private set; }
+    public int OverdueCount { get; private set; }
 
     /// <summary>The number of stored schedules that this node declared differently or omitted in the last plan.</summary>
-    public int Overridden { get; private set; }
+    public int OverriddenCount { get; private set; }
 
     public ScheduleDeclaration? FindDeclaration(string name) => _declarations.GetValueOrDefault(name);
 
-    public bool HasWork(ScheduleSet schedules) => schedules.All.Count + _declarations.Count + Overdue > 0;
+    public bool HasWork(ScheduleSet schedules) => schedules.ByName.Count + _declarations.Count + OverdueCount > 0;
 
     /// <summary>
     /// Sets all schedules that this node's release declares. A null application withdraws the declarations, as during a shutdown.
     /// </summary>
     public void Declare(string? application, IEnumerable<ScheduleDeclaration> declarations, TimeSpan now)
     {
-        (_application, _declaredAt, _unreconciled) = (application is null ? null : LevelOneSchedules.Hash(application) | 1, now, null);
+        (_applicationHash, _declaredAt, _unreconciledNames) = (application is null ? null : LevelOneSchedules.Hash(application) | 1, now, null);
         _declarations.Clear();
         foreach (var declaration in declarations)
             _declarations.Add(declaration.Name, declaration);
     }
 
-    /// <summary>Returns the changes to propose now. The driver calls <see cref="OnFinished"/> for each change.</summary>
+    /// <summary>Returns the changes to propose now. The driver calls <see cref="OnProposalFinished"/> for each change.</summary>
     public List<ScheduleChange> Plan(ScheduleSet schedules, ScheduleInput input)
     {
-        var (all, changes) = (schedules.All, new List<ScheduleChange>());
-        (NextDue, Overdue, Overridden) = (CronCalendar.Never, 0, 0);
-        _unreconciled ??= [.. _declarations.Keys, .. all.Values.Where(IsOwned).Select(static stored => stored.Name)];
-        foreach (var name in _observations.Keys.Where(name => !all.ContainsKey(name) && !_declarations.ContainsKey(name)))
-            _observations.Remove(name);
-        foreach (var declaration in _declarations.Values.Where(declaration => !all.ContainsKey(declaration.Name) && CanPropose(declaration.Name, input)))
-            Propose(Create(declaration, input));
-        foreach (var stored in all.Values)
+        var (schedulesByName, changes) = (schedules.ByName, new List<ScheduleChange>());
+        (NextDueAt, OverdueCount, OverriddenCount) = (CronSchedule.Never, 0, 0);
+        _unreconciledNames ??= [.. _declarations.Keys, .. schedulesByName.Values.Where(IsOwned).Select(static schedule => schedule.Name)];
+        foreach (var name in _timersByName.Keys.Where(name => !schedulesByName.ContainsKey(name) && !_declarations.ContainsKey(name)))
+            _timersByName.Remove(name);
+        foreach (var declaration in _declarations.Values.Where(declaration => !schedulesByName.ContainsKey(declaration.Name) && CanPropose(declaration.Name, input)))
+            Propose(PlanCreation(declaration, input));
+        foreach (var schedule in schedulesByName.Values)
         {
-            if (stored is { RetiredAt: 0, IsPaused: false } && input.Wall - stored.Next > OverdueAfterMs)
-                Overdue++;
-            if (CanPropose(stored.Name, input))
-                Propose(Reconcile(stored, input) ?? (stored.RetiredAt == 0 ? Run(stored, input) : DeleteRetired(stored, input)));
+            if (schedule is { RetiredAt: 0, IsPaused: false } && input.WallTime - schedule.NextRunAt > OverdueThresholdMs)
+                OverdueCount++;
+            if (CanPropose(schedule.Name, input))
+                Propose(Reconcile(schedule, input) ?? (schedule.RetiredAt == 0 ? PlanRun(schedule, input) : PlanDeletion(schedule, input)));
         }
 
         return changes;
 
         void Propose(ScheduleChange? change)
         {
-            if (change is not null && _inFlight.Add(change.Name))
+            if (change is not null && _inFlightNames.Add(change.Name))
                 changes.Add(change);
         }
     }
 
     /// <summary>Handles the result of a compare-and-swap. Null means that the proposal failed with an error.</summary>
-    public void OnFinished(string name, bool? isAccepted, TimeSpan now)
+    public void OnProposalFinished(string name, bool? isAccepted, TimeSpan now)
     {
-        _inFlight.Remove(name);
+        _inFlightNames.Remove(name);
         if (isAccepted is null)
-            Observe(name).RetryAt = now + RetryDelay;
+            GetOrAddTimers(name).RetryAt = now + RetryDelay;
         else if (isAccepted.Value)
             MarkReconciled(name);
     }
 
-    private static ScheduleChange Write(StoredSchedule value) => new(value.Name, value.Version, value);
+    private static ScheduleChange CreateUpdate(StoredSchedule value) => new(value.Name, value.Version, value);
 
-    private static ScheduleChange? DeleteRetired(StoredSchedule stored, ScheduleInput input) =>
-        stored.Version.Token != 0 && input.Wall - stored.RetiredAt > KeepRetiredMs ? new(stored.Name, stored.Version, null) : null;
+    private static ScheduleChange? PlanDeletion(StoredSchedule schedule, ScheduleInput input) =>
+        schedule.Version.Token != 0 && input.WallTime - schedule.RetiredAt > RetiredRetentionMs ? new(schedule.Name, schedule.Version, null) : null;
 
-    private bool IsOwned(StoredSchedule stored) => stored is { Job: null, RetiredAt: 0 } && stored.Application == _application;
+    private bool IsOwned(StoredSchedule schedule) => schedule is { Job: null, RetiredAt: 0 } && schedule.ApplicationHash == _applicationHash;
 
     private bool CanPropose(string name, ScheduleInput input) =>
-        _inFlight.Count < MaxInFlight && !_inFlight.Contains(name) && input.Now >= (_observations.GetValueOrDefault(name)?.RetryAt ?? TimeSpan.Zero);
+        _inFlightNames.Count < MaxInFlight && !_inFlightNames.Contains(name) && input.Now >= (_timersByName.GetValueOrDefault(name)?.RetryAt ?? TimeSpan.Zero);
 
-    private Observation Observe(string name) => CollectionsMarshal.GetValueRefOrAddDefault(_observations, name, out _) ??= new();
+    private ScheduleTimers GetOrAddTimers(string name) => CollectionsMarshal.GetValueRefOrAddDefault(_timersByName, name, out _) ??= new();
 
-    private long GetStartTime(ScheduleInput input) => startWall ?? input.GetWallTime(_declaredAt);
+    private long GetStartTime(ScheduleInput input) => startWallTime ?? input.GetWallTime(_declaredAt);
 
     private void MarkReconciled(string name)
     {
-        _unreconciled?.Remove(name);
-        _observations.GetValueOrDefault(name)?.Abandoned = null;
-        _observations.GetValueOrDefault(name)?.UndeclaredSince = null;
+        _unreconciledNames?.Remove(name);
+        _timersByName.GetValueOrDefault(name)?.PendingTakeover = null;
+        _timersByName.GetValueOrDefault(name)?.UndeclaredSince = null;
     }
 
-    private ScheduleChange Claim(StoredSchedule value) => Write(value with { Job = null, Application = _application.GetValueOrDefault(), Declarer = self });
+    private ScheduleChange CreateOwnedUpdate(StoredSchedule value) => CreateUpdate(value with { Job = null, ApplicationHash = _applicationHash.GetValueOrDefault(), DeclarerHash = localNodeHash });
 
     // A schedule that an operator has deleted starts again from the present, because the record of its earlier runs is gone.
-    private ScheduleChange Create(ScheduleDeclaration declaration, ScheduleInput input) => Claim(new StoredSchedule(declaration.Name, declaration.Rule)
-        .MoveTo(_unreconciled?.Contains(declaration.Name) == true ? GetStartTime(input) : input.Wall, declaration.Calendar));
+    private ScheduleChange PlanCreation(ScheduleDeclaration declaration, ScheduleInput input) => CreateOwnedUpdate(new StoredSchedule(declaration.Name, declaration.Rule)
+        .WithProcessedUntil(_unreconciledNames?.Contains(declaration.Name) == true ? GetStartTime(input) : input.WallTime, declaration.Cron));
 
     /// <summary>
     /// Reconciles a stored schedule with the local declaration. A process writes its own rule once, at startup. If another release
     /// overwrites the rule later, this process accepts that until the declaring node is gone. The rule of the surviving release therefore
     /// wins, in whatever order replicas are replaced.
     /// </summary>
-    private ScheduleChange? Reconcile(StoredSchedule stored, ScheduleInput input)
+    private ScheduleChange? Reconcile(StoredSchedule schedule, ScheduleInput input)
     {
-        var (declaration, isStarting) = (FindDeclaration(stored.Name), _unreconciled?.Contains(stored.Name) == true);
-        if (declaration is null ? !IsOwned(stored) : declaration.Matches(stored) && (IsOwned(stored) || !isStarting))
+        var (declaration, isStarting) = (FindDeclaration(schedule.Name), _unreconciledNames?.Contains(schedule.Name) == true);
+        if (declaration is null ? !IsOwned(schedule) : declaration.Matches(schedule) && (IsOwned(schedule) || !isStarting))
         {
-            MarkReconciled(stored.Name);
+            MarkReconciled(schedule.Name);
             return null;
         }
 
         if (declaration is null)
-            return ReconcileUndeclared(stored, input, isStarting);
-        var since = isStarting || !stored.IsListed() ? GetStartTime(input) : stored.Job is null ? FindTakeoverTime(stored, input) : null;
+            return ReconcileUndeclared(schedule, input, isStarting);
+        var since = isStarting || !schedule.IsListed() ? GetStartTime(input) : schedule.Job is null ? FindTakeoverTime(schedule, input) : null;
         if (since is { } start)
-            return Claim(stored.Redefine(declaration.Rule, declaration.Calendar, start));
-        Overridden++;
+            return CreateOwnedUpdate(schedule.Redefine(declaration.Rule, declaration.Cron, start));
+        OverriddenCount++;
         return null;
     }
 
     /// <summary>Handles a schedule that this node's application has recorded, but that this node does not declare.</summary>
-    private ScheduleChange? ReconcileUndeclared(StoredSchedule stored, ScheduleInput input, bool isStarting)
+    private ScheduleChange? ReconcileUndeclared(StoredSchedule schedule, ScheduleInput input, bool isStarting)
     {
-        if ((isStarting && !input.Peers.Contains(stored.Declarer)) || FindTakeoverTime(stored, input) is not null)
-            return Write(stored with { RetiredAt = input.Wall, Triggers = 0 });
-        _unreconciled?.Remove(stored.Name);
-        Overridden++;
+        if ((isStarting && !input.Peers.Contains(schedule.DeclarerHash)) || FindTakeoverTime(schedule, input) is not null)
+            return CreateUpdate(schedule with { RetiredAt = input.WallTime, PendingTriggerCount = 0 });
+        _unreconciledNames?.Remove(schedule.Name);
+        OverriddenCount++;
 
         // If the difference outlasts a rollout, only some replicas are configured to declare the schedule. Recording that fact keeps the
         // other replicas and their successors from retiring the schedule while its declarer is down.
-        var since = Observe(stored.Name).UndeclaredSince ??= input.Now;
-        return input.Now - since >= MaxRolloutDuration ? Write(stored with { Application = NoOwner }) : null;
+        var since = GetOrAddTimers(schedule.Name).UndeclaredSince ??= input.Now;
+        return input.Now - since >= MaxRolloutDuration ? CreateUpdate(schedule with { ApplicationHash = NoOwner }) : null;
     }
 
     /// <summary>
@@ -171,88 +171,88 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
     /// <remarks>
     /// A false positive is safe: the compare-and-swap keeps a single rule in effect, and a live declarer restores a retired schedule.
     /// </remarks>
-    private long? FindTakeoverTime(StoredSchedule stored, ScheduleInput input)
+    private long? FindTakeoverTime(StoredSchedule schedule, ScheduleInput input)
     {
-        var observation = Observe(stored.Name);
-        if (input.Peers.Contains(stored.Declarer) && (stored.IsPaused || input.Wall - stored.Next <= MissedAfterMs))
+        var timers = GetOrAddTimers(schedule.Name);
+        if (input.Peers.Contains(schedule.DeclarerHash) && (schedule.IsPaused || input.WallTime - schedule.NextRunAt <= MissedThresholdMs))
         {
-            observation.Abandoned = null;
+            timers.PendingTakeover = null;
             return null;
         }
 
         // Two live nodes that cannot reach each other would replace each other's rule forever, so repeated takeovers back off.
-        if (observation.Abandoned is not { } abandoned || abandoned.Declarer != stored.Declarer)
-            observation.Abandoned = abandoned = (stored.Declarer, input.Now, TakeoverDelay * (1 << Math.Clamp(observation.Takeovers - 8, 0, 12)), false);
-        if (input.Now - abandoned.Since < abandoned.Delay)
+        if (timers.PendingTakeover is not { } takeover || takeover.Declarer != schedule.DeclarerHash)
+            timers.PendingTakeover = takeover = (schedule.DeclarerHash, input.Now, TakeoverDelay * (1 << Math.Clamp(timers.TakeoverCount - 8, 0, 12)), false);
+        if (input.Now - takeover.Since < takeover.Delay)
             return null;
-        observation.Takeovers += abandoned.IsCounted ? 0 : 1;
-        observation.Abandoned = abandoned with { IsCounted = true };
-        return input.GetWallTime(abandoned.Since);
+        timers.TakeoverCount += takeover.IsCounted ? 0 : 1;
+        timers.PendingTakeover = takeover with { IsCounted = true };
+        return input.GetWallTime(takeover.Since);
     }
 
-    private ScheduleChange? Run(StoredSchedule stored, ScheduleInput input)
+    private ScheduleChange? PlanRun(StoredSchedule schedule, ScheduleInput input)
     {
-        var calendar = FindDeclaration(stored.Name) is { } declaration && declaration.Matches(stored) ? declaration.Calendar : null;
-        if (calendar is null && stored.Job is null)
+        var cron = FindDeclaration(schedule.Name) is { } declaration && declaration.Matches(schedule) ? declaration.Cron : null;
+        if (cron is null && schedule.Job is null)
             return null;
-        if (stored.Triggers > 0)
-            return Write(stored with { Triggers = stored.Triggers - 1, LastRun = input.Wall }) with { RunAt = input.Wall, IsTriggered = true };
-        if (stored.IsPaused)
+        if (schedule.PendingTriggerCount > 0)
+            return CreateUpdate(schedule with { PendingTriggerCount = schedule.PendingTriggerCount - 1, LastRunAt = input.WallTime }) with { RunAt = input.WallTime, IsTriggered = true };
+        if (schedule.IsPaused)
             return null;
 
-        var (at, restart) = (calendar?.FindNext(stored.After) ?? stored.Next, FindRestartTime(stored, input));
-        var due = calendar is null && !input.IsLeader ? at + FollowerDelayMs : at;
-        if (restart is null && input.Wall < due)
+        var (occurrenceAt, restartAt) = (cron?.FindNextOccurrence(schedule.ProcessedUntil) ?? schedule.NextRunAt, FindRestartTime(schedule, input));
+        var dueAt = cron is null && !input.IsLeader ? occurrenceAt + FollowerDelayMs : occurrenceAt;
+        if (restartAt is null && input.WallTime < dueAt)
         {
-            NextDue = Math.Min(NextDue, due);
+            NextDueAt = Math.Min(NextDueAt, dueAt);
             return null;
         }
 
         // A node without the time zone leaves the schedule to the other nodes. If no node has the zone, the schedule is reported as overdue.
-        calendar ??= CronCalendar.Find(stored.Rule);
-        if (calendar is null)
+        cron ??= CronSchedule.FromRule(schedule.Rule);
+        if (cron is null)
             return null;
-        if (restart is { } corrected)
-            return Write(stored.MoveTo(corrected, calendar));
-        if (stored.Rule.Missed == MissedRuns.Skip && input.Wall - at > MissedAfterMs)
-            at = calendar.FindNext(input.Wall - MissedAfterMs);
-        var next = stored.MoveTo(stored.Rule.Missed == MissedRuns.RunAll ? at : input.Wall, calendar);
-        return at > input.Wall ? Write(next) : Write(next with { LastRun = input.Wall }) with { RunAt = at };
+        if (restartAt is { } correctedTime)
+            return CreateUpdate(schedule.WithProcessedUntil(correctedTime, cron));
+        if (schedule.Rule.Missed == MissedRuns.Skip && input.WallTime - occurrenceAt > MissedThresholdMs)
+            occurrenceAt = cron.FindNextOccurrence(input.WallTime - MissedThresholdMs);
+        var advancedSchedule = schedule.WithProcessedUntil(schedule.Rule.Missed == MissedRuns.RunAll ? occurrenceAt : input.WallTime, cron);
+        return occurrenceAt > input.WallTime ? CreateUpdate(advancedSchedule) : CreateUpdate(advancedSchedule with { LastRunAt = input.WallTime }) with { RunAt = occurrenceAt };
     }
 
     /// <summary>Returns the corrected time from which a schedule restarts after the clocks were set back, or null.</summary>
-    private long? FindRestartTime(StoredSchedule stored, ScheduleInput input)
+    private long? FindRestartTime(StoredSchedule schedule, ScheduleInput input)
     {
         // Cancel the pending restart if another occurrence has been recorded, or if the wall clock has jumped again.
-        var observation = _observations.GetValueOrDefault(stored.Name);
-        if (observation?.Future is { } seen && (seen.After != stored.After || Math.Abs(input.GetWallTime(seen.At) - seen.Wall) > MaxWaitMs / 10))
-            observation.Future = null;
-        if (stored.After - input.Wall > MaxWaitMs)
-            Observe(stored.Name).Future ??= (stored.After, input.Wall, input.Now);
-        return observation?.Future is { } future && input.Now - future.At >= RestartAfter ? future.Wall : null;
+        var timers = _timersByName.GetValueOrDefault(schedule.Name);
+        if (timers?.PendingRestart is { } pendingRestart && (pendingRestart.After != schedule.ProcessedUntil || Math.Abs(input.GetWallTime(pendingRestart.At) - pendingRestart.Wall) > MaxWaitMs / 10))
+            timers.PendingRestart = null;
+        if (schedule.ProcessedUntil - input.WallTime > MaxWaitMs)
+            GetOrAddTimers(schedule.Name).PendingRestart ??= (schedule.ProcessedUntil, input.WallTime, input.Now);
+        return timers?.PendingRestart is { } restart && input.Now - restart.At >= RestartDelay ? restart.Wall : null;
     }
 
     /// <summary>The local timers of one schedule.</summary>
-    private sealed class Observation
+    private sealed class ScheduleTimers
     {
         public TimeSpan RetryAt { get; set; }
 
-        public (long After, long Wall, TimeSpan At)? Future { get; set; }
+        public (long After, long Wall, TimeSpan At)? PendingRestart { get; set; }
 
-        public (ulong Declarer, TimeSpan Since, TimeSpan Delay, bool IsCounted)? Abandoned { get; set; }
+        public (ulong Declarer, TimeSpan Since, TimeSpan Delay, bool IsCounted)? PendingTakeover { get; set; }
 
         public TimeSpan? UndeclaredSince { get; set; }
 
-        public int Takeovers { get; set; }
+        public int TakeoverCount { get; set; }
     }
 }
 
 /// <summary>The clocks and membership information from which a node plans schedule changes.</summary>
-/// <param name="Wall">The Unix time in milliseconds according to a quorum's clocks.</param>
+/// <param name="WallTime">The Unix time in milliseconds according to a quorum's clocks.</param>
 /// <param name="Now">The local monotonic time.</param>
 /// <param name="IsLeader">Whether the node leads the queue's group.</param>
 /// <param name="Peers">The hashed ids of the other members that are connected to the node.</param>
-internal sealed record ScheduleInput(long Wall, TimeSpan Now, bool IsLeader, IReadOnlySet<ulong> Peers)
+internal sealed record ScheduleInput(long WallTime, TimeSpan Now, bool IsLeader, IReadOnlySet<ulong> Peers)
 {
-    public long GetWallTime(TimeSpan earlier) => Wall - (long)(Now - earlier).TotalMilliseconds;
+    public long GetWallTime(TimeSpan monotonicTime) => WallTime - (long)(Now - monotonicTime).TotalMilliseconds;
 }

@@ -3,7 +3,7 @@ using Mosaik.Networking;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>A schedule as the application has specified it.</summary>
-internal sealed record ScheduleDeclaration(string Name, ScheduleRule Rule, CronCalendar Calendar, JobOptions JobOptions)
+internal sealed record ScheduleDeclaration(string Name, ScheduleRule Rule, CronSchedule Cron, JobOptions JobOptions)
 {
     /// <summary>Creates the job for an occurrence. The delegate runs application code, so only the driver calls it.</summary>
     public Func<DateTimeOffset, PreparedJob>? CreateJob { get; init; }
@@ -12,13 +12,13 @@ internal sealed record ScheduleDeclaration(string Name, ScheduleRule Rule, CronC
     public static ScheduleDeclaration Create(string name, string cron, TimeZoneInfo? timeZone = null, ScheduleOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(name);
-        OptionCheck.Name(name, nameof(name));
+        OptionCheck.RequireValidName(name, nameof(name));
         (timeZone, options) = (timeZone ?? TimeZoneInfo.Utc, options ?? new());
-        var (calendar, rule) = (CronCalendar.Parse(cron, timeZone), new ScheduleRule(cron, timeZone.Id, options.Missed, options.Overlap));
+        var (parsedCron, rule) = (CronSchedule.Parse(cron, timeZone), new ScheduleRule(cron, timeZone.Id, options.Missed, options.Overlap));
         return rule.IsValid()
-            ? new(name, rule, calendar, new() { Key = rule.Overlap == OverlappingRuns.Allow ? null : name, Headers = options.Headers })
-            : throw new ArgumentException($"The expression and the time zone id must have at most {JobLimits.TextLength} characters, and the policies must be defined values.", nameof(cron));
+            ? new(name, rule, parsedCron, new() { Key = rule.Overlap == OverlappingRuns.Allow ? null : name, Headers = options.Headers })
+            : throw new ArgumentException($"The expression and the time zone id must have at most {JobLimits.MaxTextLength} characters, and the policies must be defined values.", nameof(cron));
     }
 
-    public bool Matches(StoredSchedule stored) => stored is { Job: null, RetiredAt: 0 } && stored.Rule == Rule;
+    public bool Matches(StoredSchedule schedule) => schedule is { Job: null, RetiredAt: 0 } && schedule.Rule == Rule;
 }

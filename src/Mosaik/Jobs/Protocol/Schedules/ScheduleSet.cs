@@ -3,27 +3,27 @@ using System.Collections.Immutable;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>An immutable copy of a queue's schedules, which is cheap to take and can be read without the driver's lock.</summary>
-/// <param name="stored">The schedules that have been written at feature level 2.</param>
-/// <param name="records">The records of feature level 1.</param>
+/// <param name="levelTwoSchedules">The schedules that have been written at feature level 2.</param>
+/// <param name="levelOneRecords">The records of feature level 1.</param>
 /// <param name="level">The queue's feature level.</param>
-internal sealed class ScheduleSet(ImmutableSortedDictionary<string, StoredSchedule> stored, Occurrence[] records, int level)
+internal sealed class ScheduleSet(ImmutableSortedDictionary<string, StoredSchedule> levelTwoSchedules, ScheduleOccurrence[] levelOneRecords, int level)
 {
     /// <summary>All schedules by name, including the retired schedules.</summary>
-    public ImmutableSortedDictionary<string, StoredSchedule> All => field ??= stored.AddRange(
-        LevelOneSchedules.Read(records).Where(schedule => !stored.ContainsKey(schedule.Name)).Select(static schedule => KeyValuePair.Create(schedule.Name, schedule)));
+    public ImmutableSortedDictionary<string, StoredSchedule> ByName => field ??= levelTwoSchedules.AddRange(
+        LevelOneSchedules.ReadSchedules(levelOneRecords).Where(schedule => !levelTwoSchedules.ContainsKey(schedule.Name)).Select(static schedule => KeyValuePair.Create(schedule.Name, schedule)));
 
     /// <summary>Returns whether a change needs a new record for which level 1 has no space. A run reuses the record of the previous run.</summary>
     /// <remarks>Level 1 evicts its oldest record at the limit, which would lose an occurrence. The changes that are in flight need space too.</remarks>
-    public bool ExceedsLevelOne(ScheduleChange change) =>
-        level < 2 && records.Length + ScheduleCore.MaxInFlight >= JobLimits.Schedules && change is not { RunAt: > 0, Expected.Progress: > 0 };
+    public bool ExceedsLevelOneCapacity(ScheduleChange change) =>
+        level < 2 && levelOneRecords.Length + ScheduleCore.MaxInFlight >= JobLimits.MaxSchedules && change is not { RunAt: > 0, ExpectedVersion.LastOccurrenceAt: > 0 };
 
     /// <summary>Converts a change to a request of feature level 1. Returns two nulls if the change must be written at level 2.</summary>
-    public (NewJob? Job, Operation? Operation) ToLevelOne(ScheduleChange change, long wall, long agreed)
+    public (NewJob? Job, QueueOperation? Operation) ToLevelOne(ScheduleChange change, long wallTime, long queueTime)
     {
-        if (level >= 2 || ExceedsLevelOne(change) || (change.Job is { Body: var body } && JobBody.HasCustomHeaders(body)))
+        if (level >= 2 || ExceedsLevelOneCapacity(change) || (change.Job is { Body: var body } && JobBody.HasCustomHeaders(body)))
             return default;
         return change is { Job: { } job, Value.Rule: var rule }
-            ? (new NewJob(job.Body, 0, LevelOneSchedules.CreateOccurrence(change, rule, wall, agreed)), null)
+            ? (new NewJob(job.Body, 0, LevelOneSchedules.CreateOccurrence(change, rule, wallTime, queueTime)), null)
             : (null, LevelOneSchedules.CreateDeclaration(change));
     }
 }

@@ -15,8 +15,8 @@ namespace Mosaik.Monitoring.Driver.Operations;
 /// success, or the node's reason for rejecting the request.
 /// </summary>
 /// <param name="node">The local node.</param>
-/// <param name="keyOf">Returns the secret key of a member's group, or null if the operator has not supplied that key.</param>
-internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?> keyOf)
+/// <param name="getGroupKey">Returns the secret key of a member's group, or null if the operator has not supplied that key.</param>
+internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?> getGroupKey)
 {
     private const int MaxGroups = 65_536;
 
@@ -46,12 +46,12 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     /// Resolves a split brain by keeping one history and discarding the others. The request is sent to every member that holds the kept
     /// history. It succeeds if at least one member accepts, because that member propagates the decision.
     /// </summary>
-    public async Task<string?> KeepHistoryAsync(ConflictPlan conflict, ConflictSide kept, CancellationToken cancellationToken)
+    public async Task<string?> KeepHistoryAsync(ConflictPlan conflict, ConflictSide keptSide, CancellationToken cancellationToken)
     {
         var refusal = "no member of that history is running";
-        foreach (var member in kept.Members)
+        foreach (var member in keptSide.Members)
         {
-            var result = await SendAsync(member.Node, ClusterOperation.Keep, member, conflict.HistoriesToDiscard(kept), static _ => false, cancellationToken).ConfigureAwait(false);
+            var result = await SendAsync(member.Node, ClusterOperation.Keep, member, conflict.GetHistoriesToDiscard(keptSide), static _ => false, cancellationToken).ConfigureAwait(false);
             refusal = refusal is null ? null : result;
         }
 
@@ -59,16 +59,16 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     }
 
     /// <summary>Reads a member's copy of a collection. <c>Content</c> is null if the member rejected the request.</summary>
-    public async Task<(ClusterReply.Content? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(MemberReport member, CancellationToken cancellationToken)
+    public async Task<(ClusterReply.ExportHeader? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(MemberReport member, CancellationToken cancellationToken)
     {
-        var (content, items) = (default(ClusterReply.Content), new List<ExportedItem>());
+        var (content, items) = (default(ClusterReply.ExportHeader), new List<ExportedItem>());
         var refusal = await SendAsync(member.Node, ClusterOperation.Export, member, [], Accept, cancellationToken).ConfigureAwait(false);
         return (refusal is null ? content : null, items, refusal);
 
         bool Accept(ClusterReply reply)
         {
             if (content is null)
-                return (content = reply as ClusterReply.Content) is not null;
+                return (content = reply as ClusterReply.ExportHeader) is not null;
             if (reply is not ClusterReply.Batch { Items.Count: > 0 } batch)
                 return false;
             items.AddRange(batch.Items);
@@ -107,8 +107,8 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         var link = await Deadline.RunAsync(
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
             token => node.OpenLinkAsync(WireProtocol.Cluster, peer, node.Termination, token), cancellationToken).ConfigureAwait(false);
-        await using var closing = link.ConfigureAwait(false);
-        var proof = member is not null && keyOf(member) is { } key ? BondProof.Of(key, BondSecrets.Export(link, member.Group), node.Id) : default;
+        await using var linkDisposal = link.ConfigureAwait(false);
+        var proof = member is not null && getGroupKey(member) is { } key ? BondProof.Compute(key, BondSecrets.Export(link, member.Group), node.Id) : default;
         var request = new ClusterRequest(node.NetworkId, operation, member?.Group ?? default, member?.HistoryId ?? default, proof, historiesToDiscard)
         {
             Time = Math.Max(0, time.ToUnixTimeMilliseconds()),
@@ -121,7 +121,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
             if (reply is ClusterReply.End end)
             {
                 link.Abort(CloseCode.Success);
-                return end.Refusal;
+                return end.RejectionReason;
             }
 
             if (reply is null || !accept(reply))

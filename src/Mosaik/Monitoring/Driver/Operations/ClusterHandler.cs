@@ -24,14 +24,14 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
     /// <summary>The timeout for each message of a response.</summary>
     public static readonly TimeSpan ReplyTimeout = TimeSpan.FromMinutes(1);
 
-    private const int BatchBytes = 256 * 1024;
+    private const int MaxBatchBytes = 256 * 1024;
 
     /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         using var requestDeadline = inbound.StartDeadline(termination);
         var link = await inbound.AcceptLinkAsync(requestDeadline, termination).ConfigureAwait(false);
-        await using var closing = link.ConfigureAwait(false);
+        await using var linkDisposal = link.ConfigureAwait(false);
         link.Receiver.MaxPayload = ClusterRequest.MaxBytes;
         var request = ClusterRequest.Decode((await link.ReceiveAsync(requestDeadline).ConfigureAwait(false)).Span)
             ?? throw link.Receiver.AbortUndecodable(new DecodeError("invalid cluster request", 0));
@@ -49,16 +49,16 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
         }
 
         // The client closes the link, because closing it here could discard replies that the client has not read yet.
-        await Deadline.RunAsync(groups.Context.TimeProvider, ReplyTimeout, "Answering an operator", link.RemoteId, WaitAsync, termination).ConfigureAwait(false);
+        await Deadline.RunAsync(groups.Context.TimeProvider, ReplyTimeout, "Answering an operator", link.RemoteId, WaitForCloseAsync, termination).ConfigureAwait(false);
 
-        async ValueTask<bool> WaitAsync(CancellationToken token)
+        async ValueTask<bool> WaitForCloseAsync(CancellationToken token)
         {
             await link.WaitClosedAsync(token).ConfigureAwait(false);
             return true;
         }
     }
 
-    private static string? RejectionOf(Link link, ClusterRequest request, GroupDriver group)
+    private static string? FindRejectionReason(Link link, ClusterRequest request, GroupDriver group)
     {
         if (group.Options.Tickets.Count > 0)
             return "the group admits only nodes with a ticket";
@@ -69,12 +69,12 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
 
     private static IEnumerable<ClusterReply> Export(GroupContext group, ExportedState state)
     {
-        yield return new ClusterReply.Content(GroupFile.DescriptionOf(group.Label), group.Layouts?.Record.Text ?? "", state.Count);
+        yield return new ClusterReply.ExportHeader(GroupFile.DescriptionOf(group.Label), group.Layouts?.Record.Text ?? "", state.Count);
         var (batch, bytes) = (new List<ExportedItem>(), 0);
         foreach (var item in state.Items)
         {
             var size = item.Parts.Sum(static part => part.Length);
-            if (batch.Count == ClusterReply.MaxItems || (batch.Count > 0 && bytes + size > BatchBytes))
+            if (batch.Count == ClusterReply.MaxItems || (batch.Count > 0 && bytes + size > MaxBatchBytes))
             {
                 yield return new ClusterReply.Batch(batch);
                 (batch, bytes) = ([], 0);
@@ -88,27 +88,27 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
             yield return new ClusterReply.Batch(batch);
     }
 
-    [LoggerMessage(4370, LogLevel.Information, "Group {Group:N}: {Peer:N} has requested the operation {Operation}.")]
-    private static partial void Requested(ILogger logger, GroupId group, PeerId peer, ClusterOperation operation);
+    [LoggerMessage(4370, LogLevel.Information, "Group {Group:N}: {Peer:N} has requested the operation {Operation}.", EventName = "Requested")]
+    private static partial void LogRequested(ILogger logger, GroupId group, PeerId peer, ClusterOperation operation);
 
     private async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> HandleAsync(Link link, ClusterRequest request)
     {
         if (request.Operation == ClusterOperation.ListGroups)
         {
             return (groups.Drivers.Where(static driver => driver.Context.RequiresQuorum).OrderBy(static driver => driver.GroupId)
-                .Select(static driver => new ClusterReply.Member(MemberReports.Of(driver))), null);
+                .Select(static driver => new ClusterReply.Member(MemberReports.Create(driver))), null);
         }
 
         if (groups.Find(request.Group) is not { Context.RequiresQuorum: true } group)
             return ([], "the group is not open on this node");
-        if (RejectionOf(link, request, group) is { } refusal)
+        if (FindRejectionReason(link, request, group) is { } refusal)
             return ([], refusal);
-        Requested(groups.Context.Logger, group.GroupId, link.RemoteId, request.Operation);
+        LogRequested(groups.Context.Logger, group.GroupId, link.RemoteId, request.Operation);
         return request.Operation switch
         {
             ClusterOperation.Recover => ([], await group.RecoverAsync().ConfigureAwait(false)),
             ClusterOperation.Keep => ([], await group.KeepHistoryAsync(request.HistoriesToDiscard).ConfigureAwait(false)),
-            ClusterOperation.PlanRestore or ClusterOperation.Restore => await RestoreRequests.HandleAsync(link, request, group).ConfigureAwait(false),
+            ClusterOperation.PlanRestore or ClusterOperation.Restore => await RestoreRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false),
             ClusterOperation.GetUndoTime => ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, null)], null),
             ClusterOperation.Export when !group.Status.Current.Committed.IsZero && (group.Options.Service as ServiceInstance)?.Export() is { } state =>
                 (Export(group.Context, state), null),

@@ -8,15 +8,15 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 /// <summary>Formats events as text, with their causes.</summary>
 /// <param name="overview">Provides the names of nodes, groups and streams.</param>
 /// <param name="events">All recent events, which are searched for the cause of a leader change.</param>
-/// <param name="watcher">The local node.</param>
-internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<EventView> events, PeerId watcher)
+/// <param name="localId">The local node.</param>
+internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<EventView> events, PeerId localId)
 {
     /// <summary>
     /// If the previous leader left or failed within this time of an election, that event is reported as the cause of the election.
     /// </summary>
     private static readonly TimeSpan ElectionWindow = TimeSpan.FromSeconds(45);
 
-    public static string SubjectOf(NetworkOverview overview, NodeEvent data) =>
+    public static string GetSubjectName(NetworkOverview overview, NodeEvent data) =>
         overview.Groups.FirstOrDefault(group => (UniqueId)group.Id == data.Subject)?.Name
         ?? overview.Streams.FirstOrDefault(stream => (UniqueId)stream.Id == data.Subject)?.Name
         ?? (data.SubjectName.Length > 0 ? data.SubjectName : $"{data.Subject:S}");
@@ -25,19 +25,19 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
     /// Formats one event, or combines similar events that affect different groups or streams. The result keeps the first event's sequence
     /// number and time.
     /// </summary>
-    public EventView Format(IReadOnlyList<EventView> similar)
+    public EventView Format(IReadOnlyList<EventView> similarEvents)
     {
-        var item = similar[0];
-        var (data, reporters) = (item.Data, Phrases.List(similar.SelectMany(static one => one.Reporters).Select(overview.NameOf)));
-        var (peer, subject) = (data.Peer is { } id ? overview.NameOf(id) : "a node", data.Subject is null ? "" : Phrases.List(similar.Select(one => SubjectOf(overview, one.Data))));
-        var isSeenHere = item.Reporters.Contains(watcher);
+        var item = similarEvents[0];
+        var (data, reporters) = (item.Data, Phrases.FormatList(similarEvents.SelectMany(static similarEvent => similarEvent.Reporters).Select(overview.GetNodeName)));
+        var (peer, subject) = (data.Peer is { } id ? overview.GetNodeName(id) : "a node", data.Subject is null ? "" : Phrases.FormatList(similarEvents.Select(similarEvent => GetSubjectName(overview, similarEvent.Data))));
+        var isReportedLocally = item.Reporters.Contains(localId);
         var (level, text, cause) = data.Kind switch
         {
             NodeEventKind.Joined => (Level.Healthy, $"{peer} joined", ""),
             NodeEventKind.Left => (Level.Healthy, $"{peer} left", "It shut down gracefully."),
             NodeEventKind.Forgotten => (Level.Healthy, $"{peer} was removed from the catalog", "Its peer entry expired."),
-            NodeEventKind.Silent => (Level.Degraded, $"{peer} stopped answering{(isSeenHere ? "" : $" {reporters}")}", Phrases.Sentence(Phrases.Reason((OutageReason)(byte)data.Number))),
-            NodeEventKind.Back => (Level.Healthy, $"{peer} answers {(isSeenHere ? "" : $"{reporters} ")}again", ""),
+            NodeEventKind.Silent => (Level.Degraded, $"{peer} stopped answering{(isReportedLocally ? "" : $" {reporters}")}", Phrases.ToSentence(Phrases.DescribeOutage((OutageReason)(byte)data.Number))),
+            NodeEventKind.Back => (Level.Healthy, $"{peer} answers {(isReportedLocally ? "" : $"{reporters} ")}again", ""),
             NodeEventKind.Relayed => (Level.Healthy, $"{peer} is reached through a relay", $"The path from {reporters} goes through {data.Text}, because no direct path has been found."),
             NodeEventKind.Direct => (Level.Healthy, $"{peer} is reached directly", $"The path from {reporters} now goes to {data.Text} instead of through a relay."),
             NodeEventKind.NewLeader => (Level.Healthy, $"{peer} became the leader of {subject}", ExplainElection(item)),
@@ -45,10 +45,10 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
             NodeEventKind.TakenBack when overview.Groups.Any(group => (UniqueId)group.Id == data.Subject && group.Store is not null) =>
                 (Level.Healthy, $"a partition of {subject} healed", $"The history of {peer} continues, and the writes of {reporters} are merged into it."),
             NodeEventKind.TakenBack => (
-                Level.Degraded, $"{Phrases.Count(data.Number, "write")} to {subject} {Phrases.Plural(data.Number, "was", "were")} rolled back",
+                Level.Degraded, $"{Phrases.FormatCount(data.Number, "write")} to {subject} {Phrases.Pluralize(data.Number, "was", "were")} rolled back",
                 $"After a partition, the log of {reporters} conflicted with that of the leader {peer}."),
             NodeEventKind.VoterRemoved => (Level.Healthy, $"{peer} is no longer a voter of {subject}", "It handed over its vote, left, or restarted without its state."),
-            NodeEventKind.GroupEnded => (Level.Unhealthy, $"{subject} stopped on {peer}", Phrases.Sentence(Phrases.GroupFailure(data.Number, peer).Reason)),
+            NodeEventKind.GroupEnded => (Level.Unhealthy, $"{subject} stopped on {peer}", Phrases.ToSentence(Phrases.DescribeGroupFailure(data.Number, peer).Reason)),
             NodeEventKind.TooSlow => (Level.Degraded, $"{peer} missed messages of {subject}", $"It is too far behind {reporters}."),
             NodeEventKind.Undecodable => (Level.Degraded, $"{reporters} cannot deserialize messages of {subject}", $"The messages from {peer} do not match the consumer's type."),
             NodeEventKind.ClocksDiffer => (Level.Degraded, $"{peer} and {reporters} reject each other because of clock skew", $"The clock of {peer} is {data.Text} that of {reporters}."),
@@ -64,11 +64,11 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
 
     private string ExplainElection(EventView item)
     {
-        if (item.Data.OtherPeer is not { } before)
+        if (item.Data.OtherPeer is not { } previousLeader)
             return "";
         var departure = events.FirstOrDefault(other =>
-            other.Data.Peer == before && other.Data.Kind is NodeEventKind.Left or NodeEventKind.Silent && (item.At - other.At).Duration() < ElectionWindow);
-        return $"The previous leader, {overview.NameOf(before)}, " + departure?.Data.Kind switch
+            other.Data.Peer == previousLeader && other.Data.Kind is NodeEventKind.Left or NodeEventKind.Silent && (item.At - other.At).Duration() < ElectionWindow);
+        return $"The previous leader, {overview.GetNodeName(previousLeader)}, " + departure?.Data.Kind switch
         {
             NodeEventKind.Left => "left.",
             NodeEventKind.Silent => "stopped answering.",

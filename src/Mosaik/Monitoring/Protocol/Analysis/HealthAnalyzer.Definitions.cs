@@ -23,93 +23,93 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindDefinitionConflicts()
     {
-        var conflicts = Definitions().GroupBy(static definition => definition.ConflictKey).SelectMany(static definitions => ConflictsOf([.. definitions])).ToList();
-        foreach (var similar in conflicts.GroupBy(conflict => (NamesOf(conflict.Outlier.Nodes), conflict.Difference)))
-            ReportConflicts([.. similar.OrderBy(static conflict => conflict.Outlier.Name, Phrases.NaturalOrder)]);
+        var conflicts = GetDefinitions().GroupBy(static definition => definition.ConflictKey).SelectMany(static definitions => FindConflicts([.. definitions])).ToList();
+        foreach (var grouping in conflicts.GroupBy(conflict => (FormatNames(conflict.Outlier.Nodes), conflict.Difference)))
+            ReportConflicts([.. grouping.OrderBy(static conflict => conflict.Outlier.Name, Phrases.NaturalOrder)]);
     }
 
-    private IEnumerable<Definition> Definitions()
+    private IEnumerable<Definition> GetDefinitions()
     {
-        var running =
+        var runningDefinitions =
             from @group in _overview.Groups
             let members = @group.Members.Where(static member => member.Status is not null).ToList()
-            where members.Count > 0 && (@group.Store is not null || @group.GivenName.Length > 0)
-            select new Definition(@group.GivenName.Length > 0 ? @group.GivenName : @group.Name, @group.Type, @group.Store, @group.Size, members.ConvertAll(static member => member.Node))
+            where members.Count > 0 && (@group.Store is not null || @group.OriginalName.Length > 0)
+            select new Definition(@group.OriginalName.Length > 0 ? @group.OriginalName : @group.Name, @group.Type, @group.Store, @group.TargetVoterCount, members.ConvertAll(static member => member.Node))
             {
                 Group = @group,
             };
-        var suspended =
+        var suspendedDefinitions =
             from suspension in _overview.Suspensions
             where suspension.Data.Cause == SuspensionCause.DefinitionConflict
-            group suspension by suspension.Data.Id into similar
-            let first = similar.First()
-            select new Definition(first.Name, first.Data.Type, first.Data.Store, first.Data.ConfiguredVoters, [.. similar.Select(static suspension => suspension.Node)])
+            group suspension by suspension.Data.Id into grouping
+            let first = grouping.First()
+            select new Definition(first.Name, first.Data.Type, first.Data.Store, first.Data.ConfiguredVoters, [.. grouping.Select(static suspension => suspension.Node)])
             {
                 Reason = first.Data.Reason,
             };
-        return running.Concat(suspended);
+        return runningDefinitions.Concat(suspendedDefinitions);
     }
 
     /// <summary>
     /// Finds the conflicts among definitions that share a name. Each definition is compared with the baseline, which is the definition
     /// whose group is the most likely to hold the data.
     /// </summary>
-    private static IEnumerable<Conflict> ConflictsOf(List<Definition> definitions)
+    private static IEnumerable<Conflict> FindConflicts(List<Definition> definitions)
     {
-        var running = definitions.FindAll(static definition => definition.Group is not null);
-        var established = running.MaxBy(static definition => (definition.Group?.Voters.Count > 0, definition.Group?.Committed > 0, definition.Nodes.Count, definition.Group?.Committed));
-        var isDeliberate = running.SelectMany(static definition => definition.Nodes).CountBy(static node => node).Any(static node => node.Value > 1);
-        foreach (var outlier in definitions.Where(definition => !ReferenceEquals(definition, established)))
+        var runningDefinitions = definitions.FindAll(static definition => definition.Group is not null);
+        var baseline = runningDefinitions.MaxBy(static definition => (definition.Group?.Voters.Count > 0, definition.Group?.CommitIndex > 0, definition.Nodes.Count, definition.Group?.CommitIndex));
+        var isDeliberate = runningDefinitions.SelectMany(static definition => definition.Nodes).CountBy(static node => node).Any(static node => node.Value > 1);
+        foreach (var outlier in definitions.Where(definition => !ReferenceEquals(definition, baseline)))
         {
-            var difference = established is null ? Difference.Unknown
-                : outlier.Type != established.Type ? Difference.Type
-                : outlier.Voters != established.Voters ? Difference.Voters
+            var difference = baseline is null ? Difference.Unknown
+                : outlier.Type != baseline.Type ? Difference.Type
+                : outlier.Voters != baseline.Voters ? Difference.Voters
                 : Difference.Unknown;
 
             // Some differences are intentional: state machines with different Signature values, and collections with different secrets, are
             // meant to form separate groups.
-            var mayBeSeparate = difference == Difference.Unknown && (outlier.Store is null || outlier.Group?.GivenName.Length == 0 || established?.Group?.GivenName.Length == 0);
+            var mayBeSeparate = difference == Difference.Unknown && (outlier.Store is null || outlier.Group?.OriginalName.Length == 0 || baseline?.Group?.OriginalName.Length == 0);
             if (outlier.Group is null || !(isDeliberate || mayBeSeparate))
-                yield return new Conflict(outlier, established, difference);
+                yield return new Conflict(outlier, baseline, difference);
         }
     }
 
     private void ReportConflicts(List<Conflict> conflicts)
     {
-        var (outlier, established, difference) = conflicts[0];
-        var (nodes, names, peers) = (NamesOf(outlier.Nodes), Phrases.List(conflicts.Select(static conflict => conflict.Outlier.Name)), NamesOf(established?.Nodes ?? []));
-        var (has, them, peersHave) = (Phrases.Plural(outlier.Nodes.Count, "has", "have"), Phrases.Plural(outlier.Nodes.Count, "it", "them"), Phrases.Plural(established?.Nodes.Count ?? 0, "has", "have"));
-        var (summary, cause, fix) = (difference, established) switch
+        var (outlier, baseline, difference) = conflicts[0];
+        var (nodes, names, peers) = (FormatNames(outlier.Nodes), Phrases.FormatList(conflicts.Select(static conflict => conflict.Outlier.Name)), FormatNames(baseline?.Nodes ?? []));
+        var (hasVerb, pronoun, peersHaveVerb) = (Phrases.Pluralize(outlier.Nodes.Count, "has", "have"), Phrases.Pluralize(outlier.Nodes.Count, "it", "them"), Phrases.Pluralize(baseline?.Nodes.Count ?? 0, "has", "have"));
+        var (summary, cause, fix) = (difference, baseline) switch
         {
             (Difference.Type, { } other) => (
-                $"{nodes} {has} opened {names} with a different type.",
+                $"{nodes} {hasVerb} opened {names} with a different type.",
                 $"{outlier.Name} is {outlier.Type} on {nodes}, and {other.Type} on {peers}.",
                 $"Deploy a version that opens {outlier.Name} as {other.Type} to {nodes}. To change the type, open a collection with a new name and migrate the data."),
             (Difference.Voters, { } other) => (
-                $"{nodes} {has} opened {names} with a different Replicas setting.",
-                $"{nodes} {has} {DescribeSafety(outlier.Voters)}; {peers} {peersHave} {DescribeSafety(other.Voters)}.",
-                $"{(other.Voters == 0 ? "Remove Mosaik:Replicas" : $"Set Mosaik:Replicas={other.Voters}")} on {nodes}, then restart {them}. {SafetyOptionHint}"),
+                $"{nodes} {hasVerb} opened {names} with a different Replicas setting.",
+                $"{nodes} {hasVerb} {DescribeSafety(outlier.Voters)}; {peers} {peersHaveVerb} {DescribeSafety(other.Voters)}.",
+                $"{(other.Voters == 0 ? "Remove Mosaik:Replicas" : $"Set Mosaik:Replicas={other.Voters}")} on {nodes}, then restart {pronoun}. {SafetyOptionHint}"),
             _ when outlier.Reason is { } reason => (
-                $"{nodes} {has} opened {names} with a conflicting definition.",
-                $"{_overview.NameOf(outlier.Nodes[0])} reports: {reason}.",
+                $"{nodes} {hasVerb} opened {names} with a conflicting definition.",
+                $"{_overview.GetNodeName(outlier.Nodes[0])} reports: {reason}.",
                 $"Correct the setting or the type that the message names, then restart {nodes}."),
             _ => (
-                $"{nodes} {has} opened {names} with a conflicting definition.",
+                $"{nodes} {hasVerb} opened {names} with a conflicting definition.",
                 $"The group has another id on {nodes} than on {peers}, so the wire names of its types or its options differ.",
                 $"Deploy the same types and collection options to {nodes} as to {peers}."),
         };
-        var separate = conflicts.Select(static conflict => conflict.Outlier.Group).OfType<GroupView>().ToList();
-        var writing = conflicts.FindAll(static conflict => conflict.Outlier.Group?.Leader is not null);
-        var failing = conflicts.Except(writing).ToList();
-        var impact = Phrases.Join(
-            writing.Count == 0 ? "" : $"{nodes} {Phrases.Plural(outlier.Nodes.Count, "serves", "serve")} a separate copy of {Phrases.List(writing.Select(static conflict => conflict.Outlier.Name))}: "
+        var separateGroups = conflicts.Select(static conflict => conflict.Outlier.Group).OfType<GroupView>().ToList();
+        var conflictsWithLeader = conflicts.FindAll(static conflict => conflict.Outlier.Group?.Leader is not null);
+        var conflictsWithoutLeader = conflicts.Except(conflictsWithLeader).ToList();
+        var impact = Phrases.JoinSentences(
+            conflictsWithLeader.Count == 0 ? "" : $"{nodes} {Phrases.Pluralize(outlier.Nodes.Count, "serves", "serve")} a separate copy of {Phrases.FormatList(conflictsWithLeader.Select(static conflict => conflict.Outlier.Name))}: "
                 + "writes there do not reach the other nodes, and are not merged later.",
-            failing.Count == 0 ? "" : $"Calls to {Phrases.List(failing.Select(static conflict => conflict.Outlier.Name))} fail on {nodes}.");
-        var weakened = conflicts.Select(static conflict => conflict.Established?.Group).OfType<GroupView>()
-            .Where(group => !IsExplained(group.Id) && MissingVoterCount(group) is > 0 and var missing && missing <= outlier.Nodes.Count && !HasUnexplainedOutage(group));
-        AddCause(
-            new Problem(writing.Count > 0 || established is null ? Level.Unhealthy : Level.Degraded, summary, cause, impact, fix) { Nodes = outlier.Nodes, Subjects = Subjects(separate, Level.Unhealthy) },
-            [.. weakened]);
+            conflictsWithoutLeader.Count == 0 ? "" : $"Calls to {Phrases.FormatList(conflictsWithoutLeader.Select(static conflict => conflict.Outlier.Name))} fail on {nodes}.");
+        var groupsMissingVoters = conflicts.Select(static conflict => conflict.Baseline?.Group).OfType<GroupView>()
+            .Where(group => !IsExplained(group.Id) && CountMissingVoters(group) is > 0 and var missingCount && missingCount <= outlier.Nodes.Count && !HasUnexplainedOutage(group));
+        AddRootCause(
+            new Problem(conflictsWithLeader.Count > 0 || baseline is null ? Level.Unhealthy : Level.Degraded, summary, cause, impact, fix) { Nodes = outlier.Nodes, Subjects = ToSubjects(separateGroups, Level.Unhealthy) },
+            [.. groupsMissingVoters]);
     }
 
     /// <summary>
@@ -122,17 +122,17 @@ internal sealed partial class HealthAnalyzer
             let voters = @group.Members.Where(static member => member is { ConfiguredVoters: > 0, Status.Role: Groups.GroupRole.Voter }).ToList()
             where @group.Voters.Count > 0 && voters.DistinctBy(static member => member.ConfiguredVoters).Skip(1).Any()
             let counts = voters.GroupBy(static member => member.ConfiguredVoters.GetValueOrDefault(), static member => member.Node).OrderBy(static count => count.Key).ToList()
-            let outlier = counts.Where(count => count.Key != @group.Size).SelectMany(static count => count).Order().ToList()
-            group (Group: @group, Outliers: outlier) by (Settings: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {NamesOf(count)}")), VoterCount: @group.Size);
-        foreach (var similar in mismatches.ToList())
+            let outlier = counts.Where(count => count.Key != @group.TargetVoterCount).SelectMany(static count => count).Order().ToList()
+            group (Group: @group, Outliers: outlier) by (Settings: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {FormatNames(count)}")), VoterCount: @group.TargetVoterCount);
+        foreach (var grouping in mismatches.ToList())
         {
-            var (groups, outlier, size) = (similar.Select(static mismatch => mismatch.Group).ToList(), similar.First().Outliers, similar.Key.VoterCount);
+            var (groups, outlier, size) = (grouping.Select(static mismatch => mismatch.Group).ToList(), grouping.First().Outliers, grouping.Key.VoterCount);
             _problems.Add(new Problem(
                 Level.Degraded,
-                $"{NamesOf(outlier)} {Phrases.Plural(outlier.Count, "has", "have")} a different Replicas setting.",
-                $"The members are configured with {similar.Key.Settings}.",
-                SentenceAbout(groups, $"keeps its data and {Phrases.Count(size, "voter")} until the replicas agree.", $"keep their data and {Phrases.Count(size, "voter")} until the replicas agree."),
-                $"If a rolling change of Mosaik:Replicas is in progress, let it finish. Otherwise set Mosaik:Replicas={size} on {NamesOf(outlier)}, then restart {Phrases.Plural(outlier.Count, "it", "them")}.")
+                $"{FormatNames(outlier)} {Phrases.Pluralize(outlier.Count, "has", "have")} a different Replicas setting.",
+                $"The members are configured with {grouping.Key.Settings}.",
+                FormatGroupSentence(groups, $"keeps its data and {Phrases.FormatCount(size, "voter")} until the replicas agree.", $"keep their data and {Phrases.FormatCount(size, "voter")} until the replicas agree."),
+                $"If a rolling change of Mosaik:Replicas is in progress, let it finish. Otherwise set Mosaik:Replicas={size} on {FormatNames(outlier)}, then restart {Phrases.Pluralize(outlier.Count, "it", "them")}.")
             { Nodes = outlier });
         }
     }
@@ -143,47 +143,47 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindQuorumsWithoutDisks()
     {
-        var mixed =
+        var affectedGroups =
             from @group in UnexplainedGroups
             let voters = @group.Members.Where(member => member.Status?.Persistence is not null && @group.Voters.Contains(member.Node)).ToList()
-            let diskless = voters.Where(static voter => voter.Status?.Persistence?.Disk is null).Select(static voter => voter.Node).ToList()
-            where diskless.Count >= @group.Quorum && diskless.Count < voters.Count
-            select (Group: @group, Nodes: NamesOf(diskless));
-        foreach (var similar in mixed.ToLookup(static entry => entry.Nodes, static entry => entry.Group, StringComparer.Ordinal))
+            let disklessVoters = voters.Where(static voter => voter.Status?.Persistence?.Disk is null).Select(static voter => voter.Node).ToList()
+            where disklessVoters.Count >= @group.Quorum && disklessVoters.Count < voters.Count
+            select (Group: @group, Nodes: FormatNames(disklessVoters));
+        foreach (var grouping in affectedGroups.ToLookup(static entry => entry.Nodes, static entry => entry.Group, StringComparer.Ordinal))
         {
-            var groups = similar.ToList();
+            var groups = grouping.ToList();
             _problems.Add(new Problem(
                 Level.Degraded,
-                $"{NamesOf(groups)} can acknowledge writes that are on no disk.",
-                $"The voters {similar.Key} have no data directory, and they form a quorum.",
+                $"{FormatNames(groups)} can acknowledge writes that are on no disk.",
+                $"The voters {grouping.Key} have no data directory, and they form a quorum.",
                 "If they crash together, acknowledged writes can be lost, and the quorum must be recovered manually.",
-                $"Set Mosaik:DataDirectory on {similar.Key}, or start more replicas that have one.")
-            { Subjects = Subjects(groups, Level.Degraded) });
+                $"Set Mosaik:DataDirectory on {grouping.Key}, or start more replicas that have one.")
+            { Subjects = ToSubjects(groups, Level.Degraded) });
         }
     }
 
     private void FindQuorumsInOneZone()
     {
-        var zones = Running.Select(node => _nodes[node].Zone).OfType<string>().Distinct(StringComparer.Ordinal).Count();
-        var concentrated =
+        var zoneCount = RunningNodes.Select(node => _nodes[node].Zone).OfType<string>().Distinct(StringComparer.Ordinal).Count();
+        var singleZoneQuorums =
             from @group in UnexplainedGroups
             where @group.Voters.Count > 1
             from zone in @group.Voters.GroupBy(voter => _nodes.GetValueOrDefault(voter)?.Zone, StringComparer.Ordinal)
             where zone.Key is not null && zone.Count() >= @group.Quorum
             select (Zone: zone.Key, Group: @group, Voters: zone.ToList());
-        foreach (var zone in concentrated.GroupBy(static one => one.Zone, static one => (one.Group, one.Voters), StringComparer.Ordinal).ToList())
+        foreach (var zone in singleZoneQuorums.GroupBy(static entry => entry.Zone, static entry => (entry.Group, entry.Voters), StringComparer.Ordinal).ToList())
         {
-            var (groups, (first, voters)) = (zone.Select(static one => one.Group).ToList(), zone.MinBy(static one => one.Group.Name, Phrases.NaturalOrder));
-            var level = zones >= MinZonesForRedundancy ? Level.Degraded : Level.Healthy;
+            var (groups, (first, voters)) = (zone.Select(static entry => entry.Group).ToList(), zone.MinBy(static entry => entry.Group.Name, Phrases.NaturalOrder));
+            var level = zoneCount >= MinZonesForRedundancy ? Level.Degraded : Level.Healthy;
             _problems.Add(new Problem(
                 level,
-                $"Zone {zone.Key} holds a quorum of the voters of {NamesOf(groups)}.",
-                $"{voters.Count} of the {first.Voters.Count} voters of {first.Name} run in {zone.Key}: {NamesOf(voters)}.",
-                $"If zone {zone.Key} fails, {SentenceAbout(groups, "cannot accept writes.", "cannot accept writes.")}",
-                zones >= MinZonesForRedundancy
+                $"Zone {zone.Key} holds a quorum of the voters of {FormatNames(groups)}.",
+                $"{voters.Count} of the {first.Voters.Count} voters of {first.Name} run in {zone.Key}: {FormatNames(voters)}.",
+                $"If zone {zone.Key} fails, {FormatGroupSentence(groups, "cannot accept writes.", "cannot accept writes.")}",
+                zoneCount >= MinZonesForRedundancy
                     ? "Run a member of the group in at least three zones, and check Mosaik:Zone on each. The leader then spreads the voters."
-                    : $"The nodes run in {Phrases.Count(zones, "zone")}. To survive the loss of a zone, run replicas in at least three and set Mosaik:Zone on each.")
-            { Subjects = Subjects(groups, level) });
+                    : $"The nodes run in {Phrases.FormatCount(zoneCount, "zone")}. To survive the loss of a zone, run replicas in at least three and set Mosaik:Zone on each.")
+            { Subjects = ToSubjects(groups, level) });
         }
     }
 
@@ -208,7 +208,7 @@ internal sealed partial class HealthAnalyzer
         public (StoreId?, string, string) ConflictKey => Store is null ? (null, Name, Type) : (Store, "", "");
     }
 
-    private sealed record Conflict(Definition Outlier, Definition? Established, Difference Difference);
+    private sealed record Conflict(Definition Outlier, Definition? Baseline, Difference Difference);
 
     private enum Difference
     {

@@ -12,23 +12,23 @@ internal sealed partial class HealthAnalyzer
 
     private static bool IsRootCause(Finding finding) => finding.Level == FindingLevel.Unhealthy && !IsSymptom(finding);
 
-    private void AddReportedCauses() => AddReported(IsRootCause);
+    private void AddRootCauseFindings() => AddFindings(IsRootCause);
 
-    private void AddReportedOutcomes() => AddReported(finding => !IsRootCause(finding)
+    private void AddRemainingFindings() => AddFindings(finding => !IsRootCause(finding)
         && !(IsSymptom(finding) && finding.Group is { } group && _problems.Exists(problem => problem.Subjects.Contains(((UniqueId)group, Level.Unhealthy)))));
 
-    private void AddReported(Func<Finding, bool> isIncluded)
+    private void AddFindings(Func<Finding, bool> isIncluded)
     {
         var reports = _overview.Nodes.SelectMany(node => node.Findings.Where(isIncluded), static (node, finding) => (Node: node.Id, Finding: finding));
-        foreach (var similar in reports.ToLookup(static report => (report.Finding.Code, report.Finding.Summary)))
+        foreach (var grouping in reports.ToLookup(static report => (report.Finding.Code, report.Finding.Summary)))
         {
-            var (finding, nodes) = (similar.MaxBy(static report => report.Finding.Level).Finding, similar.Select(static report => report.Node).Distinct().ToList());
+            var (finding, nodes) = (grouping.MaxBy(static report => report.Finding.Level).Finding, grouping.Select(static report => report.Node).Distinct().ToList());
             var level = finding.Level switch { FindingLevel.Notice => Level.Healthy, FindingLevel.Degraded => Level.Degraded, _ => Level.Unhealthy };
-            _problems.Add(new Problem(level, finding.Summary, Phrases.Join(finding.Cause, $"Reported by {NamesOf(nodes)}."), finding.Impact, finding.Fix)
+            _problems.Add(new Problem(level, finding.Summary, Phrases.JoinSentences(finding.Cause, $"Reported by {FormatNames(nodes)}."), finding.Impact, finding.Fix)
             {
                 Code = finding.Code,
                 Nodes = nodes,
-                Subjects = [.. similar.Select(static report => report.Finding.Group).OfType<GroupId>().Distinct().Select(group => ((UniqueId)group, level))],
+                Subjects = [.. grouping.Select(static report => report.Finding.Group).OfType<GroupId>().Distinct().Select(group => ((UniqueId)group, level))],
             });
         }
     }

@@ -9,19 +9,19 @@ internal sealed partial class HealthAnalyzer
     // for a worker restart or a short burst of jobs.
     private static readonly TimeSpan NoWorkerThreshold = TimeSpan.FromSeconds(10), BacklogThreshold = TimeSpan.FromMinutes(1);
 
-    private IEnumerable<Problem> ProblemsOf(string name, WorkQueueStatistics queue)
+    private IEnumerable<Problem> GetQueueProblems(string name, WorkQueueStatistics queue)
     {
-        if (queue.Bytes >= JobOutcomes.NearlyFull * queue.MaxBytes)
+        if (queue.Bytes >= ConsumerGroupHealth.NearlyFullRatio * queue.MaxBytes)
         {
             yield return new Problem(
-                Level.Degraded, $"The work queue {name} is full or nearly full.", $"It uses {Phrases.Count(queue.Bytes)} of {Phrases.Count(queue.MaxBytes)} bytes.",
+                Level.Degraded, $"The work queue {name} is full or nearly full.", $"It uses {Phrases.FormatCount(queue.Bytes)} of {Phrases.FormatCount(queue.MaxBytes)} bytes.",
                 "Enqueuing waits and then fails when there is no room.", "Add workers, remove dead letters and unused consumer groups, or raise MaxBytes.")
             { Code = "queue-full" };
         }
 
         foreach (var group in queue.ConsumerGroups)
         {
-            var (subject, backlog) = (JobOutcomes.Describe(name, group), JobOutcomes.DescribeBacklog(group));
+            var (subject, backlog) = (ConsumerGroupHealth.FormatSubject(name, group), ConsumerGroupHealth.DescribeBacklog(group));
             if (group.Workers == 0)
             {
                 yield return new Problem(
@@ -34,7 +34,7 @@ internal sealed partial class HealthAnalyzer
             {
                 yield return new Problem(
                     Level.Degraded, $"{subject} has a growing backlog.",
-                    $"{Phrases.Rounded(60 * group.EnqueuedPerSecond)} jobs arrive per minute, and {Phrases.Rounded(60 * group.CompletedPerSecond)} are completed.", backlog,
+                    $"{Phrases.FormatRounded(60 * group.EnqueuedPerSecond)} jobs arrive per minute, and {Phrases.FormatRounded(60 * group.CompletedPerSecond)} are completed.", backlog,
                     "Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running', and for failing jobs in the log.")
                 { Code = "jobs-backlog" };
             }
@@ -42,7 +42,7 @@ internal sealed partial class HealthAnalyzer
             if (group.DeadLetters > 0)
             {
                 yield return new Problem(
-                    Level.Healthy, $"{subject} has dead letters.", $"{Phrases.Count(group.DeadLetters, "job")} failed permanently.",
+                    Level.Healthy, $"{subject} has dead letters.", $"{Phrases.FormatCount(group.DeadLetters, "job")} failed permanently.",
                     "Dead letters do not run again, and count against MaxBytes.", "Inspect them with 'mosaik jobs dead', then requeue or remove them.")
                 { Code = "dead-letters" };
             }
@@ -52,13 +52,13 @@ internal sealed partial class HealthAnalyzer
     private bool IsBacklogExplained(string subject) => _problems.Exists(problem => problem.Code is "jobs-failing" or "jobs-hung" or "jobs-paused" or "jobs-stalled"
         && problem.Summary.StartsWith($"{subject} ", StringComparison.Ordinal));
 
-    private void FindBacklogs()
+    private void FindQueueProblems()
     {
         foreach (var group in _overview.Groups)
         {
             // Skip queues without a leader. Their root cause is the lost quorum, which another rule reports.
             if (group is { Leader: not null, Queue: { } queue })
-                _problems.AddRange(ProblemsOf(group.Name, queue).Select(problem => problem with { Subjects = Subjects([group], problem.Level) }).ToList());
+                _problems.AddRange(GetQueueProblems(group.Name, queue).Select(problem => problem with { Subjects = ToSubjects([group], problem.Level) }).ToList());
         }
     }
 }

@@ -11,28 +11,28 @@ internal sealed partial class HealthAnalyzer
         FindFullNodes("disk", static report => (report.Disk, UsageReport.DiskFix));
     }
 
-    private void FindFullNodes(string resource, Func<UsageReport, (Usage Usage, string Fix)> read)
+    private void FindFullNodes(string resource, Func<UsageReport, (Usage Usage, string Fix)> selectQuota)
     {
-        var full = _overview.Nodes.Select(node => (node.Id, Quota: node.Quotas is { } report ? read(report) : default))
+        var fullNodes = _overview.Nodes.Select(node => (node.Id, Quota: node.Quotas is { } report ? selectQuota(report) : default))
             .Where(static node => node.Quota.Usage.Percent >= Usage.WarningPercent).ToList();
-        if (full.Count == 0)
+        if (fullNodes.Count == 0)
             return;
-        var (worst, (usage, fix)) = full.MaxBy(static node => node.Quota.Usage.Percent);
-        var groups = _overview.Groups.Where(group => IsMember(group, worst)).ToList();
+        var (fullestNode, (usage, fix)) = fullNodes.MaxBy(static node => node.Quota.Usage.Percent);
+        var groups = _overview.Groups.Where(group => IsMember(group, fullestNode)).ToList();
 
         // A node without quotas runs an older release only if it reports a working set. A node that does not measure its process omits
         // both.
-        var older = _overview.Nodes.Where(node => node is { Quotas: null, Memory: not null } && IsUp(node.Id) && groups.Exists(group => IsMember(group, node.Id))).ToList();
+        var olderReleaseNodes = _overview.Nodes.Where(node => node is { Quotas: null, WorkingSetBytes: not null } && IsUp(node.Id) && groups.Exists(group => IsMember(group, node.Id))).ToList();
         _problems.Add(new Problem(
             Level.Degraded,
-            $"The {resource} quota of {NamesOf(full.Select(static node => node.Id))} is full or nearly full.",
-            Phrases.Join(
-                $"{_overview.NameOf(worst)} uses {usage.Percent}% ({usage}).",
-                groups.MaxBy(static group => group.StateBytes) is { StateBytes: > 0 and var bytes } largest ? $"Its largest group is {largest.Name}, with {Usage.TextOf(bytes)}." : ""),
-            Phrases.Join(
+            $"The {resource} quota of {FormatNames(fullNodes.Select(static node => node.Id))} is full or nearly full.",
+            Phrases.JoinSentences(
+                $"{_overview.GetNodeName(fullestNode)} uses {usage.Percent}% ({usage}).",
+                groups.MaxBy(static group => group.StateBytes) is { StateBytes: > 0 and var bytes } largestGroup ? $"Its largest group is {largestGroup.Name}, with {Usage.FormatBytes(bytes)}." : ""),
+            Phrases.JoinSentences(
                 "At the quota, writes that add data are refused. Reads and removals continue.",
-                older.Count > 0 ? $"Writes from older releases ignore quotas: {NamesOf(older.Select(static node => node.Id))}." : ""),
+                olderReleaseNodes.Count > 0 ? $"Writes from older releases ignore quotas: {FormatNames(olderReleaseNodes.Select(static node => node.Id))}." : ""),
             fix)
-        { Code = $"{resource}-quota", Nodes = [.. full.Select(static node => node.Id)] });
+        { Code = $"{resource}-quota", Nodes = [.. fullNodes.Select(static node => node.Id)] });
     }
 }

@@ -25,29 +25,29 @@ internal sealed partial class HealthAnalyzer
             .Select(stream => (View: stream, Nodes: stream.Producers.Union(stream.Consumers.Select(static c => c.Node)).Where(IsUp).ToList()))
             .Where(static stream => stream.Nodes.Count > 0).OrderBy(static stream => stream.Nodes.Count).Take(MaxRenameCandidates).ToList();
         var pairs =
-            from one in streams.Index()
-            from other in streams.Skip(one.Index + 1)
-            where IsHub(one.Item.View) == IsHub(other.View) && !one.Item.Nodes.Intersect(other.Nodes).Any()
-            where AreComplementary(one.Item.View, other.View) || AreComplementary(other.View, one.Item.View) || AreReplicas(one.Item.View, other.View)
-            select (one.Item, other);
-        foreach (var (one, other) in pairs.Take(1))
+            from first in streams.Index()
+            from second in streams.Skip(first.Index + 1)
+            where IsHub(first.Item.View) == IsHub(second.View) && !first.Item.Nodes.Intersect(second.Nodes).Any()
+            where AreComplementary(first.Item.View, second.View) || AreComplementary(second.View, first.Item.View) || AreReplicas(first.Item.View, second.View)
+            select (first.Item, second);
+        foreach (var (first, second) in pairs.Take(1))
         {
             _problems.Add(new Problem(
                 Level.Healthy,
-                $"{one.View.Name} and {other.View.Name} may be one {(IsHub(one.View) ? "hub" : "message type")} under two names.",
-                $"The first is open only on {NamesOf(one.Nodes)}, and the second only on {NamesOf(other.Nodes)}. Both are named after a class.",
+                $"{first.View.Name} and {second.View.Name} may be one {(IsHub(first.View) ? "hub" : "message type")} under two names.",
+                $"The first is open only on {FormatNames(first.Nodes)}, and the second only on {FormatNames(second.Nodes)}. Both are named after a class.",
                 "If a release has renamed or moved that class, these nodes do not receive each other's messages.",
                 "Give the renamed class its previous name, as in [WireName(\"Shop::Order\")], or update all nodes.")
-            { Nodes = [.. one.Nodes, .. other.Nodes] });
+            { Nodes = [.. first.Nodes, .. second.Nodes] });
         }
 
-        static bool AreComplementary(StreamView consumed, StreamView produced) => consumed.Producers.Count == 0 && produced.Consumers.Count == 0;
+        static bool AreComplementary(StreamView consumedStream, StreamView producedStream) => consumedStream.Producers.Count == 0 && producedStream.Consumers.Count == 0;
     }
 
     /// <summary>Whether the producers of two streams look like replicas of one service.</summary>
-    private bool AreReplicas(StreamView one, StreamView other) => one.Producers is [var a, ..] && other.Producers is [var b, ..] && IsUp(a) && IsUp(b)
-        && (IsHub(one) || (Consumes(one, a) && Consumes(other, b)))
-        && _nodes[a].Tags.SequenceEqual(_nodes[b].Tags) && _overview.Groups.All(group => IsMember(group, a) == IsMember(group, b));
+    private bool AreReplicas(StreamView first, StreamView second) => first.Producers is [var firstProducer, ..] && second.Producers is [var secondProducer, ..] && IsUp(firstProducer) && IsUp(secondProducer)
+        && (IsHub(first) || (Consumes(first, firstProducer) && Consumes(second, secondProducer)))
+        && _nodes[firstProducer].Tags.SequenceEqual(_nodes[secondProducer].Tags) && _overview.Groups.All(group => IsMember(group, firstProducer) == IsMember(group, secondProducer));
 
     private static bool Consumes(StreamView stream, PeerId node) => stream.Consumers.Any(consumer => consumer.Node == node);
 }

@@ -25,52 +25,52 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindSlowConsumers()
     {
-        var slow =
+        var slowConsumers =
             from stream in _overview.Streams
             from consumer in stream.Consumers
-            let ago = _overview.At - consumer.Misses?.Last
-            where ago < RecentWindow || (ago < MaxMissInterval && consumer.ReadRate < MinReadRatio * stream.Rate)
-            where _nodes.ContainsKey(consumer.Node) && !IsUnresponsive(consumer.Node) && !stream.Producers.Any(producer => _brokenPaths.Between(producer, consumer.Node))
+            let timeSinceLastMiss = _overview.At - consumer.LastMissPeriod?.Last
+            where timeSinceLastMiss < RecentWindow || (timeSinceLastMiss < MaxMissInterval && consumer.ReadRate < MinReadRatio * stream.Rate)
+            where _nodes.ContainsKey(consumer.Node) && !IsUnresponsive(consumer.Node) && !stream.Producers.Any(producer => _brokenPaths.IsBrokenBetween(producer, consumer.Node))
             group (Stream: stream, Consumer: consumer) by consumer.Node;
-        foreach (var node in slow)
+        foreach (var node in slowConsumers)
         {
-            var (name, (stream, consumer)) = (_overview.NameOf(node.Key), node.First());
+            var (name, (stream, consumer)) = (_overview.GetNodeName(node.Key), node.First());
             var cause = consumer.ReadRate is { } readRate && stream.Rate > readRate
-                ? $"{name} reads about {Phrases.Rounded(readRate)} of {Phrases.Rounded(stream.Rate.Value)} messages per second."
+                ? $"{name} reads about {Phrases.FormatRounded(readRate)} of {Phrases.FormatRounded(stream.Rate.Value)} messages per second."
                 : $"{name} is further behind than its producer allows.";
             _problems.Add(new Problem(
                 Level.Degraded,
-                $"{name} is too slow for {Phrases.List(node.Select(static one => one.Stream.Name))} and misses messages.",
-                Phrases.Join(cause, _nodes[node.Key].CpuPercent > BusyCpuPercent ? "Its CPU is saturated." : ""),
+                $"{name} is too slow for {Phrases.FormatList(node.Select(static entry => entry.Stream.Name))} and misses messages.",
+                Phrases.JoinSentences(cause, _nodes[node.Key].CpuPercent > BusyCpuPercent ? "Its CPU is saturated." : ""),
                 "Missed messages are not redelivered. Other consumers are not affected.",
                 $"Speed up the consumer on {name}, or filter the stream with Criteria. If no message may be missed, use LagPolicy.SlowProducer.")
             {
-                Since = node.Min(static one => one.Consumer.Misses?.First),
+                Since = node.Min(static entry => entry.Consumer.LastMissPeriod?.First),
                 Nodes = [node.Key],
-                Subjects = [.. node.Select(static one => ((UniqueId)one.Stream.Id, Level.Degraded))],
+                Subjects = [.. node.Select(static entry => ((UniqueId)entry.Stream.Id, Level.Degraded))],
             });
         }
     }
 
-    private void FindUndecodable()
+    private void FindUndecodableMessages()
     {
-        foreach (var item in RecentEvents(NodeEventKind.Undecodable, OngoingEventAge).DistinctBy(static item => item.Data.Subject))
+        foreach (var item in GetRecentEvents(NodeEventKind.Undecodable, OngoingEventAge).DistinctBy(static item => item.Data.Subject))
         {
             var readers = item.Reporters.Where(node => HasRunSince(node, item)).ToList();
             if (readers.Count == 0 || item.Data is not { Peer: { } producer, Subject: { } stream } || !HasRunSince(producer, item))
                 continue;
             _problems.Add(new Problem(
                 Level.Unhealthy,
-                $"{NamesOf(readers)} cannot deserialize messages of {EventFormatter.SubjectOf(_overview, item.Data)}.",
-                $"The messages from {_overview.NameOf(producer)} do not match the consumer's type.",
+                $"{FormatNames(readers)} cannot deserialize messages of {EventFormatter.GetSubjectName(_overview, item.Data)}.",
+                $"The messages from {_overview.GetNodeName(producer)} do not match the consumer's type.",
                 "The consumer drops these messages.",
                 "Use the same version of the type in the producer and the consumers. The consumer's log shows the mismatch (events 3013, 3016).")
             { Since = item.At, Nodes = readers, Subjects = [(stream, Level.Unhealthy)] });
         }
     }
 
-    private IEnumerable<EventView> RecentEvents(NodeEventKind kind, TimeSpan time) =>
-        _overview.Events.Where(item => item.Data.Kind == kind && _overview.At - item.At < time);
+    private IEnumerable<EventView> GetRecentEvents(NodeEventKind kind, TimeSpan maxAge) =>
+        _overview.Events.Where(item => item.Data.Kind == kind && _overview.At - item.At < maxAge);
 
     /// <summary>Whether a node has been running without a restart since an event.</summary>
     private bool HasRunSince(PeerId node, EventView item) => _overview.At - item.At <= _nodes.GetValueOrDefault(node)?.Uptime + RecentWindow;

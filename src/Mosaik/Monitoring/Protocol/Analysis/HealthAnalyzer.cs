@@ -28,37 +28,37 @@ internal sealed partial class HealthAnalyzer
     public static HealthAssessment Analyze(NetworkOverview overview)
     {
         var analyzer = new HealthAnalyzer(overview);
-        analyzer.Run("key-mismatch", analyzer.FindKeyMismatches);
-        if (!analyzer.FindIsolatedWatcher())
+        analyzer.RunRule("key-mismatch", analyzer.FindKeyMismatches);
+        if (!analyzer.TryReportIsolatedWatcher())
         {
-            analyzer.Run("history-conflict", analyzer.FindHistoryConflicts);
-            analyzer.Run("shared-identity", analyzer.FindSharedIdentities);
-            analyzer.Run("separate-clusters", analyzer.FindSeparateClusters);
-            analyzer.Run("peers-unresolved", analyzer.FindUnresolvedPeers);
-            analyzer.Run("definition-conflict", analyzer.FindDefinitionConflicts);
-            analyzer.Run("partition", analyzer.FindPartition);
-            analyzer.Run("group-suspended", analyzer.FindRejoiningGroups);
-            analyzer.Run("group-failed", analyzer.FindFailedGroups);
-            analyzer.Run("node-down", analyzer.FindUnresponsiveNodes);
-            analyzer.Run("replicas-mismatch", analyzer.FindVoterCountMismatches);
-            analyzer.Run("voters-missing", analyzer.FindMissingVoters);
-            analyzer.AddReportedCauses();
-            analyzer.Run("bootstrap-pending", analyzer.FindPendingBootstraps);
-            analyzer.Run("no-leader", analyzer.FindLeaderless);
-            analyzer.Run("member-lagging", analyzer.FindStuckMembers);
-            analyzer.Run("slow-consumer", analyzer.FindSlowConsumers);
-            analyzer.Run("undecodable", analyzer.FindUndecodable);
-            analyzer.Run("renamed-type", analyzer.FindRenamedStreams);
-            analyzer.Run("writes-lost", analyzer.FindRollbacks);
-            analyzer.Run("leader-flapping", analyzer.FindFlappingLeaders);
-            analyzer.Run("node-rejected", analyzer.FindRejectedNodes);
-            analyzer.Run("clock-skew", analyzer.FindWrongClocks);
-            analyzer.Run("single-zone", analyzer.FindQuorumsInOneZone);
-            analyzer.Run("no-disks", analyzer.FindQuorumsWithoutDisks);
+            analyzer.RunRule("history-conflict", analyzer.FindHistoryConflicts);
+            analyzer.RunRule("shared-identity", analyzer.FindSharedIdentities);
+            analyzer.RunRule("separate-clusters", analyzer.FindSeparateClusters);
+            analyzer.RunRule("peers-unresolved", analyzer.FindUnresolvedPeers);
+            analyzer.RunRule("definition-conflict", analyzer.FindDefinitionConflicts);
+            analyzer.RunRule("partition", analyzer.FindPartition);
+            analyzer.RunRule("group-suspended", analyzer.FindRejoiningGroups);
+            analyzer.RunRule("group-failed", analyzer.FindFailedGroups);
+            analyzer.RunRule("node-down", analyzer.FindUnresponsiveNodes);
+            analyzer.RunRule("replicas-mismatch", analyzer.FindVoterCountMismatches);
+            analyzer.RunRule("voters-missing", analyzer.FindMissingVoters);
+            analyzer.AddRootCauseFindings();
+            analyzer.RunRule("bootstrap-pending", analyzer.FindPendingBootstraps);
+            analyzer.RunRule("no-leader", analyzer.FindGroupsWithoutLeader);
+            analyzer.RunRule("member-lagging", analyzer.FindStuckMembers);
+            analyzer.RunRule("slow-consumer", analyzer.FindSlowConsumers);
+            analyzer.RunRule("undecodable", analyzer.FindUndecodableMessages);
+            analyzer.RunRule("renamed-type", analyzer.FindRenamedStreams);
+            analyzer.RunRule("writes-lost", analyzer.FindRollbacks);
+            analyzer.RunRule("leader-flapping", analyzer.FindFlappingLeaders);
+            analyzer.RunRule("node-rejected", analyzer.FindRejectedNodes);
+            analyzer.RunRule("clock-skew", analyzer.FindClockSkew);
+            analyzer.RunRule("single-zone", analyzer.FindQuorumsInOneZone);
+            analyzer.RunRule("no-disks", analyzer.FindQuorumsWithoutDisks);
             analyzer.FindFullNodes();
-            analyzer.AddReportedOutcomes();
-            analyzer.FindBacklogs();
-            analyzer.Run("node-unreachable", analyzer.FindUnreachableFromWatcher);
+            analyzer.AddRemainingFindings();
+            analyzer.FindQueueProblems();
+            analyzer.RunRule("node-unreachable", analyzer.FindUnreachableFromWatcher);
         }
 
         return new HealthAssessment([.. analyzer._problems.Where(static problem => problem.Level > Level.Healthy).OrderByDescending(static problem => problem.Level)])
@@ -67,84 +67,84 @@ internal sealed partial class HealthAnalyzer
         };
     }
 
-    private static bool LacksQuorum(GroupView group) => group.Present < group.Quorum;
+    private static bool LacksQuorum(GroupView group) => group.PresentVoterCount < group.Quorum;
 
-    private static bool IsDegraded(GroupView group) => group.Quorum > 0 && !LacksQuorum(group) && group.Present < group.Size;
+    private static bool IsDegraded(GroupView group) => group.Quorum > 0 && !LacksQuorum(group) && group.PresentVoterCount < group.TargetVoterCount;
 
     private static bool IsMember(GroupView group, PeerId node) => group.Members.Any(member => member.Node == node);
 
     /// <summary>Returns the number of additional voters that a group needs in order to bootstrap or to reach its full size.</summary>
-    private static int MissingVoterCount(GroupView group) => group.AwaitsBootstrap is var (present, needed) ? needed - present
-        : LacksQuorum(group) ? group.Voters.Count - group.Present
-        : IsDegraded(group) ? group.Size - group.Present : 0;
+    private static int CountMissingVoters(GroupView group) => group.BootstrapProgress is var (presentCount, requiredCount) ? requiredCount - presentCount
+        : LacksQuorum(group) ? group.Voters.Count - group.PresentVoterCount
+        : IsDegraded(group) ? group.TargetVoterCount - group.PresentVoterCount : 0;
 
-    private static string NamesOf(IEnumerable<GroupView> groups) => Phrases.List(groups.Select(static group => group.Name));
+    private static string FormatNames(IEnumerable<GroupView> groups) => Phrases.FormatList(groups.Select(static group => group.Name));
 
-    private static (UniqueId, Level)[] Subjects(IEnumerable<GroupView> groups, Level level) => [.. groups.Select(group => ((UniqueId)group.Id, level))];
+    private static (UniqueId, Level)[] ToSubjects(IEnumerable<GroupView> groups, Level level) => [.. groups.Select(group => ((UniqueId)group.Id, level))];
 
     /// <summary>Returns a sentence with the group names as its subject, or an empty string if there are no groups.</summary>
-    private static string SentenceAbout(List<GroupView> groups, string singular, string plural) =>
-        groups.Count == 0 ? "" : $"{NamesOf(groups)} {Phrases.Plural(groups.Count, singular, plural)}";
+    private static string FormatGroupSentence(List<GroupView> groups, string singular, string plural) =>
+        groups.Count == 0 ? "" : $"{FormatNames(groups)} {Phrases.Pluralize(groups.Count, singular, plural)}";
 
     /// <summary>Describes the degraded groups that are closest to losing their quorum.</summary>
-    private static string RiskOf(List<GroupView> degraded)
+    private static string DescribeQuorumRisk(List<GroupView> degradedGroups)
     {
-        if (degraded.MinBy(static group => group.Present - group.Quorum) is not { } worst)
+        if (degradedGroups.MinBy(static group => group.PresentVoterCount - group.Quorum) is not { } worstGroup)
             return "";
-        var similar = degraded.FindAll(group => (group.Present, group.Quorum, group.Size) == (worst.Present, worst.Quorum, worst.Size));
-        var voters = $"{worst.Present} of {worst.Size} voters";
-        return worst.Present == worst.Quorum
-            ? SentenceAbout(similar, $"still accepts writes with {voters}, but cannot lose another one.", $"still accept writes with {voters}, but cannot lose another one.")
-            : SentenceAbout(similar, $"still accepts writes with {voters}; the quorum is {worst.Quorum}.", $"still accept writes with {voters}; the quorum is {worst.Quorum}.");
+        var worstGroups = degradedGroups.FindAll(group => (group.PresentVoterCount, group.Quorum, group.TargetVoterCount) == (worstGroup.PresentVoterCount, worstGroup.Quorum, worstGroup.TargetVoterCount));
+        var voters = $"{worstGroup.PresentVoterCount} of {worstGroup.TargetVoterCount} voters";
+        return worstGroup.PresentVoterCount == worstGroup.Quorum
+            ? FormatGroupSentence(worstGroups, $"still accepts writes with {voters}, but cannot lose another one.", $"still accept writes with {voters}, but cannot lose another one.")
+            : FormatGroupSentence(worstGroups, $"still accepts writes with {voters}; the quorum is {worstGroup.Quorum}.", $"still accept writes with {voters}; the quorum is {worstGroup.Quorum}.");
     }
 
     /// <summary>Runs a rule, and assigns <paramref name="code"/> to each problem that it adds without a code.</summary>
-    private void Run(string code, Action rule)
+    private void RunRule(string code, Action rule)
     {
-        var first = _problems.Count;
+        var firstNewIndex = _problems.Count;
         rule();
-        for (var i = first; i < _problems.Count; i++)
+        for (var i = firstNewIndex; i < _problems.Count; i++)
         {
             if (_problems[i].Code.Length == 0)
                 _problems[i] = _problems[i] with { Code = code };
         }
     }
 
-    private string NamesOf(IEnumerable<PeerId> nodes) => Phrases.List(nodes.Select(_overview.NameOf));
+    private string FormatNames(IEnumerable<PeerId> nodes) => Phrases.FormatList(nodes.Select(_overview.GetNodeName));
 
     /// <summary>
     /// Returns the groups that are missing at least one and at most <paramref name="nodes"/> voters, for no other known reason.
     /// </summary>
-    private List<GroupView> GroupsMissingAtMost(int nodes) =>
-        [.. UnexplainedGroups.Where(group => MissingVoterCount(group) is > 0 and var missing && missing <= nodes && !HasUnexplainedOutage(group))];
+    private List<GroupView> FindGroupsMissingVoters(int nodes) =>
+        [.. UnexplainedGroups.Where(group => CountMissingVoters(group) is > 0 and var missingCount && missingCount <= nodes && !HasUnexplainedOutage(group))];
 
     private bool HasUnexplainedOutage(GroupView group) => group.Voters.Any(voter => IsUnresponsive(voter) && !_explainedNodes.Contains(voter));
 
     /// <summary>Adds a root cause, and extends its impact text with the consequences for the affected groups.</summary>
-    private void AddCause(Problem cause, List<GroupView> affected)
+    private void AddRootCause(Problem cause, List<GroupView> affectedGroups)
     {
-        var (waiting, degraded) = (affected.FindAll(static group => group.AwaitsBootstrap is not null), affected.FindAll(IsDegraded));
-        var stopped = affected.Except(waiting).Except(degraded).ToList();
+        var (bootstrappingGroups, degradedGroups) = (affectedGroups.FindAll(static group => group.BootstrapProgress is not null), affectedGroups.FindAll(IsDegraded));
+        var groupsWithoutQuorum = affectedGroups.Except(bootstrappingGroups).Except(degradedGroups).ToList();
         _problems.Add(cause with
         {
-            Level = stopped.Count + waiting.Count > 0 ? Level.Unhealthy : cause.Level,
-            Impact = Phrases.Join(
+            Level = groupsWithoutQuorum.Count + bootstrappingGroups.Count > 0 ? Level.Unhealthy : cause.Level,
+            Impact = Phrases.JoinSentences(
                 cause.Impact,
-                SentenceAbout(stopped, "has no quorum and cannot accept writes.", "have no quorum and cannot accept writes."),
-                SentenceAbout(waiting, "cannot be bootstrapped.", "cannot be bootstrapped."),
-                RiskOf(degraded)),
-            Subjects = [.. cause.Subjects, .. Subjects(stopped.Concat(waiting), Level.Unhealthy), .. Subjects(degraded, Level.Degraded)],
+                FormatGroupSentence(groupsWithoutQuorum, "has no quorum and cannot accept writes.", "have no quorum and cannot accept writes."),
+                FormatGroupSentence(bootstrappingGroups, "cannot be bootstrapped.", "cannot be bootstrapped."),
+                DescribeQuorumRisk(degradedGroups)),
+            Subjects = [.. cause.Subjects, .. ToSubjects(groupsWithoutQuorum.Concat(bootstrappingGroups), Level.Unhealthy), .. ToSubjects(degradedGroups, Level.Degraded)],
         });
     }
 
-    private bool IsExplained(UniqueId subject) => _problems.Exists(problem => problem.Subjects.Any(one => one.Id == subject));
+    private bool IsExplained(UniqueId subject) => _problems.Exists(problem => problem.Subjects.Any(entry => entry.Id == subject));
 
     private bool IsUnresponsive(PeerId node) => _nodes.GetValueOrDefault(node)?.State == NodeState.Unresponsive;
 
     private bool IsUp(PeerId node) => _nodes.GetValueOrDefault(node)?.State == NodeState.Up;
 
-    /// <summary>Returns a tag that all <paramref name="inside"/> have and none of the <paramref name="outside"/> has, or null.</summary>
-    private string? DistinguishingTag(List<PeerId> inside, IEnumerable<PeerId> outside) => _nodes[inside[0]].Tags
-        .Where(tag => inside.All(node => _nodes[node].Tags.Contains(tag)) && !outside.Any(node => _nodes[node].Tags.Contains(tag)))
+    /// <summary>Returns a tag that all <paramref name="includedNodes"/> have and none of the <paramref name="excludedNodes"/> has, or null.</summary>
+    private string? FindDistinguishingTag(List<PeerId> includedNodes, IEnumerable<PeerId> excludedNodes) => _nodes[includedNodes[0]].Tags
+        .Where(tag => includedNodes.All(node => _nodes[node].Tags.Contains(tag)) && !excludedNodes.Any(node => _nodes[node].Tags.Contains(tag)))
         .Select(static tag => tag.Name).FirstOrDefault();
 }

@@ -43,22 +43,22 @@ internal sealed record HealthAssessment(IReadOnlyList<Problem> Problems)
     /// <summary>Informational findings, which do not affect the health level.</summary>
     public IReadOnlyList<Problem> Notices { get; init; } = [];
 
-    public Level Level => Problems is [var worst, ..] ? worst.Level : Level.Healthy;
+    public Level Level => Problems is [var worstProblem, ..] ? worstProblem.Level : Level.Healthy;
 
     /// <summary>The first line of the dashboard, the CLI output and the health check.</summary>
-    public string Headline => Problems is [var worst, ..] ? worst.Summary : "The network is healthy.";
+    public string Headline => Problems is [var worstProblem, ..] ? worstProblem.Summary : "The network is healthy.";
 
-    public Level LevelOf(PeerId node) => Problems.Where(problem => problem.Nodes.Contains(node)).Select(static problem => problem.Level).FirstOrDefault();
+    public Level GetLevel(PeerId node) => Problems.Where(problem => problem.Nodes.Contains(node)).Select(static problem => problem.Level).FirstOrDefault();
 
-    public Level LevelOf(UniqueId subject) =>
-        Problems.SelectMany(static problem => problem.Subjects).Where(one => one.Id == subject).Select(static one => one.Level).DefaultIfEmpty().Max();
+    public Level GetLevel(UniqueId subject) =>
+        Problems.SelectMany(static problem => problem.Subjects).Where(entry => entry.Id == subject).Select(static entry => entry.Level).DefaultIfEmpty().Max();
 
     /// <summary>
     /// Returns a copy in which ongoing problems keep their start times from the previous assessment. Start times are derived from durations
     /// that nodes report, so they would otherwise vary slightly with every update.
     /// </summary>
-    public HealthAssessment WithStartTimesFrom(HealthAssessment? before) => new(KeepSince(Problems, before?.Problems ?? [])) { Notices = KeepSince(Notices, before?.Notices ?? []) };
+    public HealthAssessment WithStartTimesFrom(HealthAssessment? previous) => new(PreserveStartTimes(Problems, previous?.Problems ?? [])) { Notices = PreserveStartTimes(Notices, previous?.Notices ?? []) };
 
-    private static Problem[] KeepSince(IReadOnlyList<Problem> now, IReadOnlyList<Problem> before) =>
-        [.. now.Select(problem => problem with { Since = before.FirstOrDefault(old => old.Summary == problem.Summary)?.Since ?? problem.Since })];
+    private static Problem[] PreserveStartTimes(IReadOnlyList<Problem> problems, IReadOnlyList<Problem> previous) =>
+        [.. problems.Select(problem => problem with { Since = previous.FirstOrDefault(previousProblem => previousProblem.Summary == problem.Summary)?.Since ?? problem.Since })];
 }

@@ -9,27 +9,27 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 internal static class Phrases
 {
     /// <summary>Natural sort order: <c>web-2</c> before <c>web-10</c>.</summary>
-    public static IComparer<string> NaturalOrder { get; } = Comparer<string>.Create(static (one, other) => Compare(one, other));
+    public static IComparer<string> NaturalOrder { get; } = Comparer<string>.Create(static (first, second) => Compare(first, second));
 
     /// <summary>Formats up to three names as <c>a, b and c</c>, and a longer list as <c>a, b and 5 more</c>.</summary>
-    public static string List(IEnumerable<string> names) => names.Distinct(StringComparer.Ordinal).Order(NaturalOrder).ToList() switch
+    public static string FormatList(IEnumerable<string> names) => names.Distinct(StringComparer.Ordinal).Order(NaturalOrder).ToList() switch
     {
         [] => "no node",
-        [var one] => one,
-        [var one, var two] => $"{one} and {two}",
-        [var one, var two, var three] => $"{one}, {two} and {three}",
-        var all => $"{all[0]}, {all[1]} and {Count(all.Count - 2)} more",
+        [var first] => first,
+        [var first, var second] => $"{first} and {second}",
+        [var first, var second, var third] => $"{first}, {second} and {third}",
+        var allNames => $"{allNames[0]}, {allNames[1]} and {FormatCount(allNames.Count - 2)} more",
     };
 
     /// <summary>Joins up to four lists of names with semicolons.</summary>
     public static string JoinLists(IReadOnlyList<string> lists) => string.Join("; ", lists.Take(4)) + (lists.Count > 4 ? "; and more" : "");
 
-    public static string Plural(long count, string one, string plural) => count == 1 ? one : plural;
+    public static string Pluralize(long count, string first, string plural) => count == 1 ? first : plural;
 
     /// <summary>Formats a number with the matching form of a noun: <c>1 voter</c>, <c>3 voters</c>.</summary>
-    public static string Count(long number, string noun) => $"{Count(number)} {noun}{Plural(number, "", "s")}";
+    public static string FormatCount(long number, string noun) => $"{FormatCount(number)} {noun}{Pluralize(number, "", "s")}";
 
-    public static string Count(long number) => number.ToString("N0", CultureInfo.InvariantCulture);
+    public static string FormatCount(long number) => number.ToString("N0", CultureInfo.InvariantCulture);
 
     /// <summary>Rounds to two significant digits (at most one decimal), so that displayed values change less often.</summary>
     public static double Round(double number)
@@ -40,30 +40,30 @@ internal static class Phrases
         return Math.Round(number / unit) * unit;
     }
 
-    public static string Rounded(double number) => Round(number).ToString("#,0.#", CultureInfo.InvariantCulture);
+    public static string FormatRounded(double number) => Round(number).ToString("#,0.#", CultureInfo.InvariantCulture);
 
-    public static string Join(params string[] sentences) => string.Join(' ', sentences.Where(static sentence => sentence.Length > 0));
+    public static string JoinSentences(params string[] sentences) => string.Join(' ', sentences.Where(static sentence => sentence.Length > 0));
 
     /// <summary>
     /// Capitalizes a clause and appends a period. The clause must not start with a node or group name, whose case must be preserved.
     /// </summary>
-    public static string Sentence(string clause) => $"{char.ToUpperInvariant(clause[0])}{clause[1..]}.";
+    public static string ToSentence(string clause) => $"{char.ToUpperInvariant(clause[0])}{clause[1..]}.";
 
     /// <summary>Returns a clause that explains why nodes do not respond.</summary>
-    public static string Reason(OutageReason reason, int nodes = 1) => reason switch
+    public static string DescribeOutage(OutageReason reason, int nodeCount = 1) => reason switch
     {
-        OutageReason.PortClosed => Plural(nodes, "its port is closed, so the process has exited", "their ports are closed, so the processes have exited"),
-        OutageReason.OtherIdentity => Plural(nodes, "a node with a different identity answers at its address", "nodes with different identities answer at their addresses"),
-        OutageReason.OtherNetwork => Plural(nodes, "it now uses a different network name", "they now use a different network name"),
-        OutageReason.Refused => Plural(nodes, "it refuses connections and may be overloaded", "they refuse connections and may be overloaded"),
-        OutageReason.NoAddress => Plural(nodes, "it has no usable address", "they have no usable address"),
+        OutageReason.PortClosed => Pluralize(nodeCount, "its port is closed, so the process has exited", "their ports are closed, so the processes have exited"),
+        OutageReason.OtherIdentity => Pluralize(nodeCount, "a node with a different identity answers at its address", "nodes with different identities answer at their addresses"),
+        OutageReason.OtherNetwork => Pluralize(nodeCount, "it now uses a different network name", "they now use a different network name"),
+        OutageReason.Refused => Pluralize(nodeCount, "it refuses connections and may be overloaded", "they refuse connections and may be overloaded"),
+        OutageReason.NoAddress => Pluralize(nodeCount, "it has no usable address", "they have no usable address"),
         _ => "requests time out, so the process is paused or hung, or its host is down or unreachable",
     };
 
     /// <summary>Returns a clause that explains why a group has stopped on a node, and the fix.</summary>
     /// <param name="number">The failure code from <see cref="NodeEvent.Number"/>.</param>
     /// <param name="node">The node's name.</param>
-    public static (string Reason, string Fix) GroupFailure(long number, string node) => number == NodeEvent.OutOfMemory
+    public static (string Reason, string Fix) DescribeGroupFailure(long number, string node) => number == NodeEvent.OutOfMemory
         ? ("the process ran out of memory", $"Raise the memory limit of {node} or reduce the application's own allocations, then restart it.")
         : number is < 1 or > byte.MaxValue
         ? ("its state machine threw an exception", $"Fix the cause of the exception in the log of {node} (event 4003), then restart {node}.")
@@ -79,13 +79,13 @@ internal static class Phrases
     /// <summary>
     /// Compares two strings in natural order. The comparison is culture-independent, so every process sorts names identically.
     /// </summary>
-    private static int Compare(ReadOnlySpan<char> one, ReadOnlySpan<char> other)
+    private static int Compare(ReadOnlySpan<char> first, ReadOnlySpan<char> second)
     {
-        var same = one.CommonPrefixLength(other);
-        var digits = DigitsAt(one[same..]).CompareTo(DigitsAt(other[same..]));
-        var isNumber = (same > 0 && char.IsAsciiDigit(one[same - 1])) || (DigitsAt(one[same..]) > 0 && DigitsAt(other[same..]) > 0);
-        return isNumber && digits != 0 ? digits : one.SequenceCompareTo(other);
+        var prefixLength = first.CommonPrefixLength(second);
+        var digitCountOrder = CountLeadingDigits(first[prefixLength..]).CompareTo(CountLeadingDigits(second[prefixLength..]));
+        var isNumber = (prefixLength > 0 && char.IsAsciiDigit(first[prefixLength - 1])) || (CountLeadingDigits(first[prefixLength..]) > 0 && CountLeadingDigits(second[prefixLength..]) > 0);
+        return isNumber && digitCountOrder != 0 ? digitCountOrder : first.SequenceCompareTo(second);
 
-        static int DigitsAt(ReadOnlySpan<char> text) => text.IndexOfAnyExceptInRange('0', '9') is >= 0 and var end ? end : text.Length;
+        static int CountLeadingDigits(ReadOnlySpan<char> text) => text.IndexOfAnyExceptInRange('0', '9') is >= 0 and var end ? end : text.Length;
     }
 }

@@ -18,7 +18,7 @@ internal static class AbsentVotersCodec
         if (voters.Count == 0)
             return;
         writer.WriteByte(SectionTag);
-        foreach (var (group, voter) in BeginList(ref writer, voters, DetailsCodec.MaxListed))
+        foreach (var (group, voter) in BeginList(ref writer, voters, DetailsCodec.MaxListLength))
         {
             writer.WriteRaw(group.AsSpan());
             writer.WriteRaw(voter.Member.PeerId.AsSpan());
@@ -28,7 +28,7 @@ internal static class AbsentVotersCodec
     }
 
     public static IReadOnlyList<(GroupId Group, VoterRecord Voter)> Read(ref PostcardReader reader) =>
-        reader.TryReadSectionTag(SectionTag) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ((GroupId)r.ReadId(), ReadVoter(ref r))) : [];
+        reader.TryReadSectionTag(SectionTag) ? reader.ReadList(DetailsCodec.MaxListLength, static (ref r) => ((GroupId)r.ReadId(), ReadVoter(ref r))) : [];
 
     private static VoterRecord ReadVoter(ref PostcardReader reader) => new(
         new GroupMember(reader.ReadPeerUnchecked(), Incarnation.None),

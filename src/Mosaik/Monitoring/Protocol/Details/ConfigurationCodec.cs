@@ -11,36 +11,36 @@ namespace Mosaik.Monitoring.Protocol.Details;
 internal static class ConfigurationCodec
 {
     /// <summary>The maximum length of the fault list and of the suspended group list.</summary>
-    public const int MaxListed = 128;
+    public const int MaxListLength = 128;
 
-    private const int MaxTarget = 300, MaxDetail = 160, MaxReason = 600;
+    private const int MaxTargetLength = 300, MaxDetailLength = 160, MaxReasonLength = 600;
 
     public static void Write(ref PostcardWriter writer, NodeConfiguration configuration)
     {
         WriteText(ref writer, configuration.Zone);
-        writer.WriteUInt32((uint)configuration.Seeds);
-        foreach (var fault in BeginList(ref writer, configuration.Faults, MaxListed))
+        writer.WriteUInt32((uint)configuration.SeedCount);
+        foreach (var fault in BeginList(ref writer, configuration.Faults, MaxListLength))
         {
             writer.WriteUInt32((uint)fault.Kind);
-            WriteText(ref writer, fault.Target, MaxTarget);
+            WriteText(ref writer, fault.Target, MaxTargetLength);
             WriteOptionalId(ref writer, fault.Peer is { } peer ? peer.AsSpan() : []);
-            WriteText(ref writer, fault.Detail, MaxDetail);
-            WriteTime(ref writer, fault.FirstAt);
-            WriteTime(ref writer, fault.LastAt);
+            WriteText(ref writer, fault.Detail, MaxDetailLength);
+            WriteDuration(ref writer, fault.FirstSeenAt);
+            WriteDuration(ref writer, fault.LastSeenAt);
         }
 
-        foreach (var group in BeginList(ref writer, configuration.Groups, StatusCodec.MaxListed))
+        foreach (var group in BeginList(ref writer, configuration.Groups, StatusCodec.MaxListLength))
         {
             writer.WriteUInt32((uint)group.ConfiguredVoters);
             writer.WriteUInt32((uint)group.TargetVoters);
             writer.WriteUInt32(group.AllowBootstrap ? 1u : 0);
         }
 
-        foreach (var group in BeginList(ref writer, configuration.Suspended, MaxListed))
+        foreach (var group in BeginList(ref writer, configuration.SuspendedGroups, MaxListLength))
         {
             writer.WriteRaw(group.Id.AsSpan());
             writer.WriteUInt32((uint)group.Cause);
-            WriteText(ref writer, group.Reason, MaxReason);
+            WriteText(ref writer, group.Reason, MaxReasonLength);
             WriteText(ref writer, group.Name);
             WriteText(ref writer, group.Type);
             WriteOptionalId(ref writer, group.Store is { } store ? store.AsSpan() : []);
@@ -51,21 +51,21 @@ internal static class ConfigurationCodec
     public static NodeConfiguration Read(ref PostcardReader reader) => new()
     {
         Zone = reader.ReadText(),
-        Seeds = reader.ReadSmallNumber(),
-        Faults = reader.ReadList(MaxListed, static (ref r) => new ContactFault((ContactFaultKind)r.ReadNumber(byte.MaxValue), r.ReadText(MaxTarget))
+        SeedCount = reader.ReadSmallNumber(),
+        Faults = reader.ReadList(MaxListLength, static (ref r) => new ContactFault((ContactFaultKind)r.ReadNumber(byte.MaxValue), r.ReadText(MaxTargetLength))
         {
             Peer = r.ReadNumber() == 0 ? null : r.ReadPeerUnchecked(),
-            Detail = r.ReadText(MaxDetail),
-            FirstAt = r.ReadTime(),
-            LastAt = r.ReadTime(),
+            Detail = r.ReadText(MaxDetailLength),
+            FirstSeenAt = r.ReadDuration(),
+            LastSeenAt = r.ReadDuration(),
         }),
         Groups = reader.ReadList(
-            StatusCodec.MaxListed, static (ref r) => new GroupConfiguration(r.ReadSmallNumber(), r.ReadSmallNumber(), r.ReadNumber() % 2 == 1)),
-        Suspended = reader.ReadList(MaxListed, ReadSuspended),
+            StatusCodec.MaxListLength, static (ref r) => new GroupConfiguration(r.ReadSmallNumber(), r.ReadSmallNumber(), r.ReadNumber() % 2 == 1)),
+        SuspendedGroups = reader.ReadList(MaxListLength, ReadSuspendedGroup),
     };
 
-    private static SuspendedGroup ReadSuspended(ref PostcardReader reader) =>
-        new((GroupId)reader.ReadId(), (SuspensionCause)reader.ReadNumber(byte.MaxValue), reader.ReadText(MaxReason))
+    private static SuspendedGroup ReadSuspendedGroup(ref PostcardReader reader) =>
+        new((GroupId)reader.ReadId(), (SuspensionCause)reader.ReadNumber(byte.MaxValue), reader.ReadText(MaxReasonLength))
         {
             Name = reader.ReadText(),
             Type = reader.ReadText(),

@@ -17,13 +17,13 @@ internal static class ConflictsCodec
         if (conflicts.Count == 0)
             return;
         writer.WriteByte(SectionTag);
-        foreach (var report in DetailFields.BeginList(ref writer, conflicts, DetailsCodec.MaxListed))
+        foreach (var report in DetailFields.BeginList(ref writer, conflicts, DetailsCodec.MaxListLength))
             writer.WriteBytes(new ClusterReply.Member(report).Encode());
     }
 
     public static IReadOnlyList<MemberReport> Read(ref PostcardReader reader)
     {
-        var replies = reader.TryReadSectionTag(SectionTag) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ClusterReply.Decode(r.ReadBytes())) : [];
+        var replies = reader.TryReadSectionTag(SectionTag) ? reader.ReadList(DetailsCodec.MaxListLength, static (ref r) => ClusterReply.Decode(r.ReadBytes())) : [];
         var reports = replies.OfType<ClusterReply.Member>().Select(static reply => reply.Report).ToArray();
         return reader.Require(reports.Length == replies.Length) ? reports : [];
     }

@@ -10,10 +10,10 @@ internal static class DetailFields
 {
     private const long MaxMicroseconds = 100L * 365 * 24 * 3600 * 1_000_000;
 
-    public static void WriteTime(ref PostcardWriter writer, TimeSpan time) => writer.WriteUInt64((ulong)Math.Max(0, time.TotalMicroseconds));
+    public static void WriteDuration(ref PostcardWriter writer, TimeSpan duration) => writer.WriteUInt64((ulong)Math.Max(0, duration.TotalMicroseconds));
 
     public static void WriteText(ref PostcardWriter writer, string text, int maxLength = StatusCodec.MaxNameLength) =>
-        writer.WriteString(StatusCodec.Shorten(text, maxLength));
+        writer.WriteString(StatusCodec.Truncate(text, maxLength));
 
     /// <summary>Writes the length of a list, and returns the items that the caller must write next.</summary>
     public static IEnumerable<T> BeginList<T>(ref PostcardWriter writer, IReadOnlyList<T> items, int maxCount)
@@ -32,9 +32,9 @@ internal static class DetailFields
 
     public static int ReadSmallNumber(this ref PostcardReader reader) => (int)reader.ReadNumber(ushort.MaxValue);
 
-    public static TimeSpan ReadTime(this ref PostcardReader reader) => TimeSpan.FromMicroseconds(reader.ReadNumber(MaxMicroseconds));
+    public static TimeSpan ReadDuration(this ref PostcardReader reader) => TimeSpan.FromMicroseconds(reader.ReadNumber(MaxMicroseconds));
 
     /// <summary>Reads a string, and escapes the characters that a terminal would interpret.</summary>
     public static string ReadText(this ref PostcardReader reader, int maxLength = StatusCodec.MaxNameLength) =>
-        SettingText.VisibleUpTo(reader.ReadString(maxLength), maxLength);
+        SettingText.EscapeAndTruncate(reader.ReadString(maxLength), maxLength);
 }

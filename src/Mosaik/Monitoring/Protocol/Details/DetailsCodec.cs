@@ -10,12 +10,12 @@ namespace Mosaik.Monitoring.Protocol.Details;
 internal static class DetailsCodec
 {
     /// <summary>The maximum length of lists such as the tags, a stream's consumers and the probe results.</summary>
-    public const int MaxListed = 64;
+    public const int MaxListLength = 64;
 
     private const byte NameTag = 0xb2, DetailsTag = 0xb3, ConfigurationTag = 0xb4;
     private const byte QuotasTag = 0xba;
-    private const int MaxText = 120;
-    private const int HasPeer = 1, HasOther = 2, HasSubject = 4;
+    private const int MaxEventTextLength = 120;
+    private const int HasPeerFlag = 1, HasOtherPeerFlag = 2, HasSubjectFlag = 4;
 
     public static void Write(ref PostcardWriter writer, NodeFigures report)
     {
@@ -26,22 +26,22 @@ internal static class DetailsCodec
         if (report.Details is not { } details)
             return;
         writer.WriteByte(DetailsTag);
-        WriteTime(ref writer, details.CpuTime);
-        writer.WriteUInt64((ulong)details.Memory);
-        foreach (var (id, name) in BeginList(ref writer, details.Tags, MaxListed))
+        WriteDuration(ref writer, details.CpuTime);
+        writer.WriteUInt64((ulong)details.WorkingSetBytes);
+        foreach (var (id, name) in BeginList(ref writer, details.Tags, MaxListLength))
         {
             writer.WriteRaw(id.AsSpan());
             WriteText(ref writer, name);
         }
 
-        foreach (var stream in BeginList(ref writer, details.Streams, StatusCodec.MaxListed))
+        foreach (var stream in BeginList(ref writer, details.Streams, StatusCodec.MaxListLength))
             Write(ref writer, stream);
-        foreach (var group in BeginList(ref writer, details.Groups, StatusCodec.MaxListed))
+        foreach (var group in BeginList(ref writer, details.Groups, StatusCodec.MaxListLength))
             Write(ref writer, group);
-        foreach (var probe in BeginList(ref writer, details.Probes, MaxListed))
+        foreach (var probe in BeginList(ref writer, details.Probes, MaxListLength))
             Write(ref writer, probe);
-        foreach (var item in BeginList(ref writer, details.Events, NodeEventLog.Capacity))
-            Write(ref writer, item);
+        foreach (var nodeEvent in BeginList(ref writer, details.Events, NodeEventLog.Capacity))
+            Write(ref writer, nodeEvent);
         if (details.Configuration is not { } configuration)
             return;
         writer.WriteByte(ConfigurationTag);
@@ -67,15 +67,15 @@ internal static class DetailsCodec
 
     private static NodeDetails ReadDetails(ref PostcardReader reader) => new()
     {
-        CpuTime = reader.ReadTime(),
-        Memory = reader.ReadNumber(),
-        Tags = reader.ReadList(MaxListed, static (ref r) => ((Tag)r.ReadId(), r.ReadText())),
-        Streams = reader.ReadList(StatusCodec.MaxListed, static (ref r) => new StreamDetails(r.ReadText(), r.ReadList(MaxListed, ReadConsumer))),
-        Groups = reader.ReadList(StatusCodec.MaxListed, ReadGroup),
-        Probes = reader.ReadList(MaxListed, ReadProbe),
+        CpuTime = reader.ReadDuration(),
+        WorkingSetBytes = reader.ReadNumber(),
+        Tags = reader.ReadList(MaxListLength, static (ref r) => ((Tag)r.ReadId(), r.ReadText())),
+        Streams = reader.ReadList(StatusCodec.MaxListLength, static (ref r) => new StreamDetails(r.ReadText(), r.ReadList(MaxListLength, ReadConsumer))),
+        Groups = reader.ReadList(StatusCodec.MaxListLength, ReadGroup),
+        Probes = reader.ReadList(MaxListLength, ReadProbe),
         Events = reader.ReadList(NodeEventLog.Capacity, ReadEvent),
         Configuration = reader.TryReadSectionTag(ConfigurationTag) ? ConfigurationCodec.Read(ref reader) : null,
-        Queues = reader.TryReadSectionTag(QueuesCodec.SectionTag) ? reader.ReadList(MaxListed, QueuesCodec.ReadQueue) : [],
+        Queues = reader.TryReadSectionTag(QueuesCodec.SectionTag) ? reader.ReadList(MaxListLength, QueuesCodec.ReadQueue) : [],
         AbsentVoters = AbsentVotersCodec.Read(ref reader),
         Conflicts = ConflictsCodec.Read(ref reader),
         LongReasons = LongReasonsCodec.Read(ref reader),
@@ -86,18 +86,18 @@ internal static class DetailsCodec
     private static void Write(ref PostcardWriter writer, StreamDetails stream)
     {
         WriteText(ref writer, stream.Name);
-        foreach (var consumer in BeginList(ref writer, stream.Consumers, MaxListed))
+        foreach (var consumer in BeginList(ref writer, stream.Consumers, MaxListLength))
         {
             writer.WriteRaw(consumer.Peer.AsSpan());
-            writer.WriteUInt64((ulong)consumer.Behind);
-            writer.WriteUInt64((ulong)consumer.Missed);
-            WriteTime(ref writer, consumer.TimeSinceFirstMiss);
-            WriteTime(ref writer, consumer.TimeSinceLastMiss);
+            writer.WriteUInt64((ulong)consumer.QueuedCount);
+            writer.WriteUInt64((ulong)consumer.MissedCount);
+            WriteDuration(ref writer, consumer.TimeSinceFirstMiss);
+            WriteDuration(ref writer, consumer.TimeSinceLastMiss);
         }
     }
 
     private static ConsumerDetails ReadConsumer(ref PostcardReader reader) =>
-        new(reader.ReadPeerUnchecked(), reader.ReadNumber(), reader.ReadNumber(), reader.ReadTime(), reader.ReadTime());
+        new(reader.ReadPeerUnchecked(), reader.ReadNumber(), reader.ReadNumber(), reader.ReadDuration(), reader.ReadDuration());
 
     private static void Write(ref PostcardWriter writer, GroupDetails group)
     {
@@ -105,63 +105,63 @@ internal static class DetailsCodec
         writer.WriteUInt32((uint)group.Quorum);
         writer.WriteUInt32((uint)group.PresentVoters);
         writer.WriteUInt32((uint)group.VotersWithoutState);
-        WriteTime(ref writer, group.LeaderAge);
-        writer.WriteUInt64((ulong)group.TimedWrites);
-        WriteTime(ref writer, group.WriteTime);
+        WriteDuration(ref writer, group.LeaderAge);
+        writer.WriteUInt64((ulong)group.TimedWriteCount);
+        WriteDuration(ref writer, group.TotalWriteLatency);
         writer.WriteUInt64((ulong)group.LogBytes);
     }
 
     private static GroupDetails ReadGroup(ref PostcardReader reader) => new(
-        reader.ReadText(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadTime(), reader.ReadNumber(), reader.ReadTime(), reader.ReadNumber());
+        reader.ReadText(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadDuration(), reader.ReadNumber(), reader.ReadDuration(), reader.ReadNumber());
 
     private static void Write(ref PostcardWriter writer, PeerProbeResult probe)
     {
         writer.WriteRaw(probe.Peer.AsSpan());
         writer.WriteUInt32((uint)probe.State);
-        WriteTime(ref writer, probe.Age);
-        WriteTime(ref writer, probe.Rtt);
+        WriteDuration(ref writer, probe.Age);
+        WriteDuration(ref writer, probe.Rtt);
         writer.WriteUInt32((uint)probe.Reason);
         WriteText(ref writer, probe.Name);
     }
 
-    private static PeerProbeResult ReadProbe(ref PostcardReader reader) => new(reader.ReadPeerUnchecked(), (PeerProbeState)reader.ReadNumber((long)PeerProbeState.Pending), reader.ReadTime())
+    private static PeerProbeResult ReadProbe(ref PostcardReader reader) => new(reader.ReadPeerUnchecked(), (PeerProbeState)reader.ReadNumber((long)PeerProbeState.Pending), reader.ReadDuration())
     {
-        Rtt = reader.ReadTime(),
+        Rtt = reader.ReadDuration(),
         Reason = (OutageReason)reader.ReadNumber(byte.MaxValue),
         Name = reader.ReadText(),
     };
 
-    private static void Write(ref PostcardWriter writer, NodeEvent item)
+    private static void Write(ref PostcardWriter writer, NodeEvent nodeEvent)
     {
-        writer.WriteUInt32((uint)item.Kind);
-        writer.WriteUInt64(item.Sequence);
-        WriteTime(ref writer, item.At);
-        writer.WriteUInt32((uint)((item.Peer is null ? 0 : HasPeer) | (item.OtherPeer is null ? 0 : HasOther) | (item.Subject is null ? 0 : HasSubject)));
-        if (item.Peer is { } peer)
+        writer.WriteUInt32((uint)nodeEvent.Kind);
+        writer.WriteUInt64(nodeEvent.Sequence);
+        WriteDuration(ref writer, nodeEvent.At);
+        writer.WriteUInt32((uint)((nodeEvent.Peer is null ? 0 : HasPeerFlag) | (nodeEvent.OtherPeer is null ? 0 : HasOtherPeerFlag) | (nodeEvent.Subject is null ? 0 : HasSubjectFlag)));
+        if (nodeEvent.Peer is { } peer)
             writer.WriteRaw(peer.AsSpan());
-        if (item.OtherPeer is { } other)
+        if (nodeEvent.OtherPeer is { } other)
             writer.WriteRaw(other.AsSpan());
-        if (item.Subject is { } subject)
+        if (nodeEvent.Subject is { } subject)
             writer.WriteRaw(subject.AsSpan());
-        WriteText(ref writer, item.PeerName);
-        WriteText(ref writer, item.SubjectName);
-        writer.WriteUInt64((ulong)item.Number);
-        WriteText(ref writer, item.Text, MaxText);
+        WriteText(ref writer, nodeEvent.PeerName);
+        WriteText(ref writer, nodeEvent.SubjectName);
+        writer.WriteUInt64((ulong)nodeEvent.Number);
+        WriteText(ref writer, nodeEvent.Text, MaxEventTextLength);
     }
 
     private static NodeEvent ReadEvent(ref PostcardReader reader)
     {
-        var (kind, sequence, at, flags) = (reader.ReadNumber(byte.MaxValue), reader.ReadNumber(), reader.ReadTime(), reader.ReadNumber());
-        return new NodeEvent((NodeEventKind)kind, (flags & HasPeer) == 0 ? null : reader.ReadPeerUnchecked())
+        var (kind, sequence, time, flags) = (reader.ReadNumber(byte.MaxValue), reader.ReadNumber(), reader.ReadDuration(), reader.ReadNumber());
+        return new NodeEvent((NodeEventKind)kind, (flags & HasPeerFlag) == 0 ? null : reader.ReadPeerUnchecked())
         {
             Sequence = (ulong)sequence,
-            At = at,
-            OtherPeer = (flags & HasOther) == 0 ? null : reader.ReadPeerUnchecked(),
-            Subject = (flags & HasSubject) == 0 ? default(UniqueId?) : reader.ReadId(),
+            At = time,
+            OtherPeer = (flags & HasOtherPeerFlag) == 0 ? null : reader.ReadPeerUnchecked(),
+            Subject = (flags & HasSubjectFlag) == 0 ? default(UniqueId?) : reader.ReadId(),
             PeerName = reader.ReadText(),
             SubjectName = reader.ReadText(),
             Number = reader.ReadNumber(),
-            Text = reader.ReadText(MaxText),
+            Text = reader.ReadText(MaxEventTextLength),
         };
     }
 }

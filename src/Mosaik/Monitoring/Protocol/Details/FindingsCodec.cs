@@ -9,7 +9,7 @@ namespace Mosaik.Monitoring.Protocol.Details;
 internal static class FindingsCodec
 {
     private const byte SectionTag = 0xbb;
-    private const int MaxText = 600;
+    private const int MaxTextLength = 600;
 
     public static void Write(ref PostcardWriter writer, IReadOnlyList<Finding> findings)
     {
@@ -21,7 +21,7 @@ internal static class FindingsCodec
             WriteText(ref writer, finding.Code);
             writer.WriteUInt32((uint)finding.Level);
             foreach (var text in (ReadOnlySpan<string>)[finding.Summary, finding.Cause, finding.Impact, finding.Fix])
-                WriteText(ref writer, text, MaxText);
+                WriteText(ref writer, text, MaxTextLength);
             writer.WriteByte(finding.Group is null ? (byte)0 : (byte)1);
             if (finding.Group is { } group)
                 writer.WriteRaw(group.AsSpan());
@@ -33,7 +33,7 @@ internal static class FindingsCodec
 
     private static Finding ReadFinding(ref PostcardReader reader) => new(
         reader.ReadText(), (FindingLevel)reader.ReadNumber((long)FindingLevel.Unhealthy),
-        reader.ReadText(MaxText), reader.ReadText(MaxText), reader.ReadText(MaxText), reader.ReadText(MaxText))
+        reader.ReadText(MaxTextLength), reader.ReadText(MaxTextLength), reader.ReadText(MaxTextLength), reader.ReadText(MaxTextLength))
     {
         Group = reader.ReadByte() == 0 ? default(GroupId?) : (GroupId)reader.ReadId(),
     };

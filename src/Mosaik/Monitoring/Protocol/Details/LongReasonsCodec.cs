@@ -12,21 +12,21 @@ namespace Mosaik.Monitoring.Protocol.Details;
 internal static class LongReasonsCodec
 {
     private const byte SectionTag = 0xb9;
-    private const int MaxReason = 600;
+    private const int MaxReasonLength = 600;
 
     public static void Write(ref PostcardWriter writer, IEnumerable<GroupFigures> groups)
     {
-        var truncated = groups.Where(static group => group.MissingVoters?.Length > PersistenceCodec.MaxReasonLength).ToList();
-        if (truncated.Count == 0)
+        var truncatedGroups = groups.Where(static group => group.MissingVoters?.Length > PersistenceCodec.MaxReasonLength).ToList();
+        if (truncatedGroups.Count == 0)
             return;
         writer.WriteByte(SectionTag);
-        foreach (var group in BeginList(ref writer, truncated, DetailsCodec.MaxListed))
+        foreach (var group in BeginList(ref writer, truncatedGroups, DetailsCodec.MaxListLength))
         {
             writer.WriteRaw(group.Id.AsSpan());
-            WriteText(ref writer, group.MissingVoters ?? "", MaxReason);
+            WriteText(ref writer, group.MissingVoters ?? "", MaxReasonLength);
         }
     }
 
     public static IReadOnlyList<(GroupId Group, string Reason)> Read(ref PostcardReader reader) =>
-        reader.TryReadSectionTag(SectionTag) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxReason))) : [];
+        reader.TryReadSectionTag(SectionTag) ? reader.ReadList(DetailsCodec.MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxReasonLength))) : [];
 }

@@ -10,7 +10,7 @@ internal sealed record NodeConfiguration
     public string Zone { get; init; } = "";
 
     /// <summary>The number of configured seed sources: host names, addresses, mDNS and the DHT.</summary>
-    public int Seeds { get; init; }
+    public int SeedCount { get; init; }
 
     /// <summary>The problems that currently prevent the node from communicating with peers.</summary>
     public IReadOnlyList<ContactFault> Faults { get; init; } = [];
@@ -21,7 +21,7 @@ internal sealed record NodeConfiguration
     public IReadOnlyList<GroupConfiguration> Groups { get; init; } = [];
 
     /// <summary>The groups that the node has opened but does not participate in. <see cref="NodeFigures.Groups"/> omits them.</summary>
-    public IReadOnlyList<SuspendedGroup> Suspended { get; init; } = [];
+    public IReadOnlyList<SuspendedGroup> SuspendedGroups { get; init; } = [];
 }
 
 /// <summary>One member's configuration of a group. Both voter counts are 0 for <c>Safety.Available</c>.</summary>

@@ -14,7 +14,7 @@ internal sealed record NodeDetails
     public TimeSpan CpuTime { get; init; }
 
     /// <summary>The process's working set in bytes, or 0 if unknown.</summary>
-    public long Memory { get; init; }
+    public long WorkingSetBytes { get; init; }
 
     /// <summary>The node's memory and disk quota usage, or null if it is not reported.</summary>
     public UsageReport? Quotas { get; init; }
@@ -60,11 +60,11 @@ internal sealed record StreamDetails(string Name, IReadOnlyList<ConsumerDetails>
 
 /// <summary>A consumer as its producer sees it.</summary>
 /// <param name="Peer">The consumer's node.</param>
-/// <param name="Behind">The number of messages that are queued for the consumer.</param>
-/// <param name="Missed">The total messages that the consumer has missed, including in earlier subscriptions.</param>
+/// <param name="QueuedCount">The number of messages that are queued for the consumer.</param>
+/// <param name="MissedCount">The total messages that the consumer has missed, including in earlier subscriptions.</param>
 /// <param name="TimeSinceFirstMiss">The time since the consumer most recently began to miss messages.</param>
 /// <param name="TimeSinceLastMiss">The time since the consumer last missed a message.</param>
-internal sealed record ConsumerDetails(PeerId Peer, long Behind, long Missed, TimeSpan TimeSinceFirstMiss, TimeSpan TimeSinceLastMiss);
+internal sealed record ConsumerDetails(PeerId Peer, long QueuedCount, long MissedCount, TimeSpan TimeSinceFirstMiss, TimeSpan TimeSinceLastMiss);
 
 /// <summary>The details of one member of a group.</summary>
 /// <param name="Name">The group's name, or empty if it is unknown or secret.</param>
@@ -72,11 +72,11 @@ internal sealed record ConsumerDetails(PeerId Peer, long Behind, long Missed, Ti
 /// <param name="PresentVoters">The number of voters that this member is connected to, including itself.</param>
 /// <param name="VotersWithoutState">The number of voters that have restarted without their state.</param>
 /// <param name="LeaderAge">The time since this member last saw the leader change or disappear.</param>
-/// <param name="TimedWrites">The number of this node's writes whose latency was measured.</param>
-/// <param name="WriteTime">The total latency of those writes.</param>
+/// <param name="TimedWriteCount">The number of this node's writes whose latency was measured.</param>
+/// <param name="TotalWriteLatency">The total latency of those writes.</param>
 /// <param name="LogBytes">The size of the log in memory.</param>
 internal sealed record GroupDetails(
-    string Name, int Quorum, int PresentVoters, int VotersWithoutState, TimeSpan LeaderAge, long TimedWrites, TimeSpan WriteTime, long LogBytes);
+    string Name, int Quorum, int PresentVoters, int VotersWithoutState, TimeSpan LeaderAge, long TimedWriteCount, TimeSpan TotalWriteLatency, long LogBytes);
 
 /// <summary>The result of a node's attempts to reach a peer.</summary>
 /// <param name="Peer">The peer.</param>
@@ -110,7 +110,7 @@ internal enum PeerProbeState : byte
 /// <summary>Why a node does not respond. Higher values are more specific.</summary>
 internal enum OutageReason : byte
 {
-    NoAnswer,
+    NoResponse,
     NoAddress,
     Refused,
     OtherNetwork,

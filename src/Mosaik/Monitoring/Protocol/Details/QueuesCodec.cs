@@ -17,17 +17,17 @@ internal static class QueuesCodec
         if (queues.Count == 0)
             return;
         writer.WriteByte(SectionTag);
-        foreach (var (id, queue) in BeginList(ref writer, queues, DetailsCodec.MaxListed))
+        foreach (var (id, queue) in BeginList(ref writer, queues, DetailsCodec.MaxListLength))
         {
             writer.WriteRaw(id.AsSpan());
             writer.WriteUInt64((ulong)queue.Bytes);
             writer.WriteUInt64((ulong)queue.MaxBytes);
-            foreach (var group in BeginList(ref writer, queue.ConsumerGroups, DetailsCodec.MaxListed))
+            foreach (var group in BeginList(ref writer, queue.ConsumerGroups, DetailsCodec.MaxListLength))
             {
                 WriteText(ref writer, group.Name);
                 foreach (var count in (ReadOnlySpan<long>)[group.Workers, group.Waiting, group.Delayed, group.Running, group.DeadLetters, group.Completed])
                     writer.WriteUInt64((ulong)count);
-                WriteTime(ref writer, group.OldestAge);
+                WriteDuration(ref writer, group.OldestAge);
                 foreach (var rate in (ReadOnlySpan<double>)[group.EnqueuedPerSecond, group.CompletedPerSecond, group.FailedPerSecond])
                     writer.WriteUInt64((ulong)Math.Round(rate * RateScale));
             }
@@ -36,7 +36,7 @@ internal static class QueuesCodec
 
     public static (GroupId, WorkQueueStatistics) ReadQueue(ref PostcardReader reader) => (
         (GroupId)reader.ReadId(),
-        new WorkQueueStatistics { Bytes = reader.ReadNumber(), MaxBytes = reader.ReadNumber(), ConsumerGroups = reader.ReadList(DetailsCodec.MaxListed, ReadGroup) });
+        new WorkQueueStatistics { Bytes = reader.ReadNumber(), MaxBytes = reader.ReadNumber(), ConsumerGroups = reader.ReadList(DetailsCodec.MaxListLength, ReadGroup) });
 
     private static ConsumerGroupStatistics ReadGroup(ref PostcardReader reader) => new()
     {
@@ -47,7 +47,7 @@ internal static class QueuesCodec
         Running = reader.ReadNumber(int.MaxValue),
         DeadLetters = reader.ReadNumber(int.MaxValue),
         Completed = reader.ReadNumber(),
-        OldestAge = reader.ReadTime(),
+        OldestAge = reader.ReadDuration(),
         EnqueuedPerSecond = reader.ReadNumber() / RateScale,
         CompletedPerSecond = reader.ReadNumber() / RateScale,
         FailedPerSecond = reader.ReadNumber() / RateScale,

@@ -9,22 +9,22 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// and always return the basic report.
 /// </summary>
 /// <param name="Depth">The level of detail.</param>
-/// <param name="ProbeFor">How long the node should keep probing its peers.</param>
-/// <param name="EventsAfter">The sequence number of the last event that the client has received. Only later events are returned.</param>
+/// <param name="ProbeDuration">How long the node should keep probing its peers.</param>
+/// <param name="LastEventSequence">The sequence number of the last event that the client has received. Only later events are returned.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeFor = default, ulong EventsAfter = 0)
+internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeDuration = default, ulong LastEventSequence = 0)
 {
     private const byte SectionTag = 0xd0;
     private const uint MaxProbeSeconds = 120;
 
     /// <summary>Decodes the bytes after the network id. Missing or unrecognized data is treated as a request for the basic report.</summary>
-    public static StatusRequest Read(ReadOnlySpan<byte> rest)
+    public static StatusRequest Read(ReadOnlySpan<byte> bytes)
     {
-        var reader = new PostcardReader(rest);
-        return reader.TryReadByte(out var mark) && mark == SectionTag && reader.TryReadByte(out var depth)
-            && reader.TryReadUInt32(out var seconds) && reader.TryReadUInt64(out var after)
+        var reader = new PostcardReader(bytes);
+        return reader.TryReadByte(out var tag) && tag == SectionTag && reader.TryReadByte(out var depth)
+            && reader.TryReadUInt32(out var seconds) && reader.TryReadUInt64(out var lastEventSequence)
             ? new StatusRequest(
-                (StatusDepth)Math.Min(depth, (byte)StatusDepth.Details), TimeSpan.FromSeconds(Math.Min(seconds, MaxProbeSeconds)), after)
+                (StatusDepth)Math.Min(depth, (byte)StatusDepth.Details), TimeSpan.FromSeconds(Math.Min(seconds, MaxProbeSeconds)), lastEventSequence)
             : default;
     }
 
@@ -36,9 +36,9 @@ internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeF
         writer.WriteRaw(network.AsSpan());
         writer.WriteByte(SectionTag);
         writer.WriteByte((byte)Depth);
-        writer.WriteUInt32((uint)Math.Min(ProbeFor.TotalSeconds, MaxProbeSeconds));
-        writer.WriteUInt64(EventsAfter);
-        return writer.Finish();
+        writer.WriteUInt32((uint)Math.Min(ProbeDuration.TotalSeconds, MaxProbeSeconds));
+        writer.WriteUInt64(LastEventSequence);
+        return writer.ToArrayAndDispose();
     }
 }
 

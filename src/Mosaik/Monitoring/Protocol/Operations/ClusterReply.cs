@@ -14,7 +14,7 @@ internal abstract record ClusterReply
 {
     public const int MaxItems = 4096;
 
-    private const int MaxText = 4096, MaxName = 256, MaxVoters = 64, MaxParts = 3;
+    private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxParts = 3;
     private const long MaxTime = 253_402_300_799_999;
 
     /// <summary>Reads a reply, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
@@ -23,12 +23,12 @@ internal abstract record ClusterReply
         var reader = new PostcardReader(bytes);
         ClusterReply? reply = reader.ReadByte() switch
         {
-            0 => new End(reader.ReadText(MaxText) is [_, ..] refusal ? refusal : null),
+            0 => new End(reader.ReadText(MaxTextLength) is [_, ..] refusal ? refusal : null),
             1 => new Member(ReadReport(ref reader)),
-            2 => new Content(reader.ReadText(MaxText), reader.ReadString(2 * GroupLayouts.MaxBytes), (int)reader.ReadUInt32(int.MaxValue)),
+            2 => new ExportHeader(reader.ReadText(MaxTextLength), reader.ReadString(2 * GroupLayouts.MaxBytes), (int)reader.ReadUInt32(int.MaxValue)),
             3 => new Batch(reader.ReadList(MaxItems, static (ref r) =>
                 new ExportedItem(r.ReadList(MaxParts, static (ref part) => part.ReadBytes().ToArray()), r.ReadNumber(MaxTime)))),
-            4 => new RestorePlan(reader.ReadNumber(MaxTime), reader.ReadText(MaxText) is [_, ..] exclusion ? exclusion : null),
+            4 => new RestorePlan(reader.ReadNumber(MaxTime), reader.ReadText(MaxTextLength) is [_, ..] exclusion ? exclusion : null),
             5 => new Progress(),
             _ => null,
         };
@@ -39,22 +39,22 @@ internal abstract record ClusterReply
     {
         var writer = new PostcardWriter([]);
         Write(ref writer);
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 
     protected abstract void Write(ref PostcardWriter writer);
 
     private static MemberReport ReadReport(ref PostcardReader reader) =>
-        new(reader.Require(GroupMember.TryRead(ref reader, out var self)) ? self.PeerId : default, (GroupId)reader.ReadId(), (MemberReportFlags)reader.ReadUInt32(int.MaxValue))
+        new(reader.Require(GroupMember.TryRead(ref reader, out var member)) ? member.PeerId : default, (GroupId)reader.ReadId(), (MemberReportFlags)reader.ReadUInt32(int.MaxValue))
         {
-            Incarnation = self.Incarnation,
-            Name = reader.ReadText(MaxName),
+            Incarnation = member.Incarnation,
+            Name = reader.ReadText(MaxNameLength),
             Store = (StoreId)reader.ReadId(),
             KeyFingerprint = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             ConflictingHistory = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             History = ReadHistory(ref reader),
-            Log = new LogCursor(new Term((ulong)reader.ReadNumber()), new LogIndex((ulong)reader.ReadNumber())),
-            Committed = new LogIndex((ulong)reader.ReadNumber()),
+            LastLogPosition = new LogCursor(new Term((ulong)reader.ReadNumber()), new LogIndex((ulong)reader.ReadNumber())),
+            CommitIndex = new LogIndex((ulong)reader.ReadNumber()),
             QuorumShortfall = reader.ReadSmallNumber(),
             DisconnectedVoters = reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length),
         };
@@ -67,12 +67,12 @@ internal abstract record ClusterReply
     }
 
     /// <summary>The last message of every response. It contains the reason why the node rejected the request, or null on success.</summary>
-    internal sealed record End(string? Refusal) : ClusterReply
+    internal sealed record End(string? RejectionReason) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
         {
             writer.WriteByte(0);
-            WriteText(ref writer, Refusal ?? "", MaxText);
+            WriteText(ref writer, RejectionReason ?? "", MaxTextLength);
         }
     }
 
@@ -85,7 +85,7 @@ internal abstract record ClusterReply
             new GroupMember(Report.Node, Report.Incarnation).Write(ref writer);
             writer.WriteRaw(Report.Group.ToByteArray());
             writer.WriteUInt32((uint)Report.Flags);
-            WriteText(ref writer, Report.Name, MaxName);
+            WriteText(ref writer, Report.Name, MaxNameLength);
             writer.WriteRaw(Report.Store.ToByteArray());
             foreach (var id in (UniqueId?[])[Report.KeyFingerprint, Report.ConflictingHistory])
             {
@@ -94,7 +94,7 @@ internal abstract record ClusterReply
             }
 
             writer.WriteBytes(Report.History?.Encode());
-            foreach (var number in (ReadOnlySpan<ulong>)[Report.Log.Term.Value, Report.Log.Index.Value, Report.Committed.Value, (ulong)Report.QuorumShortfall])
+            foreach (var number in (ReadOnlySpan<ulong>)[Report.LastLogPosition.Term.Value, Report.LastLogPosition.Index.Value, Report.CommitIndex.Value, (ulong)Report.QuorumShortfall])
                 writer.WriteUInt64(number);
             foreach (var voter in BeginList(ref writer, Report.DisconnectedVoters, MaxVoters))
                 voter.Write(ref writer);
@@ -105,12 +105,12 @@ internal abstract record ClusterReply
     /// The first message of an export. <c>Description</c> gives the collection's kind and types, <c>Layout</c> is the Base64-encoded schema
     /// (empty if there is none), and <c>Count</c> is an upper bound for the number of items.
     /// </summary>
-    internal sealed record Content(string Description, string Layout, int Count) : ClusterReply
+    internal sealed record ExportHeader(string Description, string Layout, int Count) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
         {
             writer.WriteByte(2);
-            WriteText(ref writer, Description, MaxText);
+            WriteText(ref writer, Description, MaxTextLength);
             writer.WriteString(Layout);
             writer.WriteUInt32((uint)Count);
         }
@@ -120,13 +120,13 @@ internal abstract record ClusterReply
     /// The result of planning a restore. <c>Time</c> is the restore point in Unix milliseconds, or 0 if the group would become empty. An
     /// exclusion reason means that the restore skips the group.
     /// </summary>
-    internal sealed record RestorePlan(long Time, string? Exclusion) : ClusterReply
+    internal sealed record RestorePlan(long Time, string? ExclusionReason) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
         {
             writer.WriteByte(4);
             writer.WriteUInt64((ulong)Time);
-            WriteText(ref writer, Exclusion ?? "", MaxText);
+            WriteText(ref writer, ExclusionReason ?? "", MaxTextLength);
         }
     }
 

@@ -50,7 +50,7 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
             writer.WriteRaw(history.ToByteArray());
         if (HasTime)
             writer.WriteUInt64((ulong)Time);
-        return writer.Finish();
+        return writer.ToArrayAndDispose();
     }
 }
 

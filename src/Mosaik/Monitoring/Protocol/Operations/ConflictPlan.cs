@@ -11,35 +11,35 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
 {
     /// <summary>Builds the plan from the members' reports. Returns null if no member reports an unresolved conflict.</summary>
-    public static ConflictPlan? Of(IReadOnlyList<MemberReport> members)
+    public static ConflictPlan? FromReports(IReadOnlyList<MemberReport> members)
     {
-        var withData = MemberReport.WithData(members);
-        if (!withData.Exists(static member => member.ConflictingHistory is not null))
+        var membersWithData = MemberReport.GetMembersWithData(members);
+        if (!membersWithData.Exists(static member => member.ConflictingHistory is not null))
             return null;
 
         // Histories created by older releases have no id. Two such histories can be distinguished only by whether their members are fenced.
-        var sides = withData.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.Has(MemberReportFlags.IsFenced)))
-            .OrderBy(side => (side.Key.IsFenced, CountOlder(side.First().History), side.Key.HistoryId))
+        var sides = membersWithData.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.HasFlag(MemberReportFlags.IsFenced)))
+            .OrderBy(side => (side.Key.IsFenced, CountOlderHistories(side.First().History), side.Key.HistoryId))
             .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
-        foreach (var member in withData)
+        foreach (var member in membersWithData)
         {
             // A member still reports a conflict after all members of the other history have left. Add such a history as a side without
             // members: first if it has fenced this member, and last otherwise.
-            if (member.ConflictingHistory is { } conflicting && !sides.Exists(side => side.Id == conflicting && !side.Members.Contains(member)) && !withData.Exists(other => other.Supersedes(conflicting)))
-                sides.Insert(member.Has(MemberReportFlags.IsFenced) ? 0 : sides.Count, new ConflictSide(conflicting, []));
+            if (member.ConflictingHistory is { } conflictingId && !sides.Exists(side => side.Id == conflictingId && !side.Members.Contains(member)) && !membersWithData.Exists(other => other.Supersedes(conflictingId)))
+                sides.Insert(member.HasFlag(MemberReportFlags.IsFenced) ? 0 : sides.Count, new ConflictSide(conflictingId, []));
         }
 
         return sides.Count > 1 ? new ConflictPlan(sides) : null;
 
-        int CountOlder(GroupHistory? history) =>
-            history is null ? 0 : withData.DistinctBy(static member => member.HistoryId).Count(member => member.History?.IsOlderThan(history) ?? true);
+        int CountOlderHistories(GroupHistory? history) =>
+            history is null ? 0 : membersWithData.DistinctBy(static member => member.HistoryId).Count(member => member.History?.IsOlderThan(history) ?? true);
     }
 
-    /// <summary>Returns the ids of the histories that must be discarded so that only <paramref name="kept"/> remains.</summary>
-    public UniqueId[] HistoriesToDiscard(ConflictSide kept) =>
+    /// <summary>Returns the ids of the histories that must be discarded so that only <paramref name="keptSide"/> remains.</summary>
+    public UniqueId[] GetHistoriesToDiscard(ConflictSide keptSide) =>
     [
-        .. Sides.Where(side => side != kept).Select(static side => side.Id)
-            .Union(kept.Members.Select(static member => member.ConflictingHistory).OfType<UniqueId>()).Order().Take(GroupHistory.MaxSuperseded),
+        .. Sides.Where(side => side != keptSide).Select(static side => side.Id)
+            .Union(keptSide.Members.Select(static member => member.ConflictingHistory).OfType<UniqueId>()).Order().Take(GroupHistory.MaxSuperseded),
     ];
 }
 

@@ -26,9 +26,9 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     public Incarnation Incarnation { get; init; }
 
     /// <summary>The term and index of the last log entry.</summary>
-    public LogCursor Log { get; init; }
+    public LogCursor LastLogPosition { get; init; }
 
-    public LogIndex Committed { get; init; }
+    public LogIndex CommitIndex { get; init; }
 
     /// <summary>The number of additional voters that this member must reach to have a quorum.</summary>
     public int QuorumShortfall { get; init; }
@@ -37,23 +37,23 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
 
     public UniqueId HistoryId => History?.Id ?? GroupHistory.NoId;
 
-    public string Title => Name.Length > 0 ? Name : $"{Group:S}";
+    public string DisplayName => Name.Length > 0 ? Name : $"{Group:S}";
 
-    public static UniqueId FingerprintOf(GroupKey key) => key.Secret.Hashed().Derive("cluster");
+    public static UniqueId ComputeFingerprint(GroupKey key) => key.Secret.Hashed().Derive("cluster");
 
     /// <summary>
     /// Returns the members that have data, with the most up-to-date log first. A member is excluded if its history has been superseded by
     /// another member's history.
     /// </summary>
-    public static List<MemberReport> WithData(IReadOnlyList<MemberReport> members) =>
+    public static List<MemberReport> GetMembersWithData(IReadOnlyList<MemberReport> members) =>
     [
-        .. members.Where(member => member.Has(MemberReportFlags.HasData) && !members.Any(other => other.Replaces(member) && !member.Replaces(other)))
-            .OrderByDescending(static member => member.Log)
-            .ThenByDescending(static member => member.Has(MemberReportFlags.IsStored))
+        .. members.Where(member => member.HasFlag(MemberReportFlags.HasData) && !members.Any(other => other.Replaces(member) && !member.Replaces(other)))
+            .OrderByDescending(static member => member.LastLogPosition)
+            .ThenByDescending(static member => member.HasFlag(MemberReportFlags.IsStored))
             .ThenBy(static member => member.Node),
     ];
 
-    public bool Has(MemberReportFlags flag) => (Flags & flag) != MemberReportFlags.None;
+    public bool HasFlag(MemberReportFlags flag) => (Flags & flag) != MemberReportFlags.None;
 
     public bool Supersedes(UniqueId history) => History?.Supersedes(history) == true;
 

@@ -16,28 +16,28 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survivor = null, MemberReport? MemberAhead = null)
 {
     /// <param name="members">The reports from all responding members of the group.</param>
-    /// <param name="running">The nodes that are known to be running, whether or not they have opened the group.</param>
-    public static RecoveryPlan Of(IReadOnlyList<MemberReport> members, params IReadOnlyCollection<PeerId> running)
+    /// <param name="runningNodes">The nodes that are known to be running, whether or not they have opened the group.</param>
+    public static RecoveryPlan FromReports(IReadOnlyList<MemberReport> members, params IReadOnlyCollection<PeerId> runningNodes)
     {
-        var withData = MemberReport.WithData(members);
-        var voters = withData.FindAll(static member => member.Has(MemberReportFlags.CanVote));
+        var membersWithData = MemberReport.GetMembersWithData(members);
+        var voters = membersWithData.FindAll(static member => member.HasFlag(MemberReportFlags.CanVote));
         var histories = voters.Where(static member => member.History is { HasRetroactiveId: false }).DistinctBy(static member => member.HistoryId);
         if (voters.Exists(static member => member.ConflictingHistory is not null) || histories.Skip(1).Any())
             return new(RecoveryVerdict.Conflict);
-        if (members.Any(member => member.Has(MemberReportFlags.HasLeader) && (withData.Contains(member) || !member.Has(MemberReportFlags.HasData))))
+        if (members.Any(member => member.HasFlag(MemberReportFlags.HasLeader) && (membersWithData.Contains(member) || !member.HasFlag(MemberReportFlags.HasData))))
             return new(RecoveryVerdict.HasQuorum);
-        if (voters.Find(static member => !member.Has(MemberReportFlags.IsSuspended)) is not { } best)
+        if (voters.Find(static member => !member.HasFlag(MemberReportFlags.IsSuspended)) is not { } survivor)
             return new(RecoveryVerdict.NoSurvivor);
 
         // Check the quorum only against the most up-to-date log. A shorter log may contain an outdated voter set, and a quorum of those
         // voters could not elect a leader.
-        if (best.QuorumShortfall == 0)
+        if (survivor.QuorumShortfall == 0)
             return new(RecoveryVerdict.HasQuorum);
-        if (members.Count(member => best.DisconnectedVoters.Contains(new GroupMember(member.Node, member.Incarnation))) >= best.QuorumShortfall)
+        if (members.Count(member => survivor.DisconnectedVoters.Contains(new GroupMember(member.Node, member.Incarnation))) >= survivor.QuorumShortfall)
             return new(RecoveryVerdict.Disconnected);
-        if (best.DisconnectedVoters.Any(voter => running.Contains(voter.PeerId) && !members.Any(member => member.Node == voter.PeerId && member.Has(MemberReportFlags.HasData))))
+        if (survivor.DisconnectedVoters.Any(voter => runningNodes.Contains(voter.PeerId) && !members.Any(member => member.Node == voter.PeerId && member.HasFlag(MemberReportFlags.HasData))))
             return new(RecoveryVerdict.VoterLogNotLoaded);
-        return new(RecoveryVerdict.Recover, best, best.Log.IsBehind(withData[0].Log) ? withData[0] : null);
+        return new(RecoveryVerdict.Recover, survivor, survivor.LastLogPosition.IsBehind(membersWithData[0].LastLogPosition) ? membersWithData[0] : null);
     }
 }
 

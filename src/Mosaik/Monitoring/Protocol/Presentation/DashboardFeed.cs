@@ -19,107 +19,107 @@ namespace Mosaik.Monitoring.Protocol.Presentation;
 /// </param>
 internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)> history, string? joinAddress = null)
 {
-    private JsonTree? _sent;
-    private DateTimeOffset _sentAt;
+    private JsonTree? _lastSentDocument;
+    private DateTimeOffset _lastSentAt;
     private string _fingerprint = "";
 
     /// <summary>Returns the next patch as one line of JSON. <c>{}</c> means that nothing has changed.</summary>
-    public string Next(NetworkOverview overview)
+    public string CreateNextMessage(NetworkOverview overview)
     {
-        var fingerprint = FingerprintOf(overview);
-        if (_sent is not null && fingerprint == _fingerprint && (overview.At - _sentAt).Duration() < TimeSeriesHistory.SampleInterval)
+        var fingerprint = ComputeFingerprint(overview);
+        if (_lastSentDocument is not null && fingerprint == _fingerprint && (overview.At - _lastSentAt).Duration() < TimeSeriesHistory.SampleInterval)
             return "{}";
-        var document = DocumentOf(overview);
-        if (_sent is null)
+        var document = BuildDocument(overview);
+        if (_lastSentDocument is null)
         {
             var series = new JsonTree();
             foreach (var (key, values) in history)
-                series.AddJson(key, JsonTree.List(values.Select(static value => JsonTree.Number(Rounded(value)))));
+                series.AddJson(key, JsonTree.EncodeArray(values.Select(static value => JsonTree.EncodeNumber(Round(value)))));
             document.Add("history", series);
         }
 
-        var message = document.PatchFrom(_sent ?? new JsonTree());
-        (_sent, _sentAt, _fingerprint) = (document, overview.At, fingerprint);
+        var message = document.CreatePatch(_lastSentDocument ?? new JsonTree());
+        (_lastSentDocument, _lastSentAt, _fingerprint) = (document, overview.At, fingerprint);
         return message;
     }
 
     /// <summary>Returns a fingerprint of the state whose changes must be sent immediately.</summary>
-    private static string FingerprintOf(NetworkOverview overview) => string.Join(
+    private static string ComputeFingerprint(NetworkOverview overview) => string.Join(
         '\n',
         [
             .. overview.Health.Problems.Concat(overview.Health.Notices).Select(static problem => problem.Summary + problem.Fix),
             string.Concat(overview.Nodes.Select(static node => (char)('0' + node.State))),
-            .. overview.Groups.Select(static group => $"{group.Leader:S}{Key(group.Present)}"),
-            Key(overview.Streams.Count),
-            Key(overview.Paths.Count(static path => path.State == PeerProbeState.Unresponsive)),
-            Key(overview.Events.Select(static item => item.Number).DefaultIfEmpty().Max()),
-            Key(overview.IsSettled ? 1 : 0),
+            .. overview.Groups.Select(static group => $"{group.Leader:S}{ToKey(group.PresentVoterCount)}"),
+            ToKey(overview.Streams.Count),
+            ToKey(overview.Paths.Count(static path => path.State == PeerProbeState.Unresponsive)),
+            ToKey(overview.Events.Select(static item => item.Number).DefaultIfEmpty().Max()),
+            ToKey(overview.IsSettled ? 1 : 0),
         ]);
 
-    private static string Key(long number) => number.ToString(CultureInfo.InvariantCulture);
+    private static string ToKey(long number) => number.ToString(CultureInfo.InvariantCulture);
 
-    private static double? Rounded(double? number) => number is { } known ? Phrases.Round(known) : null;
+    private static double? Round(double? number) => number is { } value ? Phrases.Round(value) : null;
 
     private static double? NullIfZero(double? number) => number > 0 ? number : null;
 
     private static Usage? NullIfUnlimited(Usage? usage) => usage is { HasLimit: true } ? usage : null;
 
-    private static JsonTree TreeOf(Problem problem) => new JsonTree()
+    private static JsonTree ToJson(Problem problem) => new JsonTree()
         .Add("level", (int)problem.Level).Add("code", problem.Code).Add("what", problem.Summary).Add("since", problem.Since)
         .Add("why", problem.Cause).Add("means", problem.Impact).Add("cure", problem.Fix);
 
-    private static JsonTree TreeOf(EventView item) => new JsonTree()
+    private static JsonTree ToJson(EventView item) => new JsonTree()
         .Add("at", item.At).Add("level", NullIfZero((int)item.Level)).Add("text", item.Text).Add("why", item.Reason);
 
-    private static JsonTree TreeOf(NodeView node, HealthAssessment health) => new JsonTree()
-        .Add("id", node.Id.ToString(null, null)).Add("name", node.Name).Add("trouble", NullIfZero((int)health.LevelOf(node.Id)))
+    private static JsonTree ToJson(NodeView node, HealthAssessment health) => new JsonTree()
+        .Add("id", node.Id.ToString(null, null)).Add("name", node.Name).Add("trouble", NullIfZero((int)health.GetLevel(node.Id)))
         .AddList("tags", node.Tags.Select(static tag => tag.Name))
-        .Add("state", OverviewJson.NameOf(node.State)).Add("since", node.Outage?.Since).Add("why", node.Outage is { } outage ? Phrases.Reason(outage.Why) : null)
-        .Add("zone", node.Zone).Add("address", node.Address).Add("path", OverviewJson.NameOf(node.Path)).Add("via", node.Path?.ToString())
-        .Add("rtt", Rounded(node.Rtt?.TotalMilliseconds)).Add("started", node.Uptime is null ? null : node.StartedAt).Add("version", node.Version)
-        .Add("cpu", node.CpuPercent is { } percent ? Math.Round(percent) : null).Add("memory", Rounded(node.Memory))
+        .Add("state", OverviewJson.GetJsonValue(node.State)).Add("since", node.Outage?.Since).Add("why", node.Outage is { } outage ? Phrases.DescribeOutage(outage.Why) : null)
+        .Add("zone", node.Zone).Add("address", node.Address).Add("path", OverviewJson.GetJsonValue(node.Path)).Add("via", node.Path?.ToString())
+        .Add("rtt", Round(node.Rtt?.TotalMilliseconds)).Add("started", node.Uptime is null ? null : node.StartedAt).Add("version", node.Version)
+        .Add("cpu", node.CpuPercent is { } percent ? Math.Round(percent) : null).Add("memory", Round(node.WorkingSetBytes))
         .Add("memoryQuota", NullIfUnlimited(node.Quotas?.Memory)?.Percent).Add("memoryUsage", NullIfUnlimited(node.Quotas?.Memory)?.ToString())
         .Add("diskQuota", NullIfUnlimited(node.Quotas?.Disk)?.Percent).Add("diskUsage", NullIfUnlimited(node.Quotas?.Disk)?.ToString())
         .Add("memoryLimit", NullIfUnlimited(node.Quotas?.Memory)?.Limit);
 
-    private static JsonTree TreeOf(GroupView group, HealthAssessment health, Dictionary<PeerId, string> keys) => new JsonTree()
-        .Add("name", group.Name).Add("type", group.Type).Add("trouble", NullIfZero((int)health.LevelOf(group.Id)))
-        .Add("leader", group.Leader is { } leader ? keys.GetValueOrDefault(leader) : null)
-        .Add("voters", group.Quorum > 0 ? group.Present : null).Add("of", group.Quorum > 0 ? group.Size : null).Add("needed", NullIfZero(group.Quorum))
-        .Add("writes", Rounded(group.Rate)).Add("writeMs", Rounded(group.WriteTime?.TotalMilliseconds)).Add("items", group.Items).Add("log", Rounded(NullIfZero(group.LogBytes)))
+    private static JsonTree ToJson(GroupView group, HealthAssessment health, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+        .Add("name", group.Name).Add("type", group.Type).Add("trouble", NullIfZero((int)health.GetLevel(group.Id)))
+        .Add("leader", group.Leader is { } leader ? nodeKeys.GetValueOrDefault(leader) : null)
+        .Add("voters", group.Quorum > 0 ? group.PresentVoterCount : null).Add("of", group.Quorum > 0 ? group.TargetVoterCount : null).Add("needed", NullIfZero(group.Quorum))
+        .Add("writes", Round(group.Rate)).Add("writeMs", Round(group.WriteLatency?.TotalMilliseconds)).Add("items", group.ItemCount).Add("log", Round(NullIfZero(group.LogBytes)))
         .Add("bytes", NullIfZero(group.StateBytes))
-        .Add("members", JsonTree.Of(
-            group.Members, member => keys[member.Node], static member => new JsonTree().Add("role", member.Role).Add("behind", Rounded(NullIfZero(member.Lag)))));
+        .Add("members", JsonTree.FromItems(
+            group.Members, member => nodeKeys[member.Node], static member => new JsonTree().Add("role", member.Role).Add("behind", Round(NullIfZero(member.Lag)))));
 
-    private static JsonTree TreeOf(string queue, ConsumerGroupStatistics group) => new JsonTree()
+    private static JsonTree ToJson(string queue, ConsumerGroupStatistics group) => new JsonTree()
         .Add("name", queue).Add("group", group.Name).Add("workers", group.Workers).Add("waiting", group.Waiting).Add("delayed", group.Delayed)
-        .Add("running", group.Running).Add("dead", group.DeadLetters).Add("oldest", Rounded(NullIfZero(group.OldestAge.TotalMilliseconds)))
-        .Add("enqueued", Rounded(group.EnqueuedPerSecond)).Add("completed", Rounded(group.CompletedPerSecond)).Add("failed", Rounded(group.FailedPerSecond));
+        .Add("running", group.Running).Add("dead", group.DeadLetters).Add("oldest", Round(NullIfZero(group.OldestAge.TotalMilliseconds)))
+        .Add("enqueued", Round(group.EnqueuedPerSecond)).Add("completed", Round(group.CompletedPerSecond)).Add("failed", Round(group.FailedPerSecond));
 
-    private static JsonTree TreeOf(StreamView stream, HealthAssessment health, Dictionary<PeerId, string> keys) => new JsonTree()
-        .Add("name", stream.Name).Add("type", stream.Type).Add("trouble", NullIfZero((int)health.LevelOf(stream.Id)))
-        .Add("rate", Rounded(stream.Rate)).Add("bytes", Rounded(stream.Bytes)).Add("missed", Rounded(stream.Missed))
-        .AddJson("producers", JsonTree.List(stream.Producers.Select(node => keys[node])))
-        .Add("consumers", JsonTree.Of(
-            stream.Consumers.Where(consumer => keys.ContainsKey(consumer.Node)),
-            consumer => keys[consumer.Node],
-            static consumer => new JsonTree().Add("taken", Rounded(consumer.ReadRate)).Add("behind", Rounded(NullIfZero(consumer.Behind))).Add("missed", Rounded(NullIfZero(consumer.Missed)))));
+    private static JsonTree ToJson(StreamView stream, HealthAssessment health, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+        .Add("name", stream.Name).Add("type", stream.Type).Add("trouble", NullIfZero((int)health.GetLevel(stream.Id)))
+        .Add("rate", Round(stream.Rate)).Add("bytes", Round(stream.BytesPerSecond)).Add("missed", Round(stream.MissedCount))
+        .AddJson("producers", JsonTree.EncodeArray(stream.Producers.Select(node => nodeKeys[node])))
+        .Add("consumers", JsonTree.FromItems(
+            stream.Consumers.Where(consumer => nodeKeys.ContainsKey(consumer.Node)),
+            consumer => nodeKeys[consumer.Node],
+            static consumer => new JsonTree().Add("taken", Round(consumer.ReadRate)).Add("behind", Round(NullIfZero(consumer.QueuedCount))).Add("missed", Round(NullIfZero(consumer.MissedCount)))));
 
     /// <summary>
     /// Encodes the network paths from one node. A direct path is encoded as its round-trip time in milliseconds, a relayed path as an array
     /// that contains the round-trip time, and a failed path as a string with the reason.
     /// </summary>
-    private static JsonTree TreeOf(IEnumerable<PathView> paths, Dictionary<PeerId, string> keys)
+    private static JsonTree ToJson(IEnumerable<PathView> paths, Dictionary<PeerId, string> nodeKeys)
     {
         var tree = new JsonTree();
         foreach (var path in paths)
         {
-            var time = JsonTree.Number(Rounded(path.Rtt.TotalMilliseconds));
-            tree.AddJson(keys[path.To], path.State switch
+            var time = JsonTree.EncodeNumber(Round(path.Rtt.TotalMilliseconds));
+            tree.AddJson(nodeKeys[path.To], path.State switch
             {
                 PeerProbeState.Direct => time,
-                PeerProbeState.Relayed => JsonTree.List([time]),
-                _ => JsonTree.Text(path.Reason == OutageReason.NoAnswer ? "no answer" : Phrases.Reason(path.Reason)),
+                PeerProbeState.Relayed => JsonTree.EncodeArray([time]),
+                _ => JsonTree.EncodeString(path.Reason == OutageReason.NoResponse ? "no answer" : Phrases.DescribeOutage(path.Reason)),
             });
         }
 
@@ -130,21 +130,21 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     /// Builds the whole document, in which nodes are keyed by <see cref="NodeView.Number"/>. The dashboard's scripts depend on the field
     /// names.
     /// </summary>
-    private JsonTree DocumentOf(NetworkOverview overview)
+    private JsonTree BuildDocument(NetworkOverview overview)
     {
-        var (health, keys) = (overview.Health, overview.Nodes.ToDictionary(static node => node.Id, static node => Key(node.Number)));
+        var (health, nodeKeys) = (overview.Health, overview.Nodes.ToDictionary(static node => node.Id, static node => ToKey(node.Number)));
         return new JsonTree()
             .Add("at", overview.At).Add("network", overview.Network.Name ?? overview.Network.ToString("S", null)).Add("seenFrom", overview.WatcherName).Add("here", joinAddress)
             .Add("settled", overview.IsSettled ? 1 : 0).Add("sentence", health.Headline).Add("quietSince", health.Level == Level.Healthy ? overview.HealthySince : null)
-            .Add("problems", JsonTree.Of(health.Problems.Concat(health.Notices).Index(), static problem => Key(problem.Index), static problem => TreeOf(problem.Item)))
-            .Add("nodes", JsonTree.Of(overview.Nodes, node => keys[node.Id], node => TreeOf(node, health)))
-            .Add("paths", JsonTree.Of(overview.Paths.GroupBy(static path => path.From), from => keys[from.Key], from => TreeOf(from, keys)))
-            .Add("groups", JsonTree.Of(overview.Groups, static group => group.Id.ToString("S", null), group => TreeOf(group, health, keys)))
-            .Add("streams", JsonTree.Of(overview.Streams, static stream => stream.Id.ToString("S", null), stream => TreeOf(stream, health, keys)))
-            .Add("jobs", JsonTree.Of(
+            .Add("problems", JsonTree.FromItems(health.Problems.Concat(health.Notices).Index(), static problem => ToKey(problem.Index), static problem => ToJson(problem.Item)))
+            .Add("nodes", JsonTree.FromItems(overview.Nodes, node => nodeKeys[node.Id], node => ToJson(node, health)))
+            .Add("paths", JsonTree.FromItems(overview.Paths.GroupBy(static path => path.From), nodePaths => nodeKeys[nodePaths.Key], nodePaths => ToJson(nodePaths, nodeKeys)))
+            .Add("groups", JsonTree.FromItems(overview.Groups, static group => group.Id.ToString("S", null), group => ToJson(group, health, nodeKeys)))
+            .Add("streams", JsonTree.FromItems(overview.Streams, static stream => stream.Id.ToString("S", null), stream => ToJson(stream, health, nodeKeys)))
+            .Add("jobs", JsonTree.FromItems(
                 overview.Groups.SelectMany(static queue => queue.Queue?.ConsumerGroups.Index() ?? [], static (queue, group) => (queue, group)),
-                static row => $"{row.queue.Id:S}/{Key(row.group.Index)}",
-                static row => TreeOf(row.queue.Name, row.group.Item)))
-            .Add("events", JsonTree.Of(overview.MergedEvents, static item => Key(item.Number), TreeOf));
+                static row => $"{row.queue.Id:S}/{ToKey(row.group.Index)}",
+                static row => ToJson(row.queue.Name, row.group.Item)))
+            .Add("events", JsonTree.FromItems(overview.MergedEvents, static item => ToKey(item.Number), ToJson));
     }
 }

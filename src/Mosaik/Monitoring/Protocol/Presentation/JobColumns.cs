@@ -8,7 +8,7 @@ internal static class JobColumns
 {
     public static IReadOnlyList<string> Titles { get; } = ["Group", "Workers", "Waiting", "Delayed", "Running", "Dead", "In/s", "Done/s", "Failed/s", "Oldest"];
 
-    public static string[] CellsOf(ConsumerGroupStatistics group)
+    public static string[] FormatCells(ConsumerGroupStatistics group)
     {
         double[] numbers =
             [group.Workers, group.Waiting, group.Delayed, group.Running, group.DeadLetters, group.EnqueuedPerSecond, group.CompletedPerSecond, group.FailedPerSecond];

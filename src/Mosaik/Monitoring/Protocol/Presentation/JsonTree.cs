@@ -12,31 +12,31 @@ internal sealed class JsonTree
     private readonly OrderedDictionary<string, object> _members = new(StringComparer.Ordinal); // each value is a JsonTree or raw JSON
 
     /// <summary>Encodes a string. The conversion to UTF-8 replaces unpaired surrogates, which the JSON encoder would reject.</summary>
-    public static string Text(string text) => $"\"{JsonEncodedText.Encode(Encoding.UTF8.GetBytes(text))}\"";
+    public static string EncodeString(string text) => $"\"{JsonEncodedText.Encode(Encoding.UTF8.GetBytes(text))}\"";
 
-    public static string Number(double? number) => number is { } known && double.IsFinite(known) ? known.ToString("R", CultureInfo.InvariantCulture) : "null";
+    public static string EncodeNumber(double? number) => number is { } value && double.IsFinite(value) ? value.ToString("R", CultureInfo.InvariantCulture) : "null";
 
-    public static string List(IEnumerable<string> items) => $"[{string.Join(',', items)}]";
+    public static string EncodeArray(IEnumerable<string> items) => $"[{string.Join(',', items)}]";
 
-    public static JsonTree Of<T>(IEnumerable<T> items, Func<T, string> keyOf, Func<T, JsonTree> treeOf)
+    public static JsonTree FromItems<T>(IEnumerable<T> items, Func<T, string> getKey, Func<T, JsonTree> createTree)
     {
         var tree = new JsonTree();
         foreach (var item in items)
-            tree.Add(keyOf(item), treeOf(item));
+            tree.Add(getKey(item), createTree(item));
         return tree;
     }
 
-    public JsonTree Add(string name, string? text) => text is null or "" ? this : AddJson(name, Text(text));
+    public JsonTree Add(string name, string? text) => text is null or "" ? this : AddJson(name, EncodeString(text));
 
-    public JsonTree Add(string name, double? number) => number is null ? this : AddJson(name, Number(number));
+    public JsonTree Add(string name, double? number) => number is null ? this : AddJson(name, EncodeNumber(number));
 
     public JsonTree Add(string name, DateTimeOffset? time) => Add(name, time?.ToUnixTimeMilliseconds());
 
     public JsonTree Add(string name, bool flag) => flag ? AddJson(name, "true") : this;
 
-    public JsonTree AddList(string name, IEnumerable<string> texts) => AddJson(name, List(texts.Select(Text)));
+    public JsonTree AddList(string name, IEnumerable<string> texts) => AddJson(name, EncodeArray(texts.Select(EncodeString)));
 
-    public JsonTree AddList(string name, IEnumerable<JsonTree> trees) => AddJson(name, List(trees.Select(static tree => tree.ToString())));
+    public JsonTree AddList(string name, IEnumerable<JsonTree> trees) => AddJson(name, EncodeArray(trees.Select(static tree => tree.ToString())));
 
     public JsonTree Add(string name, JsonTree tree)
     {
@@ -50,41 +50,41 @@ internal sealed class JsonTree
         return this;
     }
 
-    /// <summary>Returns the patch that transforms <paramref name="before"/> into this object.</summary>
-    public string PatchFrom(JsonTree before)
+    /// <summary>Returns the patch that transforms <paramref name="previous"/> into this object.</summary>
+    public string CreatePatch(JsonTree previous)
     {
         var patch = new StringBuilder();
-        Write(patch, before);
+        Write(patch, previous);
         return patch.ToString();
     }
 
-    public override string ToString() => PatchFrom(new JsonTree());
+    public override string ToString() => CreatePatch(new JsonTree());
 
-    private void Write(StringBuilder patch, JsonTree? before)
+    private void Write(StringBuilder patch, JsonTree? previous)
     {
         var start = patch.Append('{').Length;
         foreach (var (name, value) in _members)
         {
-            var (old, at) = (before?._members.GetValueOrDefault(name), patch.Length);
-            if (value.Equals(old))
+            var (previousValue, memberStart) = (previous?._members.GetValueOrDefault(name), patch.Length);
+            if (value.Equals(previousValue))
                 continue;
-            Begin(name);
+            WriteName(name);
             if (value is not JsonTree tree)
             {
                 patch.Append((string)value);
                 continue;
             }
 
-            var inside = patch.Length;
-            tree.Write(patch, old as JsonTree);
-            if (old is JsonTree && patch.Length == inside + "{}".Length)
-                patch.Length = at;
+            var valueStart = patch.Length;
+            tree.Write(patch, previousValue as JsonTree);
+            if (previousValue is JsonTree && patch.Length == valueStart + "{}".Length)
+                patch.Length = memberStart;
         }
 
-        foreach (var name in before?._members.Keys.Where(name => !_members.ContainsKey(name)) ?? [])
-            Begin(name).Append("null");
+        foreach (var name in previous?._members.Keys.Where(name => !_members.ContainsKey(name)) ?? [])
+            WriteName(name).Append("null");
         patch.Append('}');
 
-        StringBuilder Begin(string name) => patch.Append(patch.Length > start ? "," : "").Append(Text(name)).Append(':');
+        StringBuilder WriteName(string name) => patch.Append(patch.Length > start ? "," : "").Append(EncodeString(name)).Append(':');
     }
 }

@@ -12,7 +12,7 @@ namespace Mosaik.Monitoring.Protocol.Presentation;
 /// <summary>Formats a network overview as one line of JSON, with full ids. Unknown values are omitted.</summary>
 internal static class OverviewJson
 {
-    public static string Of(NetworkOverview overview, bool isHealthOnly = false, Guid? cluster = null)
+    public static string Format(NetworkOverview overview, bool isHealthOnly = false, Guid? cluster = null)
     {
         using var buffer = new MemoryStream();
         using (var writer = new Utf8JsonWriter(buffer))
@@ -21,24 +21,24 @@ internal static class OverviewJson
             writer.WriteString("network", overview.Network.ToString(null, null));
             if (cluster is { } id)
                 writer.WriteString("clusterId", id);
-            writer.WriteString("level", NameOf(overview.Health.Level));
-            writer.WriteString("health", HealthOf(overview.Health.Level));
+            writer.WriteString("level", GetJsonValue(overview.Health.Level));
+            writer.WriteString("health", FormatHealth(overview.Health.Level));
             Write(writer, "status.summary", overview.Health.Headline);
-            WriteAll(writer, "problems", overview.Health.Problems, Write);
-            WriteAll(writer, "notices", overview.Health.Notices, Write);
-            WriteAll(writer, "quotas", QuotasOf(overview), static (writer, quota) =>
+            WriteArray(writer, "problems", overview.Health.Problems, Write);
+            WriteArray(writer, "notices", overview.Health.Notices, Write);
+            WriteArray(writer, "quotas", GetQuotas(overview), static (writer, quota) =>
             {
                 writer.WriteString("node", quota.Node);
                 writer.WriteString("resource", quota.Resource);
-                writer.WriteNumber("usedBytes", quota.Usage.Used);
+                writer.WriteNumber("usedBytes", quota.Usage.UsedBytes);
                 writer.WriteNumber("limitBytes", quota.Usage.Limit);
             });
             if (!isHealthOnly)
             {
-                WriteAll(writer, "nodes", overview.Nodes, (writer, node) => Write(writer, node, overview));
-                WriteAll(writer, "streams", overview.Streams, (writer, stream) => Write(writer, stream, overview));
-                WriteAll(writer, "groups", overview.Groups.Where(static g => g.Items is null), (writer, group) => Write(writer, group, overview));
-                WriteAll(writer, "collections", overview.Groups.Where(static g => g.Items is not null), (writer, group) => Write(writer, group, overview));
+                WriteArray(writer, "nodes", overview.Nodes, (writer, node) => Write(writer, node, overview));
+                WriteArray(writer, "streams", overview.Streams, (writer, stream) => Write(writer, stream, overview));
+                WriteArray(writer, "groups", overview.Groups.Where(static g => g.ItemCount is null), (writer, group) => Write(writer, group, overview));
+                WriteArray(writer, "collections", overview.Groups.Where(static g => g.ItemCount is not null), (writer, group) => Write(writer, group, overview));
             }
 
             writer.WriteEndObject();
@@ -51,21 +51,21 @@ internal static class OverviewJson
     /// Returns the value of a group's <c>name</c> field. The value is "name: type" if the user has supplied the group's name, and otherwise
     /// only the type.
     /// </summary>
-    public static string NameOf(GroupView group, NetworkOverview overview) =>
-        group.Store is { } store && overview.GivenNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
+    public static string GetJsonValue(GroupView group, NetworkOverview overview) =>
+        group.Store is { } store && overview.UserSuppliedNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
 
-    public static IEnumerable<(string Node, string Resource, Usage Usage)> QuotasOf(NetworkOverview overview) => overview.Nodes
+    public static IEnumerable<(string Node, string Resource, Usage Usage)> GetQuotas(NetworkOverview overview) => overview.Nodes
         .SelectMany(static node => node.Quotas is { } quotas ? new[] { (node.Name, "memory", Usage: quotas.Memory), (node.Name, "disk", Usage: quotas.Disk) } : [])
         .Where(static quota => quota.Usage.HasLimit);
 
-    public static string HealthOf(Level level) =>
+    public static string FormatHealth(Level level) =>
         level switch { Level.Healthy => "healthy", Level.Degraded => "degraded", _ => "unhealthy" };
 
     /// <summary>Returns the value of the legacy field <c>level</c>, which is superseded by the field <c>health</c>.</summary>
-    public static string NameOf(Level level) => level switch { Level.Healthy => "well", Level.Degraded => "impaired", _ => "broken" };
+    public static string GetJsonValue(Level level) => level switch { Level.Healthy => "well", Level.Degraded => "impaired", _ => "broken" };
 
     /// <summary>Returns the value of the legacy field <c>state</c>, which is superseded by the field <c>reachability</c>.</summary>
-    public static string NameOf(NodeState state) => state switch
+    public static string GetJsonValue(NodeState state) => state switch
     {
         NodeState.Up => "up",
         NodeState.UpWithoutStatus => "mute",
@@ -74,16 +74,16 @@ internal static class OverviewJson
         _ => "unknown",
     };
 
-    public static string? NameOf(TransportAddress? path) => path switch
+    public static string? GetJsonValue(TransportAddress? path) => path switch
     {
         null => null,
         TransportAddress.Relay => "relayed",
         _ => "direct",
     };
 
-    public static string? TextOf(DateTimeOffset? time) => time?.ToUniversalTime().ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
+    public static string? FormatTime(DateTimeOffset? time) => time?.ToUniversalTime().ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
 
-    private static void WriteAll<T>(Utf8JsonWriter writer, string name, IEnumerable<T> items, Action<Utf8JsonWriter, T> write)
+    private static void WriteArray<T>(Utf8JsonWriter writer, string name, IEnumerable<T> items, Action<Utf8JsonWriter, T> write)
     {
         writer.WriteStartArray(name);
         foreach (var item in items)
@@ -98,10 +98,10 @@ internal static class OverviewJson
 
     private static void Write(Utf8JsonWriter writer, Problem problem)
     {
-        writer.WriteString("level", NameOf(problem.Level));
-        writer.WriteString("health", HealthOf(problem.Level));
+        writer.WriteString("level", GetJsonValue(problem.Level));
+        writer.WriteString("health", FormatHealth(problem.Level));
         Write(writer, "problem.summary", problem.Summary);
-        Write(writer, "since", TextOf(problem.Since));
+        Write(writer, "since", FormatTime(problem.Since));
         Write(writer, "problem.cause", problem.Cause);
         Write(writer, "problem.impact", problem.Impact);
         Write(writer, "problem.fix", problem.Fix);
@@ -112,20 +112,20 @@ internal static class OverviewJson
     {
         writer.WriteString("id", node.Id.ToString(null, null));
         writer.WriteString("label", node.Name);
-        writer.WriteString("state", NameOf(node.State));
+        writer.WriteString("state", GetJsonValue(node.State));
         writer.WriteString("reachability", JsonNamingPolicy.CamelCase.ConvertName(node.State.ToString()));
-        Write(writer, "node.unresponsiveSince", TextOf(node.Outage?.Since));
-        Write(writer, "node.reason", node.Outage is { } outage ? Phrases.Reason(outage.Why) : null);
+        Write(writer, "node.unresponsiveSince", FormatTime(node.Outage?.Since));
+        Write(writer, "node.reason", node.Outage is { } outage ? Phrases.DescribeOutage(outage.Why) : null);
         Write(writer, "address", node.Address);
         Write(writer, "zone", node.Zone);
-        Write(writer, "path", NameOf(node.Path));
+        Write(writer, "path", GetJsonValue(node.Path));
         Write(writer, "rttMs", node.Rtt?.TotalMilliseconds);
         if (node.Uptime is { } uptime)
             writer.WriteNumber("uptimeSeconds", (long)uptime.TotalSeconds);
         Write(writer, "version", node.Version);
         Write(writer, "node.cpuPercent", node.CpuPercent);
-        Write(writer, "memoryBytes", node.Memory);
-        Write(writer, "tags", node.Tags.OrderBy(static tag => tag.Id).Select(tag => overview.GivenNames.GetValueOrDefault(tag.Id) ?? tag.Id.ToString("S", null)));
+        Write(writer, "memoryBytes", node.WorkingSetBytes);
+        Write(writer, "tags", node.Tags.OrderBy(static tag => tag.Id).Select(tag => overview.UserSuppliedNames.GetValueOrDefault(tag.Id) ?? tag.Id.ToString("S", null)));
         Write(writer, "tagLabels", node.Tags.OrderBy(static tag => tag.Id).Select(static tag => tag.Name));
     }
 
@@ -133,19 +133,19 @@ internal static class OverviewJson
     {
         writer.WriteString("id", stream.Id.ToString(null, null));
         writer.WriteString("label", stream.Name);
-        writer.WriteString("name", overview.GivenNames.GetValueOrDefault(stream.Id) ?? stream.Type);
+        writer.WriteString("name", overview.UserSuppliedNames.GetValueOrDefault(stream.Id) ?? stream.Type);
         writer.WriteNumber("producers", stream.Producers.Count);
-        writer.WriteNumber("consumers", stream.Subscriptions);
-        Write(writer, "sentPerSecond", stream.Sent);
+        writer.WriteNumber("consumers", stream.SubscriptionCount);
+        Write(writer, "sentPerSecond", stream.SendRate);
         Write(writer, "stream.readPerSecond", stream.ReadRate);
-        Write(writer, "bytesPerSecond", stream.Bytes);
-        writer.WriteNumber("missed", stream.Missed);
-        WriteAll(writer, "readers", stream.Consumers, static (writer, consumer) =>
+        Write(writer, "bytesPerSecond", stream.BytesPerSecond);
+        writer.WriteNumber("missed", stream.MissedCount);
+        WriteArray(writer, "readers", stream.Consumers, static (writer, consumer) =>
         {
             writer.WriteString("node", consumer.Node.ToString(null, null));
             Write(writer, "stream.readPerSecond", consumer.ReadRate);
-            Write(writer, "stream.lag", consumer.Behind);
-            writer.WriteNumber("missed", consumer.Missed);
+            Write(writer, "stream.lag", consumer.QueuedCount);
+            writer.WriteNumber("missed", consumer.MissedCount);
         });
     }
 
@@ -153,24 +153,24 @@ internal static class OverviewJson
     {
         writer.WriteString("id", group.Id.ToString(null, null));
         writer.WriteString("label", group.Name);
-        writer.WriteString("name", NameOf(group, overview));
-        if (group.Items is { } items)
+        writer.WriteString("name", GetJsonValue(group, overview));
+        if (group.ItemCount is { } items)
             writer.WriteNumber("items", items);
         Write(writer, "stateBytes", group.StateBytes);
         Write(writer, "leader", group.Leader?.ToString(null, null));
-        if (group.Committed is { } committed)
+        if (group.CommitIndex is { } committed)
             writer.WriteNumber("committed", committed);
-        Write(writer, "group.unavailableReason", group.MissingVoters);
+        Write(writer, "group.unavailableReason", group.MissingVotersText);
         if (group.Quorum > 0)
         {
-            writer.WriteNumber("voters", group.Size);
-            writer.WriteNumber("votersPresent", group.Present);
+            writer.WriteNumber("voters", group.TargetVoterCount);
+            writer.WriteNumber("votersPresent", group.PresentVoterCount);
             Write(writer, "group.quorum", group.Quorum);
         }
 
         Write(writer, "commandsPerSecond", group.Rate);
-        Write(writer, "writeMs", group.WriteTime?.TotalMilliseconds);
-        WriteAll(writer, "members", group.Members, Write);
+        Write(writer, "writeMs", group.WriteLatency?.TotalMilliseconds);
+        WriteArray(writer, "members", group.Members, Write);
     }
 
     private static void Write(Utf8JsonWriter writer, MemberView member)
@@ -195,7 +195,7 @@ internal static class OverviewJson
     {
         if (value is null)
             return;
-        foreach (var field in FormerNames.Expand(name))
+        foreach (var field in FormerNames.GetPropertyNames(name))
             writer.WriteString(field, value);
     }
 
@@ -203,7 +203,7 @@ internal static class OverviewJson
     {
         if (value is not { } number)
             return;
-        foreach (var field in FormerNames.Expand(name))
+        foreach (var field in FormerNames.GetPropertyNames(name))
             writer.WriteNumber(field, Math.Round(number, 3));
     }
 }

@@ -9,46 +9,46 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 internal static class ConfigurationViewBuilder
 {
     /// <summary>The time that a node is allowed for discovering its peers after startup, before it is reported as a separate cluster.</summary>
-    private static readonly TimeSpan TimeToJoin = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan JoinGracePeriod = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns the faults in the latest reports. Unknown fault kinds from newer Mosaik versions are skipped.</summary>
-    public static List<FaultView> Faults(IEnumerable<Sample> reports, NodeViewBuilder builder) =>
+    public static List<FaultView> BuildFaults(IEnumerable<StatusSample> reports, NodeViewBuilder builder) =>
     [
         .. from report in reports
            from fault in report.Status.Details?.Configuration?.Faults ?? []
            where Enum.IsDefined(fault.Kind)
-           let age = report.Status.Uptime > fault.FirstAt ? report.Status.Uptime - fault.FirstAt : TimeSpan.Zero
-           select new FaultView(report.Status.Peer, fault, builder.ToWallClock(report.At - age)),
+           let age = report.Status.Uptime > fault.FirstSeenAt ? report.Status.Uptime - fault.FirstSeenAt : TimeSpan.Zero
+           select new FaultView(report.Status.Peer, fault, builder.ToWallClock(report.ReceivedAt - age)),
     ];
 
-    public static List<SuspensionView> Suspensions(List<ObservedNode> nodes, NodeViewBuilder builder) =>
+    public static List<SuspensionView> BuildSuspensions(List<ObservedNode> nodes, NodeViewBuilder builder) =>
     [
         .. from node in nodes
-           from suspended in node.Current?.Status.Details?.Configuration?.Suspended ?? []
-           let name = builder.NameOf(suspended.Store, [suspended.Name])
-           select new SuspensionView(node.Id, name.Length > 0 ? name : $"{suspended.Id:S}", suspended),
+           from suspendedGroup in node.CurrentSample?.Status.Details?.Configuration?.SuspendedGroups ?? []
+           let name = builder.ResolveName(suspendedGroup.Store, [suspendedGroup.Name])
+           select new SuspensionView(node.Id, name.Length > 0 ? name : $"{suspendedGroup.Id:S}", suspendedGroup),
     ];
 
     /// <summary>
     /// Groups the responsive nodes into connected components (clusters). Two nodes are connected if either node's peer catalog lists the
     /// other node. Returns the clusters, largest first, or an empty list if all nodes form a single cluster.
     /// </summary>
-    public static List<IReadOnlyList<PeerId>> Clusters(List<ObservedNode> nodes, IReadOnlyList<RemoteCatalog> catalogs, TimeSpan now)
+    public static List<IReadOnlyList<PeerId>> FindClusters(List<ObservedNode> nodes, IReadOnlyList<RemoteCatalog> catalogs, TimeSpan now)
     {
-        var running = nodes.Where(static node => node.View.State != NodeState.Unresponsive).ToDictionary(static node => node.Id, static node => node.View.Uptime);
+        var uptimeByNode = nodes.Where(static node => node.View.State != NodeState.Unresponsive).ToDictionary(static node => node.Id, static node => node.View.Uptime);
         var clusters = new List<(HashSet<PeerId> Nodes, bool IsPastGracePeriod)>();
-        foreach (var catalog in catalogs.Where(catalog => running.ContainsKey(catalog.Owner)))
+        foreach (var catalog in catalogs.Where(catalog => uptimeByNode.ContainsKey(catalog.Owner)))
         {
-            var members = catalog.Listed.Append(catalog.Owner).Where(running.ContainsKey).ToHashSet();
-            var hadTime = running[catalog.Owner] - (now - catalog.ReadAt) >= TimeToJoin;
-            foreach (var overlapping in clusters.FindAll(cluster => cluster.Nodes.Overlaps(members)))
+            var members = catalog.ListedPeers.Append(catalog.Owner).Where(uptimeByNode.ContainsKey).ToHashSet();
+            var isPastGracePeriod = uptimeByNode[catalog.Owner] - (now - catalog.ReadAt) >= JoinGracePeriod;
+            foreach (var overlappingCluster in clusters.FindAll(cluster => cluster.Nodes.Overlaps(members)))
             {
-                clusters.Remove(overlapping);
-                members.UnionWith(overlapping.Nodes);
-                hadTime |= overlapping.IsPastGracePeriod;
+                clusters.Remove(overlappingCluster);
+                members.UnionWith(overlappingCluster.Nodes);
+                isPastGracePeriod |= overlappingCluster.IsPastGracePeriod;
             }
 
-            clusters.Add((members, hadTime));
+            clusters.Add((members, isPastGracePeriod));
         }
 
         clusters.RemoveAll(static cluster => !cluster.IsPastGracePeriod);

@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>Collects the recent events of a whole network. Reports of the same event from several nodes are merged.</summary>
-/// <param name="self">The local node.</param>
-internal sealed class EventAggregator(PeerId self)
+/// <param name="localId">The local node.</param>
+internal sealed class EventAggregator(PeerId localId)
 {
     private const int MaxReporters = 256;
 
@@ -18,74 +18,74 @@ internal sealed class EventAggregator(PeerId self)
     private readonly List<Entry> _entries = []; // the oldest first
     private long _lastNumber;
 
-    public void Add(PeerId reporter, NodeEvent item, TimeSpan at)
+    public void Add(PeerId reporter, NodeEvent item, TimeSpan time)
     {
         if (!Enum.IsDefined(item.Kind))
             return; // an unknown event kind from a newer Mosaik version
         if (item.Kind is NodeEventKind.GroupEnded or NodeEventKind.IdentityShared or NodeEventKind.IdentityFree)
             item = item with { Peer = reporter };
-        if (_entries.FindLast(entry => IsSame(entry, item, at)) is { } same)
+        if (_entries.FindLast(entry => IsSameEvent(entry, item, time)) is { } existingEntry)
         {
-            if (same.Reporters.Count < MaxReporters && !same.Reporters.Contains(reporter))
-                same.Reporters.Add(reporter);
-            same.Data = same.Data with { Number = Math.Max(same.Data.Number, item.Number), OtherPeer = same.Data.OtherPeer ?? item.OtherPeer };
+            if (existingEntry.Reporters.Count < MaxReporters && !existingEntry.Reporters.Contains(reporter))
+                existingEntry.Reporters.Add(reporter);
+            existingEntry.Data = existingEntry.Data with { Number = Math.Max(existingEntry.Data.Number, item.Number), OtherPeer = existingEntry.Data.OtherPeer ?? item.OtherPeer };
             return;
         }
 
-        _entries.Insert(_entries.FindLastIndex(entry => entry.At <= at) + 1, new Entry(++_lastNumber, at, [reporter]) { Data = item });
+        _entries.Insert(_entries.FindLastIndex(entry => entry.At <= time) + 1, new Entry(++_lastNumber, time, [reporter]) { Data = item });
         if (_entries.Count > NodeEventLog.Capacity)
             _entries.RemoveAt(_entries.Count(IsRoutine) > NodeEventLog.Capacity / 2 ? _entries.FindIndex(IsRoutine) : 0);
     }
 
     public bool Mentions(PeerId peer) => _entries.Exists(entry => entry.Data.Peer == peer || entry.Data.OtherPeer == peer || entry.Reporters.Contains(peer));
 
-    public TimeSpan? LastOf(NodeEventKind kind, PeerId peer) => _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer)?.At;
+    public TimeSpan? FindLastEventTime(NodeEventKind kind, PeerId peer) => _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer)?.At;
 
     /// <summary>
     /// Returns the formatted events, newest first. Events about the local node are omitted unless the local node is part of the overview.
     /// </summary>
     public List<EventView> Read(NetworkOverview overview, DateTimeOffset epoch)
     {
-        var isShown = overview.Nodes.Any(node => node.Id == self);
-        var all = _entries.Where(entry => isShown || entry.Data.Peer != self).Reverse()
+        var includesLocalNode = overview.Nodes.Any(node => node.Id == localId);
+        var events = _entries.Where(entry => includesLocalNode || entry.Data.Peer != localId).Reverse()
             .Select(entry => new EventView(entry.Number, epoch + entry.At, entry.Data, [.. entry.Reporters])).ToList();
-        var (formatter, departures) = (new EventFormatter(overview, all, self), all.Where(static item => NodeEventLog.IsTransientDeparture(item.Data)).ToLookup(static item => item.Data.Peer));
-        return all.ConvertAll(item => formatter.Format([item]) with
+        var (formatter, departures) = (new EventFormatter(overview, events, localId), events.Where(static item => NodeEventLog.IsTransientDeparture(item.Data)).ToLookup(static item => item.Data.Peer));
+        return events.ConvertAll(item => formatter.Format([item]) with
         {
-            IsTransient = item.Data.Kind <= NodeEventKind.Back && departures[item.Data.Peer].Any(end => (end.At - item.At).Duration() < OutageMergeWindow),
+            IsTransient = item.Data.Kind <= NodeEventKind.Back && departures[item.Data.Peer].Any(departure => (departure.At - item.At).Duration() < OutageMergeWindow),
         });
     }
 
     /// <summary>Combines events that differ only in their group or stream.</summary>
     public List<EventView> Merge(NetworkOverview overview)
     {
-        var runs = new List<List<EventView>>();
+        var eventGroups = new List<List<EventView>>();
         foreach (var item in overview.Events.Reverse())
         {
-            if (item.Data.Subject is not null && runs.FindLast(run => IsSimilar(run[0], item)) is { } similar && !similar.Exists(other => other.Data.Subject == item.Data.Subject))
-                similar.Add(item);
+            if (item.Data.Subject is not null && eventGroups.FindLast(eventGroup => IsSimilar(eventGroup[0], item)) is { } similarEvents && !similarEvents.Exists(other => other.Data.Subject == item.Data.Subject))
+                similarEvents.Add(item);
             else
-                runs.Add([item]);
+                eventGroups.Add([item]);
         }
 
-        var formatter = new EventFormatter(overview, overview.Events, self);
-        return [.. runs.Select(run => run.Count == 1 ? run[0] : formatter.Format(run)).Reverse()];
+        var formatter = new EventFormatter(overview, overview.Events, localId);
+        return [.. eventGroups.Select(eventGroup => eventGroup.Count == 1 ? eventGroup[0] : formatter.Format(eventGroup)).Reverse()];
     }
 
-    private static bool IsSimilar(EventView first, EventView later) =>
-        first.Data.Kind == later.Data.Kind && later.At - first.At <= MergeWindow && (first.Data.Peer, first.Data.Number, first.Level) == (later.Data.Peer, later.Data.Number, later.Level)
-        && first.Reason == later.Reason;
+    private static bool IsSimilar(EventView first, EventView second) =>
+        first.Data.Kind == second.Data.Kind && second.At - first.At <= MergeWindow && (first.Data.Peer, first.Data.Number, first.Level) == (second.Data.Peer, second.Data.Number, second.Level)
+        && first.Reason == second.Reason;
 
     private static bool IsRoutine(Entry entry) => NodeEventLog.IsRoutine(entry.Data);
 
-    private bool IsSame(Entry entry, NodeEvent item, TimeSpan at)
+    private bool IsSameEvent(Entry entry, NodeEvent item, TimeSpan time)
     {
         if (entry.Data.Kind != item.Kind || entry.Data.Peer != item.Peer || entry.Data.Subject != item.Subject
-            || (entry.At - at).Duration() > (item.Kind == NodeEventKind.Silent ? OutageMergeWindow : MergeWindow))
+            || (entry.At - time).Duration() > (item.Kind == NodeEventKind.Silent ? OutageMergeWindow : MergeWindow))
             return false;
 
         // Do not merge two reports if the opposite event occurred between them, such as a departure between two joins.
-        var opposite = item.Kind switch
+        var oppositeKind = item.Kind switch
         {
             NodeEventKind.Silent => NodeEventKind.Back,
             NodeEventKind.Back => NodeEventKind.Silent,
@@ -95,7 +95,7 @@ internal sealed class EventAggregator(PeerId self)
             NodeEventKind.Left => NodeEventKind.Joined,
             _ => default,
         };
-        return !_entries.Exists(other => other.Data.Kind == opposite && other.Data.Peer == item.Peer && other.At > entry.At && other.At <= at);
+        return !_entries.Exists(other => other.Data.Kind == oppositeKind && other.Data.Peer == item.Peer && other.At > entry.At && other.At <= time);
     }
 
     private sealed record Entry(long Number, TimeSpan At, List<PeerId> Reporters)

@@ -52,10 +52,10 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
     public IReadOnlyList<EventView> TransientEvents { get; init; } = [];
 
     /// <summary>Returns the name of a current or former node, or its short id if the name is unknown.</summary>
-    public Func<PeerId, string> NameOf { get; init; } = static id => id.ToString("S", null);
+    public Func<PeerId, string> GetNodeName { get; init; } = static id => id.ToString("S", null);
 
     /// <summary>The names that the user has supplied, by id.</summary>
-    public IReadOnlyDictionary<UniqueId, string> GivenNames { get; init; } = new Dictionary<UniqueId, string>();
+    public IReadOnlyDictionary<UniqueId, string> UserSuppliedNames { get; init; } = new Dictionary<UniqueId, string>();
 
     public HealthAssessment Health { get; init; } = new([]);
 
@@ -125,7 +125,7 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
     /// <summary>The CPU usage, as a percentage of all processors that are available to the process.</summary>
     public double? CpuPercent { get; init; }
 
-    public long? Memory { get; init; }
+    public long? WorkingSetBytes { get; init; }
 
     public UsageReport? Quotas { get; init; }
 
@@ -173,30 +173,30 @@ internal sealed record StreamView(StreamId Id, string Name)
 
     public IReadOnlyList<ConsumerView> Consumers { get; init; } = [];
 
-    public long Subscriptions { get; init; }
+    public long SubscriptionCount { get; init; }
 
     /// <summary>The rate at which a consumer receives messages if it is not lagging.</summary>
     public double? Rate { get; init; }
 
     /// <summary>The rate of sent messages, counted once per consumer.</summary>
-    public double? Sent { get; init; }
+    public double? SendRate { get; init; }
 
     /// <summary>The rate at which applications read messages.</summary>
     public double? ReadRate { get; init; }
 
     /// <summary>The rate of payload bytes sent.</summary>
-    public double? Bytes { get; init; }
+    public double? BytesPerSecond { get; init; }
 
-    public long Missed { get; init; }
+    public long MissedCount { get; init; }
 }
 
 /// <summary>A node that consumes a stream.</summary>
 /// <param name="Node">The node.</param>
 /// <param name="ReadRate">The messages read per second.</param>
-/// <param name="Behind">The number of messages that producers have queued for the node.</param>
-/// <param name="Missed">The total number of messages that the node has missed.</param>
-/// <param name="Misses">The most recent period in which the node missed messages, or null if it has never missed a message.</param>
-internal sealed record ConsumerView(PeerId Node, double? ReadRate, long Behind = 0, long Missed = 0, (DateTimeOffset First, DateTimeOffset Last)? Misses = null);
+/// <param name="QueuedCount">The number of messages that producers have queued for the node.</param>
+/// <param name="MissedCount">The total number of messages that the node has missed.</param>
+/// <param name="LastMissPeriod">The most recent period in which the node missed messages, or null if it has never missed a message.</param>
+internal sealed record ConsumerView(PeerId Node, double? ReadRate, long QueuedCount = 0, long MissedCount = 0, (DateTimeOffset First, DateTimeOffset Last)? LastMissPeriod = null);
 
 /// <summary>The state of a group or collection across all nodes.</summary>
 /// <param name="Id">The group.</param>
@@ -206,7 +206,7 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>
     /// The name reported by the members or supplied by the user, or empty if unknown. Unlike <see cref="Name"/>, it may not be unique.
     /// </summary>
-    public string GivenName { get; init; } = "";
+    public string OriginalName { get; init; } = "";
 
     /// <summary>The type of the state machine, or the kind of collection with its types. Empty if unknown.</summary>
     public string Type { get; init; } = "";
@@ -235,13 +235,13 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// The target number of voters. Before the group is bootstrapped, this is the number of voters required for bootstrapping. Zero if the
     /// group needs no quorum.
     /// </summary>
-    public int Size { get; init; }
+    public int TargetVoterCount { get; init; }
 
     /// <summary>The current and required member counts while the group is waiting to be bootstrapped; otherwise null.</summary>
-    public (int Present, int Needed)? AwaitsBootstrap { get; init; }
+    public (int Present, int Needed)? BootstrapProgress { get; init; }
 
     /// <summary>The largest number of voters that any one member can reach.</summary>
-    public int Present { get; init; }
+    public int PresentVoterCount { get; init; }
 
     /// <summary>The number of voters that a write needs.</summary>
     public int Quorum { get; init; }
@@ -249,7 +249,7 @@ internal sealed record GroupView(GroupId Id, string Name)
     public int VotersWithoutState { get; init; }
 
     /// <summary>A member's explanation of the missing quorum. Null if there is a quorum or no member reports this.</summary>
-    public string? MissingVoters { get; init; }
+    public string? MissingVotersText { get; init; }
 
     /// <summary>The absent voters, and whether each voter has a disk. <c>HasDisk</c> is null if unknown.</summary>
     public IReadOnlyList<(PeerId Peer, bool? HasDisk)> AbsentVoters { get; init; } = [];
@@ -258,16 +258,16 @@ internal sealed record GroupView(GroupId Id, string Name)
     public bool IsStored { get; init; }
 
     /// <summary>The highest commit index of any member.</summary>
-    public ulong? Committed { get; init; }
+    public ulong? CommitIndex { get; init; }
 
     /// <summary>Commands per second.</summary>
     public double? Rate { get; init; }
 
     /// <summary>The mean latency from a call to its commit.</summary>
-    public TimeSpan? WriteTime { get; init; }
+    public TimeSpan? WriteLatency { get; init; }
 
     /// <summary>The number of items in a collection, or null for other groups.</summary>
-    public long? Items { get; init; }
+    public long? ItemCount { get; init; }
 
     public long? LogBytes { get; init; }
 

@@ -9,17 +9,17 @@ internal sealed class NodeSamples
     /// <summary>The number of reports over which rates are computed.</summary>
     private const int MaxSamples = 5;
 
-    private readonly List<Sample> _samples = [];
+    private readonly List<StatusSample> _samples = [];
 
     /// <summary>The samples, oldest first.</summary>
-    public IReadOnlyList<Sample> All => _samples;
+    public IReadOnlyList<StatusSample> All => _samples;
 
     /// <summary>The latest sample, or null if the node has sent no report.</summary>
-    public Sample? Newest => _samples is [.., var last] ? last : null;
+    public StatusSample? Newest => _samples is [.., var last] ? last : null;
 
-    public ulong LastEvent { get; private set; }
+    public ulong LastEventSequence { get; private set; }
 
-    public void Add(NodeFigures report, TimeSpan at)
+    public void Add(NodeFigures report, TimeSpan receivedAt)
     {
         if (report.Uptime < Newest?.Status.Uptime)
         {
@@ -27,56 +27,56 @@ internal sealed class NodeSamples
         }
         else if (report.Details?.Events is [.., var last])
         {
-            LastEvent = last.Sequence;
+            LastEventSequence = last.Sequence;
         }
 
         if (_samples.Count == MaxSamples)
             _samples.RemoveAt(0);
-        _samples.Add(new Sample(report, at));
+        _samples.Add(new StatusSample(report, receivedAt));
     }
 
     /// <summary>Discards the samples after the node has restarted.</summary>
     public void Clear()
     {
         _samples.Clear();
-        LastEvent = 0;
+        LastEventSequence = 0;
     }
 
     /// <summary>Returns a counter's increase per second, or null if it is not known yet.</summary>
-    public double? RateOf(Func<Sample, double?> counter)
+    public double? GetRate(Func<StatusSample, double?> counter)
     {
-        if (_samples is not [var first, .., var last] || counter(first) is not { } before || counter(last) is not { } after)
+        if (_samples is not [var first, .., var last] || counter(first) is not { } firstValue || counter(last) is not { } lastValue)
             return null;
         var seconds = (last.Status.Uptime - first.Status.Uptime).TotalSeconds;
-        return seconds > 0 && after >= before ? (after - before) / seconds : null;
+        return seconds > 0 && lastValue >= firstValue ? (lastValue - firstValue) / seconds : null;
     }
 }
 
 /// <summary>A status report and the time at which it was received.</summary>
-internal sealed class Sample(NodeFigures report, TimeSpan at)
+internal sealed class StatusSample(NodeFigures report, TimeSpan receivedAt)
 {
-    private Dictionary<GroupId, int>? _groups;
-    private Dictionary<(StreamId, bool), int>? _streams;
+    private Dictionary<GroupId, int>? _groupIndexes;
+    private Dictionary<(StreamId, bool), int>? _streamIndexes;
 
     public NodeFigures Status => report;
 
-    public TimeSpan At => at;
+    public TimeSpan ReceivedAt => receivedAt;
 
-    public GroupFigures? Group(GroupId id) => report.Groups.ElementAtOrDefault(IndexOf(id));
+    public GroupFigures? FindGroup(GroupId id) => report.Groups.ElementAtOrDefault(IndexOf(id));
 
-    public GroupDetails? DetailsOf(GroupId id) => report.Details?.Groups.ElementAtOrDefault(IndexOf(id));
+    public GroupDetails? FindDetails(GroupId id) => report.Details?.Groups.ElementAtOrDefault(IndexOf(id));
 
-    public GroupConfiguration? ConfigurationOf(GroupId id) => report.Details?.Configuration?.Groups.ElementAtOrDefault(IndexOf(id));
+    public GroupConfiguration? FindConfiguration(GroupId id) => report.Details?.Configuration?.Groups.ElementAtOrDefault(IndexOf(id));
 
-    public StreamFigures? Stream(StreamId id, bool isProducer) => report.Streams.ElementAtOrDefault(IndexOf(id, isProducer));
+    public StreamFigures? FindStream(StreamId id, bool isProducer) => report.Streams.ElementAtOrDefault(IndexOf(id, isProducer));
 
-    public StreamDetails? DetailsOf(StreamId id, bool isProducer) => report.Details?.Streams.ElementAtOrDefault(IndexOf(id, isProducer));
+    public StreamDetails? FindDetails(StreamId id, bool isProducer) => report.Details?.Streams.ElementAtOrDefault(IndexOf(id, isProducer));
 
     private static Dictionary<TKey, int> BuildIndex<TKey>(IEnumerable<TKey> keys)
         where TKey : notnull => keys.Index().DistinctBy(static key => key.Item).ToDictionary(static key => key.Item, static key => key.Index);
 
-    private int IndexOf(GroupId id) => (_groups ??= BuildIndex(report.Groups.Select(static g => g.Id))).GetValueOrDefault(id, -1);
+    private int IndexOf(GroupId id) => (_groupIndexes ??= BuildIndex(report.Groups.Select(static g => g.Id))).GetValueOrDefault(id, -1);
 
     private int IndexOf(StreamId id, bool isProducer) =>
-        (_streams ??= BuildIndex(report.Streams.Select(static s => (s.Id, s.IsProducer)))).GetValueOrDefault((id, isProducer), -1);
+        (_streamIndexes ??= BuildIndex(report.Streams.Select(static s => (s.Id, s.IsProducer)))).GetValueOrDefault((id, isProducer), -1);
 }

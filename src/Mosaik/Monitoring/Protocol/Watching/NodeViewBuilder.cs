@@ -10,14 +10,14 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// </summary>
 /// <param name="epoch">The wall-clock time at which the watcher's uptime was zero.</param>
 /// <param name="now">The watcher's uptime.</param>
-/// <param name="givenNames">The names that the user has supplied, by id.</param>
-internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadOnlyDictionary<UniqueId, string> givenNames)
+/// <param name="userSuppliedNames">The names that the user has supplied, by id.</param>
+internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadOnlyDictionary<UniqueId, string> userSuppliedNames)
 {
     /// <summary>
     /// The uncertainty of observation times. Nodes are polled at different times, so the order of two observations within this margin is
     /// unknown.
     /// </summary>
-    private static readonly TimeSpan Margin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan TimingMargin = TimeSpan.FromSeconds(1);
 
     public DateTimeOffset Now => epoch + now;
 
@@ -28,7 +28,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// <summary>
     /// Returns a function that makes a name unique: it appends an id prefix to a duplicate name, and replaces an empty name with the id.
     /// </summary>
-    public static Func<string, string, string> Disambiguator(IEnumerable<string> names)
+    public static Func<string, string, string> CreateDisambiguator(IEnumerable<string> names)
     {
         var duplicates = names.CountBy(static name => name, StringComparer.Ordinal).Where(static name => name.Value > 1)
             .Select(static name => name.Key).ToHashSet(StringComparer.Ordinal);
@@ -38,55 +38,55 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     public DateTimeOffset ToWallClock(TimeSpan time) => epoch + time;
 
     /// <summary>Returns the first reported name, or else the name that the user has supplied, or else an empty string.</summary>
-    public string NameOf(UniqueId? id, IEnumerable<string?> reported) =>
-        reported.FirstOrDefault(static name => name?.Length > 0) ?? (id is { } known ? givenNames.GetValueOrDefault(known) : null) ?? "";
+    public string ResolveName(UniqueId? id, IEnumerable<string?> report) =>
+        report.FirstOrDefault(static name => name?.Length > 0) ?? (id is { } knownId ? userSuppliedNames.GetValueOrDefault(knownId) : null) ?? "";
 
     /// <summary>Returns a node's state according to the watcher's own polling.</summary>
-    public NodeState StateOf(PeerObservation observation, NodeSamples samples) => observation.Reachability switch
+    public NodeState GetState(PeerObservation observation, NodeSamples samples) => observation.Reachability switch
     {
-        { } reachability when reachability.OutageAt(now) is not null => NodeState.Unresponsive,
+        { } reachability when reachability.GetOutageReason(now) is not null => NodeState.Unresponsive,
         { HasNoStatus: true } => NodeState.UpWithoutStatus,
         { RespondedAt: not null } when samples.Newest is not null => NodeState.Up,
         _ => NodeState.Unknown,
     };
 
     /// <summary>Whether a graceful departure of the node was reported, and the watcher has received nothing from the node since.</summary>
-    public bool HasLeft(ObservedNode node, EventAggregator events) => events.LastOf(NodeEventKind.Left, node.Id) + Margin is { } at
-        && (node.PeerObservation.Reachability?.RespondedAt is { } respondedAt ? at > respondedAt : ToWallClock(at) > node.Entry.UpdatedAt);
+    public bool HasLeft(ObservedNode node, EventAggregator events) => events.FindLastEventTime(NodeEventKind.Left, node.Id) + TimingMargin is { } time
+        && (node.PeerObservation.Reachability?.RespondedAt is { } respondedAt ? time > respondedAt : ToWallClock(time) > node.Entry.UpdatedAt);
 
     /// <summary>Completes the views of the nodes. Omits nodes that have left, and crashed nodes that a new process has replaced.</summary>
-    /// <param name="listed">
-    /// The discovered nodes, whose views so far contain only the node's id, its number and the state from <see cref="StateOf"/>.
+    /// <param name="discoveredNodes">
+    /// The discovered nodes, whose views so far contain only the node's id, its number and the state from <see cref="GetState"/>.
     /// </param>
     /// <param name="names">The known node names.</param>
     /// <param name="events">The events that the nodes have reported.</param>
-    public List<ObservedNode> Nodes(List<ObservedNode> listed, IReadOnlyDictionary<PeerId, string> names, EventAggregator events)
+    public List<ObservedNode> BuildNodes(List<ObservedNode> discoveredNodes, IReadOnlyDictionary<PeerId, string> names, EventAggregator events)
     {
-        var reachedByOthers = ReportedProbes(listed).Where(static reported => reported.Probe.State is PeerProbeState.Direct or PeerProbeState.Relayed)
-            .ToLookup(static reported => reported.Probe.Peer, static reported => reported.At);
-        var nodes = listed.ConvertAll(node => node.View.State == NodeState.Unresponsive && reachedByOthers[node.Id].Any(at => at > node.PeerObservation.Reachability?.PendingSince + Margin)
+        var successfulProbeTimes = GetReportedProbes(discoveredNodes).Where(static report => report.Probe.State is PeerProbeState.Direct or PeerProbeState.Relayed)
+            .ToLookup(static report => report.Probe.Peer, static report => report.At);
+        var nodes = discoveredNodes.ConvertAll(node => node.View.State == NodeState.Unresponsive && successfulProbeTimes[node.Id].Any(time => time > node.PeerObservation.Reachability?.PendingSince + TimingMargin)
             ? node with { View = node.View with { State = NodeState.UnreachableFromWatcher } }
             : node);
         nodes.RemoveAll(node => node.View.State == NodeState.Unresponsive && HasLeft(node, events));
         var successors = nodes.FindAll(static node => node.View.State is NodeState.Up or NodeState.UpWithoutStatus);
-        foreach (var crashed in nodes.FindAll(static node => node.View.State == NodeState.Unresponsive))
+        foreach (var crashedNode in nodes.FindAll(static node => node.View.State == NodeState.Unresponsive))
         {
-            if (successors.Find(node => Replaces(node, crashed, names)) is not { } successor)
+            if (successors.Find(node => Replaces(node, crashedNode, names)) is not { } successor)
                 continue;
             successors.Remove(successor);
-            nodes.Remove(crashed);
+            nodes.Remove(crashedNode);
         }
 
         var tags = nodes.SelectMany(static node => node.Samples.Newest?.Status.Details?.Tags ?? []).ToLookup(static tag => tag.Id, static tag => tag.Name);
-        var distinct = Disambiguator(nodes.Select(node => names.GetValueOrDefault(node.Id, "")));
+        var makeUnique = CreateDisambiguator(nodes.Select(node => names.GetValueOrDefault(node.Id, "")));
         return nodes.ConvertAll(node => node with
         {
-            View = Complete(node, events) with
+            View = CompleteView(node, events) with
             {
-                Name = distinct(names.GetValueOrDefault(node.Id, ""), node.Id.ToString("S", null)),
+                Name = makeUnique(names.GetValueOrDefault(node.Id, ""), node.Id.ToString("S", null)),
                 Tags =
                 [
-                    .. node.Entry.Tags.Select(tag => (Id: tag, Name: NameOf(tag, tags[tag]) is { Length: > 0 } name ? name : tag.ToString("S", null)))
+                    .. node.Entry.Tags.Select(tag => (Id: tag, Name: ResolveName(tag, tags[tag]) is { Length: > 0 } name ? name : tag.ToString("S", null)))
                         .OrderBy(static tag => tag.Name, StringComparer.Ordinal),
                 ],
             },
@@ -97,19 +97,19 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// Returns the network paths between the nodes. A failed probe can mean either a broken path or a crashed target node. A failing path
     /// is therefore omitted until the watcher's own polling shows whether the target is still running.
     /// </summary>
-    public List<PathView> Paths(List<ObservedNode> nodes)
+    public List<PathView> BuildPaths(List<ObservedNode> nodes)
     {
         var byId = nodes.ToDictionary(static node => node.Id);
         return
         [
-            .. from reported in ReportedProbes(nodes)
-               let contact = reported.Probe
-               let to = byId.GetValueOrDefault(contact.Peer)
-               where to is not null && to.Id != reported.From && contact.State != PeerProbeState.Pending
-               where contact.State == PeerProbeState.Unresponsive
-                   ? to.View.State is NodeState.Unresponsive or NodeState.UnreachableFromWatcher || to.PeerObservation.Reachability?.RespondedAt > reported.At + Margin
-                   : to.View.State != NodeState.Unresponsive
-               select new PathView(reported.From, to.Id, contact.State) { Rtt = contact.Rtt, Since = ToWallClock(reported.At), Reason = contact.Reason },
+            .. from report in GetReportedProbes(nodes)
+               let probe = report.Probe
+               let target = byId.GetValueOrDefault(probe.Peer)
+               where target is not null && target.Id != report.From && probe.State != PeerProbeState.Pending
+               where probe.State == PeerProbeState.Unresponsive
+                   ? target.View.State is NodeState.Unresponsive or NodeState.UnreachableFromWatcher || target.PeerObservation.Reachability?.RespondedAt > report.At + TimingMargin
+                   : target.View.State != NodeState.Unresponsive
+               select new PathView(report.From, target.Id, probe.State) { Rtt = probe.Rtt, Since = ToWallClock(report.At), Reason = probe.Reason },
         ];
     }
 
@@ -117,34 +117,34 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// Returns the probe results that the responsive nodes have reported. <c>At</c> is the time of each result, expressed as the watcher's
     /// uptime.
     /// </summary>
-    private static IEnumerable<(PeerId From, PeerProbeResult Probe, TimeSpan At)> ReportedProbes(List<ObservedNode> nodes) =>
+    private static IEnumerable<(PeerId From, PeerProbeResult Probe, TimeSpan At)> GetReportedProbes(List<ObservedNode> nodes) =>
         from node in nodes
-        let sample = node.Current
+        let sample = node.CurrentSample
         where sample is not null
-        from contact in (sample.Status.Details?.Probes ?? []).DistinctBy(static contact => contact.Peer)
-        select (node.Id, contact, sample.At - contact.Age);
+        from probe in (sample.Status.Details?.Probes ?? []).DistinctBy(static probe => probe.Peer)
+        select (node.Id, probe, sample.ReceivedAt - probe.Age);
 
     /// <summary>
-    /// Whether <paramref name="node"/> appears to be <paramref name="crashed"/>, restarted with a new identity. The new node must have
+    /// Whether <paramref name="node"/> appears to be <paramref name="crashedNode"/>, restarted with a new identity. The new node must have
     /// started after the crashed node was last seen, and must have the same tags, groups, streams and name. If the crashed node's name is
     /// unknown, the two nodes must share at least one tag, group, stream or address.
     /// </summary>
-    private bool Replaces(ObservedNode node, ObservedNode crashed, IReadOnlyDictionary<PeerId, string> names)
+    private bool Replaces(ObservedNode node, ObservedNode crashedNode, IReadOnlyDictionary<PeerId, string> names)
     {
-        var (entry, old) = (node.Entry, crashed.Entry);
-        if (entry.StartedAt <= old.UpdatedAt || node.Current?.Status.Uptime > now - crashed.PeerObservation.Reachability?.RespondedAt
-            || !entry.Tags.SetEquals(old.Tags) || !entry.Groups.SetEquals(old.Groups) || !entry.Streams.SetEquals(old.Streams))
+        var (entry, crashedEntry) = (node.Entry, crashedNode.Entry);
+        if (entry.StartedAt <= crashedEntry.UpdatedAt || node.CurrentSample?.Status.Uptime > now - crashedNode.PeerObservation.Reachability?.RespondedAt
+            || !entry.Tags.SetEquals(crashedEntry.Tags) || !entry.Groups.SetEquals(crashedEntry.Groups) || !entry.Streams.SetEquals(crashedEntry.Streams))
             return false;
-        if (node.Current?.Status.Groups.Any(group => group.Persistence?.Voters is { } voters && voters.Contains(node.Id) && voters.Contains(crashed.Id)) == true)
+        if (node.CurrentSample?.Status.Groups.Any(group => group.Persistence?.Voters is { } voters && voters.Contains(node.Id) && voters.Contains(crashedNode.Id)) == true)
             return false;
-        return names.TryGetValue(crashed.Id, out var name)
+        return names.TryGetValue(crashedNode.Id, out var name)
             ? name == names.GetValueOrDefault(node.Id)
-            : old.Tags.Count + old.Groups.Count + old.Streams.Count > 0 || entry.Address.EndPoints.Intersect(old.Address.EndPoints).Any();
+            : crashedEntry.Tags.Count + crashedEntry.Groups.Count + crashedEntry.Streams.Count > 0 || entry.Address.EndPoints.Intersect(crashedEntry.Address.EndPoints).Any();
     }
 
-    private NodeView Complete(ObservedNode node, EventAggregator events)
+    private NodeView CompleteView(ObservedNode node, EventAggregator events)
     {
-        var ((entry, reachability, path, rtt), current) = (node.PeerObservation, node.Current?.Status);
+        var ((entry, reachability, path, rtt), status) = (node.PeerObservation, node.CurrentSample?.Status);
         var view = node.View with
         {
             Address = entry.Address.EndPoints.OrderBy(static e => e.Address.GetAddressBytes().Length).FirstOrDefault()?.ToString(),
@@ -152,25 +152,25 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             Configuration = node.Samples.Newest?.Status.Details?.Configuration,
             Version = node.Samples.Newest?.Status.Version,
         };
-        if (reachability?.OutageAt(now) is not { } reason)
+        if (reachability?.GetOutageReason(now) is not { } reason)
         {
             return view with
             {
                 Path = path,
                 Rtt = rtt,
-                Uptime = current?.Uptime ?? entry.UptimeAt(Now),
-                CpuPercent = current?.Details?.CpuTime > TimeSpan.Zero ? 100 * node.Samples.RateOf(static s => s.Status.Details?.CpuTime.TotalSeconds) : null,
-                Quotas = current?.Details?.Quotas,
-                Findings = current?.Details?.Findings ?? [],
-                Memory = current?.Details?.Memory is > 0 and var memory ? memory : null,
+                Uptime = status?.Uptime ?? entry.UptimeAt(Now),
+                CpuPercent = status?.Details?.CpuTime > TimeSpan.Zero ? 100 * node.Samples.GetRate(static s => s.Status.Details?.CpuTime.TotalSeconds) : null,
+                Quotas = status?.Details?.Quotas,
+                Findings = status?.Details?.Findings ?? [],
+                WorkingSetBytes = status?.Details?.WorkingSetBytes is > 0 and var memory ? memory : null,
             };
         }
 
         // If the node was already down when monitoring started, estimate the start of the outage. Prefer the time at which another node
         // reported the outage, and fall back to the last update of the node's peer entry.
-        var since = ToWallClock(reachability.PendingSince ?? now);
-        if (reachability.RespondedAt is null && entry.UpdatedAt < since)
-            since = events.LastOf(NodeEventKind.Silent, node.Id) is { } noticed && ToWallClock(noticed) is var at && at > entry.UpdatedAt && at < since ? at : entry.UpdatedAt;
-        return view with { Outage = (since, reason) };
+        var outageStartedAt = ToWallClock(reachability.PendingSince ?? now);
+        if (reachability.RespondedAt is null && entry.UpdatedAt < outageStartedAt)
+            outageStartedAt = events.FindLastEventTime(NodeEventKind.Silent, node.Id) is { } reportedAt && ToWallClock(reportedAt) is var time && time > entry.UpdatedAt && time < outageStartedAt ? time : entry.UpdatedAt;
+        return view with { Outage = (outageStartedAt, reason) };
     }
 }

@@ -21,5 +21,5 @@ internal sealed record ObservedNode(PeerObservation PeerObservation, NodeSamples
     public PeerEntry Entry => PeerObservation.Entry;
 
     /// <summary>The latest report if the node is up; otherwise null.</summary>
-    public Sample? Current => View.State == NodeState.Up ? Samples.Newest : null;
+    public StatusSample? CurrentSample => View.State == NodeState.Up ? Samples.Newest : null;
 }

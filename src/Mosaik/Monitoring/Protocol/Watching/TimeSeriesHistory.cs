@@ -3,12 +3,12 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// <summary>The last ten minutes of the dashboard's time series, with one point every 5 s.</summary>
 internal sealed class TimeSeriesHistory
 {
-    public const int Points = 120;
+    public const int MaxPoints = 120;
 
     public static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(5);
 
     private Dictionary<string, Queue<double?>> _series = new(StringComparer.Ordinal);
-    private TimeSpan? _lastAt;
+    private TimeSpan? _lastSampleAt;
 
     /// <summary>
     /// Appends a point to each series if the sampling interval has elapsed. Drops the series of nodes, groups and streams that no longer
@@ -16,19 +16,19 @@ internal sealed class TimeSeriesHistory
     /// </summary>
     public void Add(NetworkOverview overview, TimeSpan now)
     {
-        if (now - _lastAt < SampleInterval || (_lastAt is null && !overview.IsSettled))
+        if (now - _lastSampleAt < SampleInterval || (_lastSampleAt is null && !overview.IsSettled))
             return;
-        _lastAt = _lastAt is { } last && now - last < 2 * SampleInterval ? last + SampleInterval : now;
-        var updated = new Dictionary<string, Queue<double?>>(StringComparer.Ordinal);
-        foreach (var (key, value) in ValuesOf(overview))
+        _lastSampleAt = _lastSampleAt is { } last && now - last < 2 * SampleInterval ? last + SampleInterval : now;
+        var newSeries = new Dictionary<string, Queue<double?>>(StringComparer.Ordinal);
+        foreach (var (key, value) in GetCurrentValues(overview))
         {
-            var series = updated[key] = _series.GetValueOrDefault(key) ?? [];
+            var series = newSeries[key] = _series.GetValueOrDefault(key) ?? [];
             series.Enqueue(value);
-            if (series.Count > Points)
+            if (series.Count > MaxPoints)
                 series.Dequeue();
         }
 
-        _series = updated;
+        _series = newSeries;
     }
 
     /// <summary>Returns the series that have at least one value, oldest value first.</summary>
@@ -39,12 +39,12 @@ internal sealed class TimeSeriesHistory
     /// Returns the current value of each series. The dashboard's JavaScript appends further points in the browser, so the script must use
     /// the same keys and calculations.
     /// </summary>
-    private static (string Key, double? Value)[] ValuesOf(NetworkOverview overview) =>
+    private static (string Key, double? Value)[] GetCurrentValues(NetworkOverview overview) =>
     [
         ("up", overview.Nodes.Count(static node => node.State is NodeState.Up or NodeState.UpWithoutStatus)),
         ("writes", overview.Groups.Sum(static group => group.Rate)),
         ("items", overview.Streams.Sum(static stream => stream.Rate)),
-        ("slow", overview.Groups.Where(static group => group.Rate > 0).Max(static group => group.WriteTime?.TotalMilliseconds)),
+        ("slow", overview.Groups.Where(static group => group.Rate > 0).Max(static group => group.WriteLatency?.TotalMilliseconds)),
         ("enqueued", overview.Groups.Sum(static group => group.Queue?.ConsumerGroups.Sum(static jobs => jobs.EnqueuedPerSecond))),
         ("completed", overview.Groups.Sum(static group => group.Queue?.ConsumerGroups.Sum(static jobs => jobs.CompletedPerSecond))),
         ("failed", overview.Groups.Sum(static group => group.Queue?.ConsumerGroups.Sum(static jobs => jobs.FailedPerSecond))),

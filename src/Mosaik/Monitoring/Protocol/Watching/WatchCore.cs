@@ -11,12 +11,12 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// between overviews.
 /// </summary>
 /// <param name="network">The network.</param>
-/// <param name="self">The local node.</param>
-/// <param name="selfName">The local node's name.</param>
-/// <param name="givenNames">
+/// <param name="localId">The local node.</param>
+/// <param name="localName">The local node's name.</param>
+/// <param name="userSuppliedNames">
 /// User-supplied names of streams, collections or tags. A name is shown instead of the matching id if no node reports a name for that id.
 /// </param>
-internal sealed class WatchCore(NetworkId network, PeerId self, string selfName, IEnumerable<string> givenNames)
+internal sealed class WatchCore(NetworkId network, PeerId localId, string localName, IEnumerable<string> userSuppliedNames)
 {
     private const int MaxNames = 4096;
 
@@ -26,25 +26,25 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
     /// <summary>If the wall clock and the monotonic uptime diverge by more than this, the wall clock is assumed to have jumped.</summary>
     private static readonly TimeSpan MaxClockDrift = TimeSpan.FromSeconds(2);
 
-    private readonly Dictionary<UniqueId, string> _givenNames = givenNames.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
-    private readonly Dictionary<PeerId, ObservedNode> _listed = [];
+    private readonly Dictionary<UniqueId, string> _userSuppliedNames = userSuppliedNames.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
+    private readonly Dictionary<PeerId, ObservedNode> _nodes = [];
     private readonly Dictionary<PeerId, NodeSamples> _samples = [];
     private readonly Dictionary<PeerId, string> _names = [];
-    private readonly EventAggregator _events = new(self);
-    private readonly GroupViewBuilder _groups = new();
-    private NetworkOverview? _last;
+    private readonly EventAggregator _events = new(localId);
+    private readonly GroupViewBuilder _groupViewBuilder = new();
+    private NetworkOverview? _lastOverview;
     private DateTimeOffset _epoch;
-    private TimeSpan _lastAdded;
-    private int _lastNumber;
+    private TimeSpan _lastNodeAddedAt;
+    private int _lastNodeNumber;
 
     public TimeSeriesHistory History { get; } = new();
 
-    public ulong LastEventOf(PeerId peer) => _samples.GetValueOrDefault(peer)?.LastEvent ?? 0;
+    public ulong GetLastEventSequence(PeerId peer) => _samples.GetValueOrDefault(peer)?.LastEventSequence ?? 0;
 
     /// <summary>Records a status report of a peer or of the local node.</summary>
     public void OnReport(NodeFigures report, TimeSpan now)
     {
-        SamplesOf(report.Peer).Add(report, now);
+        GetOrAddSamples(report.Peer).Add(report, now);
         if (report.Name.Length > 0)
             _names[report.Peer] = report.Name;
         foreach (var probe in report.Details?.Probes ?? [])
@@ -60,55 +60,55 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
     /// <summary>Builds the current overview.</summary>
     /// <param name="observations">The nodes in the catalog, and the local node if it should be shown.</param>
     /// <param name="now">The local node's uptime.</param>
-    /// <param name="clock">The wall-clock time.</param>
+    /// <param name="wallTime">The wall-clock time.</param>
     /// <param name="catalogs">
     /// The peer catalogs of other nodes. Available only if the local node is an observer, which reads those catalogs without joining the
     /// network.
     /// </param>
-    public NetworkOverview BuildOverview(IReadOnlyList<PeerObservation> observations, TimeSpan now, DateTimeOffset clock, IReadOnlyList<RemoteCatalog>? catalogs = null)
+    public NetworkOverview BuildOverview(IReadOnlyList<PeerObservation> observations, TimeSpan now, DateTimeOffset wallTime, IReadOnlyList<RemoteCatalog>? catalogs = null)
     {
-        if (_last is null || (clock - now - _epoch).Duration() > MaxClockDrift)
-            _epoch = clock - now;
-        var builder = new NodeViewBuilder(_epoch, now, _givenNames);
+        if (_lastOverview is null || (wallTime - now - _epoch).Duration() > MaxClockDrift)
+            _epoch = wallTime - now;
+        var builder = new NodeViewBuilder(_epoch, now, _userSuppliedNames);
         UpdateNodes(observations, builder, now);
-        foreach (var (_, voter) in _listed.Values.OrderBy(static node => node.Id).SelectMany(static node => node.Current?.Status.Details?.AbsentVoters ?? []))
+        foreach (var (_, voter) in _nodes.Values.OrderBy(static node => node.Id).SelectMany(static node => node.CurrentSample?.Status.Details?.AbsentVoters ?? []))
             AddReportedName(voter.Member.PeerId, voter.Name ?? "");
-        var nodes = builder.Nodes([.. _listed.Values.OrderBy(static node => node.Id)], _names, _events);
+        var nodes = builder.BuildNodes([.. _nodes.Values.OrderBy(static node => node.Id)], _names, _events);
         var names = new Dictionary<PeerId, string>(_names);
         foreach (var node in nodes)
             names[node.Id] = node.View.Name;
-        var paths = builder.Paths(nodes);
-        var reports = nodes.Where(node => node.Id != self).Select(static node => node.Current).Append(SamplesOf(self).Newest).OfType<Sample>();
+        var paths = builder.BuildPaths(nodes);
+        var reports = nodes.Where(node => node.Id != localId).Select(static node => node.CurrentSample).Append(GetOrAddSamples(localId).Newest).OfType<StatusSample>();
         var overview = new NetworkOverview(network, _epoch + now)
         {
-            WatcherName = selfName,
+            WatcherName = localName,
             Nodes = [.. nodes.Select(static node => node.View)],
             Paths = paths,
             Streams = StreamViewBuilder.Build(nodes, builder),
-            Groups = _groups.Build(nodes, paths, builder),
-            Faults = ConfigurationViewBuilder.Faults(reports, builder),
-            Conflicts = [.. nodes.SelectMany(static node => node.Current?.Status.Details?.Conflicts.Where(report => report.Node == node.Id) ?? [])],
-            Suspensions = ConfigurationViewBuilder.Suspensions(nodes, builder),
-            Clusters = ConfigurationViewBuilder.Clusters(nodes, catalogs ?? [], now),
-            NameOf = id => names.GetValueOrDefault(id) ?? id.ToString("S", null),
-            GivenNames = _givenNames,
-            IsSettled = nodes.Count > 0 && now - _lastAdded >= SettleTime && nodes.TrueForAll(IsSettled),
+            Groups = _groupViewBuilder.Build(nodes, paths, builder),
+            Faults = ConfigurationViewBuilder.BuildFaults(reports, builder),
+            Conflicts = [.. nodes.SelectMany(static node => node.CurrentSample?.Status.Details?.Conflicts.Where(report => report.Node == node.Id) ?? [])],
+            Suspensions = ConfigurationViewBuilder.BuildSuspensions(nodes, builder),
+            Clusters = ConfigurationViewBuilder.FindClusters(nodes, catalogs ?? [], now),
+            GetNodeName = id => names.GetValueOrDefault(id) ?? id.ToString("S", null),
+            UserSuppliedNames = _userSuppliedNames,
+            IsSettled = nodes.Count > 0 && now - _lastNodeAddedAt >= SettleTime && nodes.TrueForAll(IsSettled),
         };
         var events = _events.Read(overview, _epoch);
         overview = overview with { Events = events.FindAll(static item => !item.IsTransient), TransientEvents = events.FindAll(static item => item.IsTransient) };
-        overview = overview with { MergedEvents = _events.Merge(overview), Health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_last?.Health) };
-        var lastProblem = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
-        var healthySince = overview.Health.Level > Level.Healthy ? overview.At : _last?.HealthySince;
-        _last = overview with { HealthySince = healthySince is null || lastProblem > healthySince ? lastProblem : healthySince };
-        History.Add(_last, now);
-        return _last;
+        overview = overview with { MergedEvents = _events.Merge(overview), Health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_lastOverview?.Health) };
+        var lastProblemAt = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
+        var healthySince = overview.Health.Level > Level.Healthy ? overview.At : _lastOverview?.HealthySince;
+        _lastOverview = overview with { HealthySince = healthySince is null || lastProblemAt > healthySince ? lastProblemAt : healthySince };
+        History.Add(_lastOverview, now);
+        return _lastOverview;
     }
 
     private bool IsSettled(ObservedNode node) => node.View.State switch
     {
         NodeState.Unknown => node.PeerObservation.Reachability is null,
         NodeState.Up => node.Samples.All.Count > 1
-            && node.Current?.Status.Details?.Probes.Any(c => c.State == PeerProbeState.Pending && _listed.ContainsKey(c.Peer)) != true,
+            && node.CurrentSample?.Status.Details?.Probes.Any(c => c.State == PeerProbeState.Pending && _nodes.ContainsKey(c.Peer)) != true,
         _ => true,
     };
 
@@ -116,35 +116,35 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
     {
         foreach (var observation in observations)
         {
-            var (id, samples) = (observation.Entry.Id, SamplesOf(observation.Entry.Id));
-            var isKnown = _listed.TryGetValue(id, out var before);
+            var (id, samples) = (observation.Entry.Id, GetOrAddSamples(observation.Entry.Id));
+            var isKnown = _nodes.TryGetValue(id, out var previousNode);
             if (!isKnown)
-                _lastAdded = now;
-            else if (before?.Entry.StartedAt != observation.Entry.StartedAt)
+                _lastNodeAddedAt = now;
+            else if (previousNode?.Entry.StartedAt != observation.Entry.StartedAt)
                 samples.Clear();
-            _listed[id] = new ObservedNode(observation, samples, new NodeView(id, "", builder.StateOf(observation, samples)) { Number = before?.View.Number ?? ++_lastNumber });
+            _nodes[id] = new ObservedNode(observation, samples, new NodeView(id, "", builder.GetState(observation, samples)) { Number = previousNode?.View.Number ?? ++_lastNodeNumber });
         }
 
         // If the local node is cut off from the network, all entries in its catalog expire after a few minutes. In that case, keep the last
         // known nodes instead of showing an empty network.
-        var present = observations.Select(static observation => observation.Entry.Id).ToHashSet();
-        var isIsolated = _listed.Values.All(static node => node.View.State == NodeState.Unresponsive);
-        foreach (var gone in _listed.Values.Where(node => !isIsolated && !present.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
+        var presentIds = observations.Select(static observation => observation.Entry.Id).ToHashSet();
+        var isIsolated = _nodes.Values.All(static node => node.View.State == NodeState.Unresponsive);
+        foreach (var removedNode in _nodes.Values.Where(node => !isIsolated && !presentIds.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
         {
-            _listed.Remove(gone.Id);
-            if (!builder.HasLeft(gone, _events))
-                _events.Add(self, new NodeEvent(gone.View.State == NodeState.Unresponsive ? NodeEventKind.Forgotten : NodeEventKind.Left, gone.Id), now);
+            _nodes.Remove(removedNode.Id);
+            if (!builder.HasLeft(removedNode, _events))
+                _events.Add(localId, new NodeEvent(removedNode.View.State == NodeState.Unresponsive ? NodeEventKind.Forgotten : NodeEventKind.Left, removedNode.Id), now);
         }
 
-        foreach (var id in _samples.Keys.Where(id => id != self && !_listed.ContainsKey(id)).ToList())
+        foreach (var id in _samples.Keys.Where(id => id != localId && !_nodes.ContainsKey(id)).ToList())
             _samples.Remove(id);
         if (_names.Count <= MaxNames)
             return;
-        foreach (var id in _names.Keys.Where(id => id != self && !_listed.ContainsKey(id) && !_events.Mentions(id)).ToList())
+        foreach (var id in _names.Keys.Where(id => id != localId && !_nodes.ContainsKey(id) && !_events.Mentions(id)).ToList())
             _names.Remove(id);
     }
 
-    private NodeSamples SamplesOf(PeerId peer) => _samples.TryGetValue(peer, out var samples) ? samples : _samples[peer] = new NodeSamples();
+    private NodeSamples GetOrAddSamples(PeerId peer) => _samples.TryGetValue(peer, out var samples) ? samples : _samples[peer] = new NodeSamples();
 
     /// <summary>Stores a name that another node has reported, unless the name is already known.</summary>
     private void AddReportedName(PeerId peer, string name)

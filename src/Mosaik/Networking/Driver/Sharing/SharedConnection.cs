@@ -25,18 +25,18 @@ internal sealed class SharedConnection
     private const int InitialStreamLimit = 100;
     private const int MinStreamHeadroom = 64;
 
-    private static readonly TimeSpan OpenDeadline = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
 
     // Data that the peer sent before it exited may be read up to this long after its port is reported closed. Such data does not prove that
     // the peer is alive.
-    private static readonly TimeSpan ReadLag = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxReadLag = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
     private readonly SortedDictionary<long, StreamConnection> _links = []; // sorted, so that links close in a deterministic order
-    private readonly HashSet<StreamConnection> _admitted = [];
+    private readonly HashSet<StreamConnection> _admittedLinks = [];
     private readonly TimeSpan _idleTimeout;
     private readonly ITimer _idleTimer;
-    private int _opening;
+    private int _pendingOpenCount;
     private int _streamLimit = InitialStreamLimit;
     private long _lastReceivedAt;
     private long _portClosedAt;
@@ -48,14 +48,14 @@ internal sealed class SharedConnection
         (Context, LinkProtocol, Connection, _idleTimeout) = (context, linkProtocol, connection, idleTimeout);
         CreatedAt = _lastReceivedAt = context.TimeProvider.GetTimestamp();
         _idleTimer = context.TimeProvider.StartTimer(static self => ((SharedConnection)self!).OnIdle(), this, idleTimeout, Timeout.InfiniteTimeSpan);
-        (connection as QuicTransportConnection)?.WatchPort(OnPortClosed);
+        (connection as QuicTransportConnection)?.SetPortClosedHandler(OnPortClosed);
     }
 
     /// <summary>Raised when <see cref="IsPortClosed"/> becomes true. Handlers must not block.</summary>
     public event EventHandler? PortClosed;
 
     /// <summary>Whether the peer's host has reported that the peer's UDP port is closed, and no data has been received since.</summary>
-    public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var closedAt && Context.TimeProvider.GetElapsedTime(closedAt, LastReceivedAt) < ReadLag;
+    public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var closedAt && Context.TimeProvider.GetElapsedTime(closedAt, LastReceivedAt) < MaxReadLag;
 
     public LinkContext Context { get; }
 
@@ -78,12 +78,12 @@ internal sealed class SharedConnection
     public async ValueTask<StreamConnection> OpenAsync(CancellationToken cancellationToken)
     {
         var (peer, lastReceivedAt) = (Connection.RemoteId, LastReceivedAt);
-        using var deadline = new Deadline(Context.TimeProvider, OpenDeadline, "Opening a stream", peer, null, cancellationToken);
+        using var deadline = new Deadline(Context.TimeProvider, OpenTimeout, "Opening a stream", peer, null, cancellationToken);
         lock (_lock)
-            _opening++;
+            _pendingOpenCount++;
         try
         {
-            return Add(await Connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, deadline.Token).ConfigureAwait(false), isDialler: true);
+            return AddLink(await Connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, deadline.Token).ConfigureAwait(false), isDialler: true);
         }
         catch (OperationCanceledException e) when (deadline.IsExpired)
         {
@@ -100,7 +100,7 @@ internal sealed class SharedConnection
         {
             lock (_lock)
             {
-                _opening--;
+                _pendingOpenCount--;
                 StartIdleTimerIfUnused();
             }
         }
@@ -118,7 +118,7 @@ internal sealed class SharedConnection
         {
             for (; ; onFirstLink = null)
             {
-                var link = Add(await Connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional).ConfigureAwait(false), isDialler: false);
+                var link = AddLink(await Connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional).ConfigureAwait(false), isDialler: false);
                 var inbound = new InboundConnection(Context, LinkProtocol, link, Context.TimeProvider.GetTimestamp());
                 onFirstLink?.Invoke();
                 tasks.Start(() => ServeAsync(handler, inbound, link));
@@ -139,19 +139,19 @@ internal sealed class SharedConnection
     /// <summary>Called when either side closes a link.</summary>
     public void OnLinkClosed(StreamConnection link, TransportCloseInfo info)
     {
-        bool isSilent;
+        bool isPeerUnresponsive;
         lock (_lock)
         {
             _links.Remove(link.Id);
-            _admitted.Remove(link);
+            _admittedLinks.Remove(link);
 
             // A link that has received data detects a dead peer with its own timeout. If no such link remains after a timeout, close the
             // connection, because reconnecting reaches the peer sooner than waiting does.
-            isSilent = !info.IsRemote && info.Code == LinkProtocol.TimeoutCode && !_links.Values.Any(static other => other.HasReceivedData);
+            isPeerUnresponsive = !info.IsRemote && info.Code == LinkProtocol.TimeoutCode && !_links.Values.Any(static other => other.HasReceivedData);
             StartIdleTimerIfUnused();
         }
 
-        if (isSilent)
+        if (isPeerUnresponsive)
             Abort(info.Code);
     }
 
@@ -163,13 +163,13 @@ internal sealed class SharedConnection
         PortClosed?.Invoke(this, EventArgs.Empty);
     }
 
-    private StreamConnection Add(ITransportStream stream, bool isDialler)
+    private StreamConnection AddLink(ITransportStream stream, bool isDialler)
     {
         var link = new StreamConnection(this, stream, isDialler);
         lock (_lock)
             _links.Add(link.Id, link);
-        if (Connection.CloseInfo is { } ended)
-            link.OnConnectionClosed(ended); // CloseAllLinks may have run before this link was added
+        if (Connection.CloseInfo is { } closeInfo)
+            link.OnConnectionClosed(closeInfo); // CloseAllLinks may have run before this link was added
         return link;
     }
 
@@ -197,10 +197,10 @@ internal sealed class SharedConnection
         {
             if (!_links.ContainsKey(link.Id))
                 return;
-            _admitted.Add(link);
-            if (_admitted.Count + MinStreamHeadroom <= _streamLimit || _streamLimit == MaxLinks + MaxHandshakes)
+            _admittedLinks.Add(link);
+            if (_admittedLinks.Count + MinStreamHeadroom <= _streamLimit || _streamLimit == MaxLinks + MaxHandshakes)
                 return;
-            streamLimit = _streamLimit = Math.Min(_admitted.Count, MaxLinks) + MaxHandshakes;
+            streamLimit = _streamLimit = Math.Min(_admittedLinks.Count, MaxLinks) + MaxHandshakes;
         }
 
         Connection.AllowStreams(TransportStreamDirection.Bidirectional, streamLimit);
@@ -222,7 +222,7 @@ internal sealed class SharedConnection
 
     private void StartIdleTimerIfUnused()
     {
-        if (!_isClosing && _links.Count + _opening == 0)
+        if (!_isClosing && _links.Count + _pendingOpenCount == 0)
             _idleTimer.Change(_idleTimeout, Timeout.InfiniteTimeSpan);
     }
 
@@ -230,7 +230,7 @@ internal sealed class SharedConnection
     {
         lock (_lock)
         {
-            if (_links.Count + _opening > 0)
+            if (_links.Count + _pendingOpenCount > 0)
                 return;
             _isClosing = true;
         }
@@ -252,7 +252,7 @@ internal sealed class SharedConnection
             _isClosing = true;
             links = [.. _links.Values];
             _links.Clear();
-            _admitted.Clear();
+            _admittedLinks.Clear();
         }
 
         foreach (var link in links)

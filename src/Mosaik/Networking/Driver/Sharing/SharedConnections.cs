@@ -24,22 +24,22 @@ internal sealed class SharedConnections(
     private static readonly TimeSpan MaxJoinableDialAge = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, List<SharedConnection>> _open = [];
-    private readonly Dictionary<PeerId, PendingDial> _dials = [];
+    private readonly Dictionary<PeerId, List<SharedConnection>> _connectionsByPeer = [];
+    private readonly Dictionary<PeerId, PendingDial> _pendingDials = [];
 
     /// <summary>A simulation hook that receives the stream or dedicated connection on which a link is about to open.</summary>
-    public Action<ITransportConnection>? Opening { get; set; }
+    public Action<ITransportConnection>? LinkOpening { get; set; }
 
     /// <summary>Opens a link. The caller must send first.</summary>
     /// <param name="address">The peer.</param>
-    /// <param name="mayShare">False if the peer is known not to support sharing.</param>
+    /// <param name="allowSharing">False if the peer is known not to support sharing.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
-    public async ValueTask<Link> OpenLinkAsync(EndpointAddress address, bool mayShare, CancellationToken cancellationToken)
+    public async ValueTask<Link> OpenLinkAsync(EndpointAddress address, bool allowSharing, CancellationToken cancellationToken)
     {
-        var connection = mayShare
+        var connection = allowSharing
             ? await ConnectAsync(address, cancellationToken).ConfigureAwait(false)
             : await node.ConnectAsync(linkProtocol, address, cancellationToken).ConfigureAwait(false);
-        Opening?.Invoke(connection);
+        LinkOpening?.Invoke(connection);
         return await Link.OpenAsync(node.Links, linkProtocol, connection, node.Termination, cancellationToken).ConfigureAwait(false);
     }
 
@@ -48,60 +48,60 @@ internal sealed class SharedConnections(
     {
         // Register the connection only when its first link arrives. Until then, the peer may still close it and use a connection that this
         // node opened instead.
-        var shared = new SharedConnection(node.Links, linkProtocol, inbound.Connection, idleTimeout);
-        await RunAsync(shared, () =>
+        var sharedConnection = new SharedConnection(node.Links, linkProtocol, inbound.Connection, idleTimeout);
+        await RunAsync(sharedConnection, () =>
         {
             PendingDial? dial;
             lock (_lock)
             {
-                Add(shared);
-                _dials.Remove(inbound.RemoteId, out dial);
+                Add(sharedConnection);
+                _pendingDials.Remove(inbound.RemoteId, out dial);
             }
 
-            dial?.Completed.TrySetResult(new Outcome(CanShare: true, null));
+            dial?.Completed.TrySetResult(new SharedDialResult(CanShare: true, null));
         }).ConfigureAwait(false);
     }
 
     private async ValueTask<ITransportConnection> ConnectAsync(EndpointAddress address, CancellationToken cancellationToken)
     {
         var peer = address.Id;
-        for (var mayWait = true; ;)
+        for (var canJoinPendingDial = true; ;)
         {
-            SharedConnection? shared;
-            PendingDial? joined = null, started = null;
+            SharedConnection? sharedConnection;
+            PendingDial? existingDial = null, newDial = null;
             lock (_lock)
             {
-                shared = SelectConnection(peer);
-                if (shared is null && mayWait && (!_dials.TryGetValue(peer, out joined) || node.Now - joined.StartedAt >= MaxJoinableDialAge))
-                    (joined, started) = (null, _dials[peer] = new PendingDial(node.Now, new Completion<Outcome>(node.Links.Scheduler)));
+                sharedConnection = SelectConnection(peer);
+                if (sharedConnection is null && canJoinPendingDial && (!_pendingDials.TryGetValue(peer, out existingDial) || node.Now - existingDial.StartedAt >= MaxJoinableDialAge))
+                    (existingDial, newDial) = (null, _pendingDials[peer] = new PendingDial(node.Now, new Completion<SharedDialResult>(node.Links.Scheduler)));
             }
 
-            if (shared is not null)
-                return await shared.OpenAsync(cancellationToken).ConfigureAwait(false);
-            if (joined is null)
+            if (sharedConnection is not null)
+                return await sharedConnection.OpenAsync(cancellationToken).ConfigureAwait(false);
+            if (existingDial is null)
             {
-                if (await DialAsync(address, started, cancellationToken).ConfigureAwait(false) is { } dedicated)
-                    return dedicated;
+                if (await DialAsync(address, newDial, cancellationToken).ConfigureAwait(false) is { } dedicatedConnection)
+                    return dedicatedConnection;
                 continue;
             }
 
-            var outcome = await joined.Completed.WaitAsync(cancellationToken).ConfigureAwait(false);
+            var outcome = await existingDial.Completed.WaitAsync(cancellationToken).ConfigureAwait(false);
             if (outcome.Failure is { } failure)
                 throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer, failure.Message, null, failure);
-            mayWait = outcome.CanShare;
+            canJoinPendingDial = outcome.CanShare;
         }
     }
 
     /// <returns>A dedicated connection if the peer does not support sharing, or null if a shared connection now exists.</returns>
     private async ValueTask<ITransportConnection?> DialAsync(EndpointAddress address, PendingDial? dial, CancellationToken cancellationToken)
     {
-        var outcome = new Outcome(CanShare: true, null); // if this caller cancels, a waiter takes over
+        var outcome = new SharedDialResult(CanShare: true, null); // if this caller cancels, a waiter takes over
         try
         {
-            var connection = await node.ConnectAsync(linkProtocol, address, preferred: connectionProtocol, cancellationToken).ConfigureAwait(false);
+            var connection = await node.ConnectAsync(linkProtocol, address, preferredProtocol: connectionProtocol, cancellationToken).ConfigureAwait(false);
             if (connection.Alpn != connectionProtocol.Alpn)
             {
-                outcome = new Outcome(CanShare: false, null);
+                outcome = new SharedDialResult(CanShare: false, null);
                 return connection;
             }
 
@@ -110,15 +110,15 @@ internal sealed class SharedConnections(
         }
         catch (MosaikException e)
         {
-            outcome = new Outcome(CanShare: false, e);
+            outcome = new SharedDialResult(CanShare: false, e);
             throw;
         }
         finally
         {
             lock (_lock)
             {
-                if (dial is not null && _dials.GetValueOrDefault(address.Id) == dial)
-                    _dials.Remove(address.Id);
+                if (dial is not null && _pendingDials.GetValueOrDefault(address.Id) == dial)
+                    _pendingDials.Remove(address.Id);
             }
 
             dial?.Completed.TrySetResult(outcome);
@@ -127,43 +127,43 @@ internal sealed class SharedConnections(
 
     private void RegisterOutbound(ITransportConnection connection)
     {
-        if (connection.CloseInfo is { } ended)
-            throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, connection.RemoteId, $"The connection to {connection.RemoteId:N} was {ended}.");
-        SharedConnection? shared = null;
+        if (connection.CloseInfo is { } closeInfo)
+            throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, connection.RemoteId, $"The connection to {connection.RemoteId:N} was {closeInfo}.");
+        SharedConnection? sharedConnection = null;
         lock (_lock)
         {
             if (SelectConnection(connection.RemoteId) is null)
-                Add(shared = new SharedConnection(node.Links, linkProtocol, connection, idleTimeout));
+                Add(sharedConnection = new SharedConnection(node.Links, linkProtocol, connection, idleTimeout));
         }
 
-        if (shared is null)
+        if (sharedConnection is null)
             connection.Abort(CloseCode.None, ""); // another connection was registered first
         else
-            node.StartBackgroundTask(() => RunAsync(shared, null));
+            node.StartBackgroundTask(() => RunAsync(sharedConnection, null));
     }
 
-    private async Task RunAsync(SharedConnection shared, Action? onFirstLink)
+    private async Task RunAsync(SharedConnection sharedConnection, Action? onFirstLink)
     {
         try
         {
-            await shared.RunAsync(handler, onFirstLink).ConfigureAwait(false);
+            await sharedConnection.RunAsync(handler, onFirstLink).ConfigureAwait(false);
         }
         finally
         {
             lock (_lock)
             {
-                var peer = shared.Connection.RemoteId;
-                if (_open.TryGetValue(peer, out var connections) && connections.Remove(shared) && connections.Count == 0)
-                    _open.Remove(peer);
+                var peer = sharedConnection.Connection.RemoteId;
+                if (_connectionsByPeer.TryGetValue(peer, out var connections) && connections.Remove(sharedConnection) && connections.Count == 0)
+                    _connectionsByPeer.Remove(peer);
             }
         }
     }
 
-    private void Add(SharedConnection shared)
+    private void Add(SharedConnection sharedConnection)
     {
-        if (!_open.TryGetValue(shared.Connection.RemoteId, out var connections))
-            _open[shared.Connection.RemoteId] = connections = [];
-        connections.Add(shared);
+        if (!_connectionsByPeer.TryGetValue(sharedConnection.Connection.RemoteId, out var connections))
+            _connectionsByPeer[sharedConnection.Connection.RemoteId] = connections = [];
+        connections.Add(sharedConnection);
     }
 
     /// <summary>
@@ -173,15 +173,15 @@ internal sealed class SharedConnections(
     /// </summary>
     private SharedConnection? SelectConnection(PeerId peer)
     {
-        if (!_open.TryGetValue(peer, out var connections) || connections.FindLast(static c => c.IsOpen) is not { } newest)
+        if (!_connectionsByPeer.TryGetValue(peer, out var connections) || connections.FindLast(static c => c.IsOpen) is not { } newest)
             return null;
-        var alive = connections.FindAll(c => c.IsOpen && c.LastReceivedAt >= newest.CreatedAt);
-        return alive.Find(c => c.Connection.IsDialler == node.Id < peer) ?? alive.FirstOrDefault();
+        var liveConnections = connections.FindAll(c => c.IsOpen && c.LastReceivedAt >= newest.CreatedAt);
+        return liveConnections.Find(c => c.Connection.IsDialler == node.Id < peer) ?? liveConnections.FirstOrDefault();
     }
 
-    private sealed record PendingDial(TimeSpan StartedAt, Completion<Outcome> Completed);
+    private sealed record PendingDial(TimeSpan StartedAt, Completion<SharedDialResult> Completed);
 
     /// <param name="CanShare">False if the peer does not support sharing, so each caller must connect separately.</param>
     /// <param name="Failure">The error, if the peer is unreachable.</param>
-    private sealed record Outcome(bool CanShare, MosaikException? Failure);
+    private sealed record SharedDialResult(bool CanShare, MosaikException? Failure);
 }

@@ -26,17 +26,17 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     /// <summary>A negative id, which cannot collide with the ids that transports assign.</summary>
     public long Id { get; } = Interlocked.Decrement(ref LastId);
 
-    public PeerId RemoteId => Underlying.RemoteId;
+    public PeerId RemoteId => UnderlyingConnection.RemoteId;
 
     public string Alpn => shared.LinkProtocol.Alpn;
 
     public bool IsDialler => isDialler;
 
-    public IPEndPoint RemoteEndPoint => Underlying.RemoteEndPoint;
+    public IPEndPoint RemoteEndPoint => UnderlyingConnection.RemoteEndPoint;
 
-    public TransportAddress RemoteAddress => Underlying.RemoteAddress;
+    public TransportAddress RemoteAddress => UnderlyingConnection.RemoteAddress;
 
-    public TimeSpan? Rtt => Underlying.Rtt;
+    public TimeSpan? Rtt => UnderlyingConnection.Rtt;
 
     public TransportCloseInfo? CloseInfo => _closed.TryGetResult(out var info) ? info : null;
 
@@ -44,7 +44,7 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
 
     TransportStreamDirection ITransportStream.Direction => TransportStreamDirection.Bidirectional;
 
-    private ITransportConnection Underlying => shared.Connection;
+    private ITransportConnection UnderlyingConnection => shared.Connection;
 
     public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>
         isDialler && TryClaimStream(direction) ? new(this) : throw new InvalidOperationException(
@@ -72,7 +72,7 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
         var streamContext = new byte[context.Length + sizeof(long)];
         context.CopyTo(streamContext);
         BinaryPrimitives.WriteInt64BigEndian(streamContext.AsSpan(context.Length), stream.Id);
-        Underlying.ExportKeyingMaterial(label, streamContext, output);
+        UnderlyingConnection.ExportKeyingMaterial(label, streamContext, output);
     }
 
     /// <summary>Called when the underlying connection closes. Data that has already arrived can still be read.</summary>
@@ -83,25 +83,25 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     {
         try
         {
-            var read = await stream.ReadAsync(destination, cancellationToken).ConfigureAwait(false);
+            var bytesRead = await stream.ReadAsync(destination, cancellationToken).ConfigureAwait(false);
             HasReceivedData = true;
             shared.OnDataReceived();
-            return read;
+            return bytesRead;
         }
         catch (TransportException e)
         {
-            throw Translate(e);
+            throw TranslateException(e);
         }
     }
 
     ValueTask ITransportStream.WriteAsync(ReadOnlyMemory<byte> data, bool completeWrites, CancellationToken cancellationToken)
     {
         var write = stream.WriteAsync(data, completeWrites, cancellationToken);
-        return write.IsCompletedSuccessfully ? write : TranslateAsync(write);
+        return write.IsCompletedSuccessfully ? write : AwaitAndTranslateAsync(write);
     }
 
     ValueTask ITransportStream.WaitAllAcknowledgedAsync(CancellationToken cancellationToken) =>
-        TranslateAsync(stream.WaitAllAcknowledgedAsync(cancellationToken));
+        AwaitAndTranslateAsync(stream.WaitAllAcknowledgedAsync(cancellationToken));
 
     void ITransportStream.CompleteWrites() => stream.CompleteWrites();
 
@@ -114,9 +114,9 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
 
     private void Close(TransportCloseInfo info)
     {
-        if (Underlying.CloseInfo is { } ended)
+        if (UnderlyingConnection.CloseInfo is { } closeInfo)
         {
-            OnConnectionClosed(ended);
+            OnConnectionClosed(closeInfo);
         }
         else if (_closed.TrySetResult(info))
         {
@@ -127,7 +127,7 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask TranslateAsync(ValueTask operation)
+    private async ValueTask AwaitAndTranslateAsync(ValueTask operation)
     {
         try
         {
@@ -135,16 +135,16 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
         }
         catch (TransportException e)
         {
-            throw Translate(e);
+            throw TranslateException(e);
         }
     }
 
-    private TransportException Translate(TransportException error)
+    private TransportException TranslateException(TransportException error)
     {
         if (error.Kind is TransportErrorKind.StreamReset or TransportErrorKind.StreamStopped)
             Close(new TransportCloseInfo(TransportCloseKind.Application, true, error.StreamCode, error.StreamCode.Name));
-        else if (error.CloseInfo is { } ended)
-            OnConnectionClosed(ended);
+        else if (error.CloseInfo is { } closeInfo)
+            OnConnectionClosed(closeInfo);
         return CloseInfo is { } info && info != error.CloseInfo ? CreateClosedException(info, error) : error;
     }
 

@@ -17,8 +17,8 @@ internal abstract class MappingProtocol
     public abstract void BeginRelease();
 
     /// <summary>Handles a datagram from the given port of the router. Returns null if it is not a response to the current request.</summary>
-    public abstract MappingStep? Read(int port, ReadOnlySpan<byte> datagram);
+    public abstract MappingStep? HandleResponse(int port, ReadOnlySpan<byte> datagram);
 
     /// <summary>Handles an HTTP response. Returns null if no HTTP request is pending.</summary>
-    public virtual MappingStep? Read(int status, string body) => null;
+    public virtual MappingStep? HandleResponse(int status, string body) => null;
 }

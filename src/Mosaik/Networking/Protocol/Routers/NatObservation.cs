@@ -10,21 +10,21 @@ internal sealed record NatObservation(IPEndPoint Address, NatBehavior Behavior)
     /// <summary>Combines the reports of relays and peers. Returns null if none of them observed a translated address.</summary>
     /// <param name="reports">The observed addresses, relays first, each with the address of the queried peer (null for a relay).</param>
     /// <param name="localAddresses">The node's local addresses.</param>
-    /// <param name="mapped">
+    /// <param name="mappedAddress">
     /// The external address of the router's port mapping, if any. A peer that connected through the mapping reports this address, which
     /// says nothing about the NAT's behavior.
     /// </param>
-    public static NatObservation? Of(
-        IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)> reports, IReadOnlyList<IPEndPoint> localAddresses, IPEndPoint? mapped)
+    public static NatObservation? FromReports(
+        IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)> reports, IReadOnlyList<IPEndPoint> localAddresses, IPEndPoint? mappedAddress)
     {
-        var translated = reports.Where(a => !IPAddress.IsLoopback(a.Observed.Address) && !localAddresses.Contains(a.Observed)).ToList();
+        var translatedReports = reports.Where(report => !IPAddress.IsLoopback(report.Observed.Address) && !localAddresses.Contains(report.Observed)).ToList();
         // Ignore peers queried at this node's own public address: they are behind the same NAT and see only its internal translation.
-        translated.RemoveAll(a => reports.Any(other => other.Observed.Address.Equals(a.Observer)));
-        if (translated.Count == 0)
+        translatedReports.RemoveAll(report => reports.Any(other => other.Observed.Address.Equals(report.Observer)));
+        if (translatedReports.Count == 0)
             return null;
-        IPEndPoint[] observed = [.. translated.Select(static a => a.Observed).Where((address, i) => i == 0 || !address.Equals(mapped))];
+        IPEndPoint[] observedAddresses = [.. translatedReports.Select(static report => report.Observed).Where((address, i) => i == 0 || !address.Equals(mappedAddress))];
         return new NatObservation(
-            observed[0],
-            observed.Distinct().Count() > 1 ? NatBehavior.Symmetric : observed.Length > 1 || localAddresses.Any(e => e.Port == observed[0].Port) ? NatBehavior.EndpointIndependent : NatBehavior.Unknown);
+            observedAddresses[0],
+            observedAddresses.Distinct().Count() > 1 ? NatBehavior.Symmetric : observedAddresses.Length > 1 || localAddresses.Any(e => e.Port == observedAddresses[0].Port) ? NatBehavior.EndpointIndependent : NatBehavior.Unknown);
     }
 }

@@ -12,9 +12,9 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
 
     public const int NonceLength = 12;
 
-    private const byte Version = 2, Map = 1, ResponseBit = 0x80, Udp = 17;
-    private const int Length = 60;
-    private const int ResultAt = 3, LifetimeAt = 4, ClientAt = 8, NonceAt = 24, ProtocolAt = 36, InternalPortAt = 40, ExternalPortAt = 42, ExternalIpAt = 44;
+    private const byte Version = 2, MapOpcode = 1, ResponseBit = 0x80, UdpProtocolNumber = 17;
+    private const int MessageLength = 60;
+    private const int ResultOffset = 3, LifetimeOffset = 4, ClientIpOffset = 8, NonceOffset = 24, ProtocolOffset = 36, InternalPortOffset = 40, ExternalPortOffset = 42, ExternalIpOffset = 44;
 
     private MappingTarget _target = null!; // set by BeginMapping
     private int? _grantedPort;
@@ -28,14 +28,14 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
         {
             // Suggest the previous port, so that a restarted router assigns it again. A delete request suggests no port (§15.1).
             var suggestedPort = _lifetimeSeconds == 0 ? 0 : _grantedPort ?? _target.InternalEndPoint.Port;
-            var request = new byte[Length];
-            (request[0], request[1], request[ProtocolAt]) = (Version, Map, Udp);
-            BinaryPrimitives.WriteUInt32BigEndian(request.AsSpan(LifetimeAt), _lifetimeSeconds);
-            _target.InternalEndPoint.Address.MapToIPv6().GetAddressBytes().CopyTo(request, ClientAt);
-            nonce.CopyTo(request, NonceAt);
-            BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(InternalPortAt), (ushort)_target.InternalEndPoint.Port);
-            BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(ExternalPortAt), (ushort)suggestedPort);
-            IPAddress.Any.MapToIPv6().GetAddressBytes().CopyTo(request, ExternalIpAt);
+            var request = new byte[MessageLength];
+            (request[0], request[1], request[ProtocolOffset]) = (Version, MapOpcode, UdpProtocolNumber);
+            BinaryPrimitives.WriteUInt32BigEndian(request.AsSpan(LifetimeOffset), _lifetimeSeconds);
+            _target.InternalEndPoint.Address.MapToIPv6().GetAddressBytes().CopyTo(request, ClientIpOffset);
+            nonce.CopyTo(request, NonceOffset);
+            BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(InternalPortOffset), (ushort)_target.InternalEndPoint.Port);
+            BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(ExternalPortOffset), (ushort)suggestedPort);
+            IPAddress.Any.MapToIPv6().GetAddressBytes().CopyTo(request, ExternalIpOffset);
             return new RouterRequest.Datagram(request, new IPEndPoint(_target.Router, Port));
         }
     }
@@ -44,26 +44,26 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
 
     public override void BeginRelease() => _lifetimeSeconds = 0;
 
-    public override MappingStep? Read(int port, ReadOnlySpan<byte> datagram)
+    public override MappingStep? HandleResponse(int port, ReadOnlySpan<byte> datagram)
     {
         const byte UnsupportedVersion = 1;
-        if (port != Port || datagram.Length <= ResultAt)
+        if (port != Port || datagram.Length <= ResultOffset)
             return null;
         // A router that supports only NAT-PMP also responds with this result (§9).
         if (datagram[0] != Version)
-            return datagram[ResultAt] == UnsupportedVersion ? new MappingStep.Refused(
+            return datagram[ResultOffset] == UnsupportedVersion ? new MappingStep.Refused(
                 "the router does not support this protocol version") : null;
-        if (datagram.Length < Length || datagram[1] != (Map | ResponseBit) || !datagram.Slice(NonceAt, NonceLength).SequenceEqual(nonce)
-            || datagram[ProtocolAt] != Udp || BinaryPrimitives.ReadUInt16BigEndian(datagram[InternalPortAt..]) != _target.InternalEndPoint.Port)
+        if (datagram.Length < MessageLength || datagram[1] != (MapOpcode | ResponseBit) || !datagram.Slice(NonceOffset, NonceLength).SequenceEqual(nonce)
+            || datagram[ProtocolOffset] != UdpProtocolNumber || BinaryPrimitives.ReadUInt16BigEndian(datagram[InternalPortOffset..]) != _target.InternalEndPoint.Port)
         {
             return null;
         }
 
-        if (datagram[ResultAt] != 0)
-            return new MappingStep.Refused($"result {datagram[ResultAt]}");
-        var address = new IPAddress(datagram[ExternalIpAt..Length]);
-        var external = new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, BinaryPrimitives.ReadUInt16BigEndian(datagram[ExternalPortAt..]));
+        if (datagram[ResultOffset] != 0)
+            return new MappingStep.Refused($"result {datagram[ResultOffset]}");
+        var address = new IPAddress(datagram[ExternalIpOffset..MessageLength]);
+        var external = new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, BinaryPrimitives.ReadUInt16BigEndian(datagram[ExternalPortOffset..]));
         _grantedPort = _lifetimeSeconds == 0 ? null : external.Port;
-        return new MappingStep.Granted(external, TimeSpan.FromSeconds(BinaryPrimitives.ReadUInt32BigEndian(datagram[LifetimeAt..])));
+        return new MappingStep.Granted(external, TimeSpan.FromSeconds(BinaryPrimitives.ReadUInt32BigEndian(datagram[LifetimeOffset..])));
     }
 }

@@ -8,8 +8,8 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// Each datagram of an attempt occupies a NAT table entry for half a minute. A node therefore runs one attempt at a time, whether inbound
 /// or outbound, followed by a cooldown proportional to the number of datagrams sent.
 /// </remarks>
-/// <param name="self">This node's id, which breaks the tie when two nodes start attempts simultaneously.</param>
-internal sealed class PortGuessSchedule(PeerId self)
+/// <param name="localId">This node's id, which breaks the tie when two nodes start attempts simultaneously.</param>
+internal sealed class PortGuessSchedule(PeerId localId)
 {
     /// <summary>The maximum number of tracked peers. On overflow, the peer whose next attempt is due first is evicted.</summary>
     public const int MaxPeers = 1024;
@@ -25,21 +25,21 @@ internal sealed class PortGuessSchedule(PeerId self)
     private static readonly TimeSpan MaxBusyDelay = TimeSpan.FromMinutes(1);
 
     private readonly Dictionary<PeerId, Entry> _peers = [];
-    private PeerId? _dialled;
+    private PeerId? _outboundPeer;
     private bool _isAccepting;
     private TimeSpan _cooldownUntil;
 
     /// <summary>Returns the direct path last found to a peer, or null.</summary>
-    public IPEndPoint? PathTo(PeerId peer) => _peers.GetValueOrDefault(peer)?.Path;
+    public IPEndPoint? GetPath(PeerId peer) => _peers.GetValueOrDefault(peer)?.Path;
 
     /// <summary>Starts an outbound attempt if one is due. The caller must then call <see cref="CompleteAttempt"/>.</summary>
     /// <returns>The round number for the offer, or null if no attempt is due.</returns>
-    public byte? TryDial(TimeSpan now, PeerId peer)
+    public byte? TryStartOutbound(TimeSpan now, PeerId peer)
     {
-        if (_dialled is not null || _isAccepting || now < _cooldownUntil || now < _peers.GetValueOrDefault(peer)?.NotBefore)
+        if (_outboundPeer is not null || _isAccepting || now < _cooldownUntil || now < _peers.GetValueOrDefault(peer)?.NextAttemptAt)
             return null;
-        _dialled = peer;
-        return GetOrAddEntry(peer).Misses;
+        _outboundPeer = peer;
+        return GetOrAddEntry(peer).MissCount;
     }
 
     /// <summary>
@@ -48,31 +48,31 @@ internal sealed class PortGuessSchedule(PeerId self)
     /// </summary>
     public bool TryAccept(TimeSpan now, PeerId peer)
     {
-        if (_isAccepting || now < _cooldownUntil || (_dialled is { } dialled && (dialled != peer || self < peer)))
+        if (_isAccepting || now < _cooldownUntil || (_outboundPeer is { } outboundPeer && (outboundPeer != peer || localId < peer)))
             return false;
         return _isAccepting = true;
     }
 
-    public void OnFound(PeerId peer, IPEndPoint path) => GetOrAddEntry(peer).Path = path;
+    public void OnPathFound(PeerId peer, IPEndPoint path) => GetOrAddEntry(peer).Path = path;
 
     /// <summary>Records the outcome of an attempt, and schedules the cooldown and the next attempt.</summary>
-    public void CompleteAttempt(TimeSpan now, PeerId peer, bool isDialler, GuessOutcome outcome, int sentDatagrams)
+    public void CompleteAttempt(TimeSpan now, PeerId peer, bool isDialler, PortGuessOutcome outcome, int sentDatagrams)
     {
         if (isDialler)
-            _dialled = null;
+            _outboundPeer = null;
         else
             _isAccepting = false;
         _cooldownUntil = (now > _cooldownUntil ? now : _cooldownUntil) + (sentDatagrams * CooldownPerDatagram);
         var entry = GetOrAddEntry(peer);
         entry.Delay = outcome switch
         {
-            GuessOutcome.Found => TimeSpan.Zero,
-            GuessOutcome.Busy => Clamp(2 * entry.Delay, InitialBusyDelay, entry.Delay > MaxBusyDelay ? entry.Delay : MaxBusyDelay),
+            PortGuessOutcome.Found => TimeSpan.Zero,
+            PortGuessOutcome.Busy => Clamp(2 * entry.Delay, InitialBusyDelay, entry.Delay > MaxBusyDelay ? entry.Delay : MaxBusyDelay),
             _ => Clamp(6 * entry.Delay, InitialDelay, MaxDelay),
         };
-        entry.NotBefore = now + (outcome == GuessOutcome.Found ? InitialDelay : entry.Delay);
-        if (outcome == GuessOutcome.Missed)
-            (entry.Path, entry.Misses) = (null, (byte)(entry.Misses + (isDialler ? 1 : 0)));
+        entry.NextAttemptAt = now + (outcome == PortGuessOutcome.Found ? InitialDelay : entry.Delay);
+        if (outcome == PortGuessOutcome.Missed)
+            (entry.Path, entry.MissCount) = (null, (byte)(entry.MissCount + (isDialler ? 1 : 0)));
     }
 
     /// <summary>Discards all paths and failures, after the node has moved behind another NAT.</summary>
@@ -85,7 +85,7 @@ internal sealed class PortGuessSchedule(PeerId self)
         if (_peers.TryGetValue(peer, out var entry))
             return entry;
         if (_peers.Count == MaxPeers)
-            _peers.Remove(_peers.MinBy(static p => (p.Value.NotBefore, p.Key)).Key);
+            _peers.Remove(_peers.MinBy(static p => (p.Value.NextAttemptAt, p.Key)).Key);
         return _peers[peer] = new Entry();
     }
 
@@ -95,8 +95,8 @@ internal sealed class PortGuessSchedule(PeerId self)
 
         public TimeSpan Delay { get; set; }
 
-        public TimeSpan NotBefore { get; set; }
+        public TimeSpan NextAttemptAt { get; set; }
 
-        public byte Misses { get; set; }
+        public byte MissCount { get; set; }
     }
 }

@@ -18,11 +18,11 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     /// <summary>The maximum length of a response in bytes.</summary>
     public const int MaxResponseLength = 64 * 1024;
 
-    private const int SearchPort = 1900, Ok = 200, PortIsTaken = 718;
-    private const int MaxServices = 4, MaxPorts = 4, FirstFreePort = 1024;
-    private const string Gateway = "urn:schemas-upnp-org:device:InternetGatewayDevice:";
+    private const int SsdpPort = 1900, HttpOk = 200, MappingConflictError = 718;
+    private const int MaxServices = 4, MaxPortAttempts = 4, FirstUnprivilegedPort = 1024;
+    private const string GatewayDeviceTypePrefix = "urn:schemas-upnp-org:device:InternetGatewayDevice:";
 
-    private static readonly IPEndPoint SsdpMulticast = new(new IPAddress([239, 255, 255, 250]), SearchPort);
+    private static readonly IPEndPoint SsdpMulticast = new(new IPAddress([239, 255, 255, 250]), SsdpPort);
 
     private static readonly string[] ServiceTypes =
     [
@@ -31,21 +31,21 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     ];
 
     private MappingTarget _target = null!;    // set by BeginMapping
-    private Uri _description = null!;       // set before Stage.FetchingDescription
+    private Uri _descriptionUrl = null!;       // set before Stage.FetchingDescription
     private Queue<Service> _services = [];  // the head is the service being tried
-    private (Service Service, int Port)? _granted;
+    private (Service Service, int Port)? _grantedMapping;
     private Stage _stage;
     private uint _lifetimeSeconds;
     private int _port;
-    private int _portsTried;
+    private int _portAttemptCount;
 
     private enum Stage
     {
         Searching,
-        Describing,
+        FetchingDescription,
         QueryingAddress,
-        Adding,
-        Deleting,
+        AddingMapping,
+        DeletingMapping,
     }
 
     public override string Name => "UPnP";
@@ -54,68 +54,68 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     {
         // Some routers respond only to unicast, others only to multicast.
         Stage.Searching => new RouterRequest.Datagram(
-            Encoding.ASCII.GetBytes($"M-SEARCH * HTTP/1.1\r\nHOST: {SsdpMulticast}\r\nMAN: \"ssdp:discover\"\r\nMX: 1\r\nST: {Gateway}1\r\n\r\n"),
-            new IPEndPoint(_target.Router, SearchPort),
+            Encoding.ASCII.GetBytes($"M-SEARCH * HTTP/1.1\r\nHOST: {SsdpMulticast}\r\nMAN: \"ssdp:discover\"\r\nMX: 1\r\nST: {GatewayDeviceTypePrefix}1\r\n\r\n"),
+            new IPEndPoint(_target.Router, SsdpPort),
             SsdpMulticast),
-        Stage.Describing => new RouterRequest.Http(_description),
-        Stage.QueryingAddress => Call(_services.Peek(), "GetExternalIPAddress", ""),
-        Stage.Adding => Call(
+        Stage.FetchingDescription => new RouterRequest.Http(_descriptionUrl),
+        Stage.QueryingAddress => CreateSoapRequest(_services.Peek(), "GetExternalIPAddress", ""),
+        Stage.AddingMapping => CreateSoapRequest(
             _services.Peek(),
             "AddPortMapping",
-            $"{MappingKeyXml(_port)}<NewInternalPort>{_target.InternalEndPoint.Port}</NewInternalPort><NewInternalClient>{_target.InternalEndPoint.Address}</NewInternalClient>"
+            $"{FormatMappingKeyXml(_port)}<NewInternalPort>{_target.InternalEndPoint.Port}</NewInternalPort><NewInternalClient>{_target.InternalEndPoint.Address}</NewInternalClient>"
             + $"<NewEnabled>1</NewEnabled><NewPortMappingDescription>Mosaik</NewPortMappingDescription><NewLeaseDuration>{_lifetimeSeconds}</NewLeaseDuration>"),
-        _ => Call(_granted!.Value.Service, "DeletePortMapping", MappingKeyXml(_granted.Value.Port)), // only a granted mapping is released
+        _ => CreateSoapRequest(_grantedMapping!.Value.Service, "DeletePortMapping", FormatMappingKeyXml(_grantedMapping.Value.Port)), // only a granted mapping is released
     };
 
     /// <summary>Starts the SSDP search. A renewal also searches again, because a restarted router may listen on another port.</summary>
     public override void BeginMapping(MappingTarget target, uint lifetimeSeconds) =>
-        (_target, _lifetimeSeconds, _stage, _port, _portsTried) = (target, lifetimeSeconds, Stage.Searching, _granted?.Port ?? target.InternalEndPoint.Port, 0);
+        (_target, _lifetimeSeconds, _stage, _port, _portAttemptCount) = (target, lifetimeSeconds, Stage.Searching, _grantedMapping?.Port ?? target.InternalEndPoint.Port, 0);
 
-    public override void BeginRelease() => _stage = Stage.Deleting;
+    public override void BeginRelease() => _stage = Stage.DeletingMapping;
 
-    public override MappingStep? Read(int port, ReadOnlySpan<byte> datagram)
+    public override MappingStep? HandleResponse(int port, ReadOnlySpan<byte> datagram)
     {
         if (_stage != Stage.Searching || !datagram.StartsWith("HTTP/1.1 200"u8))
             return null;
-        var head = Encoding.Latin1.GetString(datagram);
-        if (UpnpText.Header(head, "ST")?.StartsWith(Gateway, StringComparison.Ordinal) != true || ParseRouterUrl(null, UpnpText.Header(head, "LOCATION")) is not { } url)
+        var headers = Encoding.Latin1.GetString(datagram);
+        if (UpnpResponseParser.FindHeader(headers, "ST")?.StartsWith(GatewayDeviceTypePrefix, StringComparison.Ordinal) != true || ParseRouterUrl(null, UpnpResponseParser.FindHeader(headers, "LOCATION")) is not { } url)
             return null;
-        _description = url;
-        return GoTo(Stage.Describing);
+        _descriptionUrl = url;
+        return AdvanceTo(Stage.FetchingDescription);
     }
 
-    public override MappingStep? Read(int status, string body) => _stage switch
+    public override MappingStep? HandleResponse(int status, string body) => _stage switch
     {
         Stage.Searching => null,
-        Stage.Describing => OnDescription(status == Ok ? body : ""),
-        Stage.QueryingAddress => OnAddress(status == Ok ? body : ""),
-        Stage.Adding when status == Ok => OnAdded(),
-        Stage.Adding => OnAddFailed(status, body),
+        Stage.FetchingDescription => OnDescription(status == HttpOk ? body : ""),
+        Stage.QueryingAddress => OnAddress(status == HttpOk ? body : ""),
+        Stage.AddingMapping when status == HttpOk => OnAdded(),
+        Stage.AddingMapping => OnAddFailed(status, body),
         _ => new MappingStep.Refused("the mapping was released"),
     };
 
-    private static string MappingKeyXml(int port) => $"<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort><NewProtocol>UDP</NewProtocol>";
+    private static string FormatMappingKeyXml(int port) => $"<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort><NewProtocol>UDP</NewProtocol>";
 
-    private static RouterRequest.Http Call(Service service, string action, string arguments) => new(
-        service.Control,
+    private static RouterRequest.Http CreateSoapRequest(Service service, string action, string arguments) => new(
+        service.ControlUrl,
         $"\"{service.Type}#{action}\"",
         "<?xml version=\"1.0\"?><s:Envelope xmlns:s=\"http://schemas.xmlsoap.org/soap/envelope/\" s:encodingStyle=\"http://schemas.xmlsoap.org/soap/encoding/\">"
         + $"<s:Body><u:{action} xmlns:u=\"{service.Type}\">{arguments}</u:{action}></s:Body></s:Envelope>");
 
     private MappingStep OnDescription(string xml)
     {
-        var root = ParseRouterUrl(null, UpnpText.Value(xml, "URLBase")) ?? _description;
+        var baseUrl = ParseRouterUrl(null, UpnpResponseParser.FindElementText(xml, "URLBase")) ?? _descriptionUrl;
         _services = [];
-        foreach (var service in UpnpText.Elements(xml, "service"))
+        foreach (var service in UpnpResponseParser.EnumerateElements(xml, "service"))
         {
-            if (_services.Count < MaxServices && UpnpText.Value(service, "serviceType") is { } type && ServiceTypes.Contains(type)
-                && ParseRouterUrl(root, UpnpText.Value(service, "controlURL")) is { } control)
+            if (_services.Count < MaxServices && UpnpResponseParser.FindElementText(service, "serviceType") is { } type && ServiceTypes.Contains(type)
+                && ParseRouterUrl(baseUrl, UpnpResponseParser.FindElementText(service, "controlURL")) is { } controlUrl)
             {
-                _services.Enqueue(new Service(type, control));
+                _services.Enqueue(new Service(type, controlUrl));
             }
         }
 
-        return _services.Count > 0 ? GoTo(Stage.QueryingAddress) : new MappingStep.Refused("the router offers no port mapping service");
+        return _services.Count > 0 ? AdvanceTo(Stage.QueryingAddress) : new MappingStep.Refused("the router offers no port mapping service");
     }
 
     /// <summary>
@@ -124,41 +124,41 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     /// </summary>
     private MappingStep OnAddress(string xml)
     {
-        if (IPAddress.TryParse(UpnpText.Value(xml, "NewExternalIPAddress"), out var address) && address.Equals(_target.ObservedAddress))
-            return GoTo(Stage.Adding);
+        if (IPAddress.TryParse(UpnpResponseParser.FindElementText(xml, "NewExternalIPAddress"), out var address) && address.Equals(_target.ObservedAddress))
+            return AdvanceTo(Stage.AddingMapping);
         _services.Dequeue();
-        return _services.Count > 0 ? new MappingStep.Next() : new MappingStep.Refused(
+        return _services.Count > 0 ? new MappingStep.SendNextRequest() : new MappingStep.Refused(
             $"the router's external address is not {_target.ObservedAddress}, where peers see this node");
     }
 
     private MappingStep.Granted OnAdded()
     {
-        _granted = (_services.Peek(), _port);
+        _grantedMapping = (_services.Peek(), _port);
         return new MappingStep.Granted(new IPEndPoint(_target.ObservedAddress, _port), TimeSpan.FromSeconds(_lifetimeSeconds));
     }
 
     private MappingStep OnAddFailed(int status, string xml)
     {
-        if (!int.TryParse(UpnpText.Value(xml, "errorCode"), NumberStyles.None, CultureInfo.InvariantCulture, out var error))
+        if (!int.TryParse(UpnpResponseParser.FindElementText(xml, "errorCode"), NumberStyles.None, CultureInfo.InvariantCulture, out var error))
             return new MappingStep.Refused($"status {status}");
-        if (error != PortIsTaken || ++_portsTried == MaxPorts)
+        if (error != MappingConflictError || ++_portAttemptCount == MaxPortAttempts)
             return new MappingStep.Refused($"error {error}");
-        _port = FirstFreePort + random.NextBelow(IPEndPoint.MaxPort + 1 - FirstFreePort);
-        return new MappingStep.Next();
+        _port = FirstUnprivilegedPort + random.NextBelow(IPEndPoint.MaxPort + 1 - FirstUnprivilegedPort);
+        return new MappingStep.SendNextRequest();
     }
 
-    private MappingStep.Next GoTo(Stage stage)
+    private MappingStep.SendNextRequest AdvanceTo(Stage stage)
     {
         _stage = stage;
-        return new MappingStep.Next();
+        return new MappingStep.SendNextRequest();
     }
 
     /// <summary>Parses a URL. Returns null unless it is a plain HTTP URL on the router.</summary>
-    private Uri? ParseRouterUrl(Uri? root, string? text) =>
-        text is { Length: > 0 } && (root is null ? Uri.TryCreate(text, UriKind.Absolute, out var url) : Uri.TryCreate(root, text, out url))
+    private Uri? ParseRouterUrl(Uri? baseUrl, string? text) =>
+        text is { Length: > 0 } && (baseUrl is null ? Uri.TryCreate(text, UriKind.Absolute, out var url) : Uri.TryCreate(baseUrl, text, out url))
         && url.Scheme == Uri.UriSchemeHttp && url.Host == _target.Router.ToString() && url is { UserInfo: "", Port: > 0 }
             ? url
             : null;
 
-    private sealed record Service(string Type, Uri Control);
+    private sealed record Service(string Type, Uri ControlUrl);
 }

@@ -15,7 +15,7 @@ namespace Mosaik.Networking.Transport.Relay;
 internal sealed class AddressProbe(TransportOptions options)
 {
     /// <summary>The number of times that a STUN request is sent, to tolerate packet loss.</summary>
-    private const int Tries = 3;
+    private const int MaxStunAttempts = 3;
 
     private static readonly TimeSpan StunTimeout = TimeSpan.FromMilliseconds(500);
 
@@ -27,20 +27,20 @@ internal sealed class AddressProbe(TransportOptions options)
     private static readonly TimeSpan QuicRetryDelay = TimeSpan.FromSeconds(20);
 
     private readonly Lock _lock = new();
-    private readonly List<StunTransaction> _pending = [];
+    private readonly List<StunTransaction> _pendingTransactions = [];
     private long? _quicFailedAt;
 
     /// <summary>Handles a non-QUIC datagram. Thread-safe and non-blocking.</summary>
-    public void OnReceived(IPEndPoint from, ReadOnlyMemory<byte> datagram)
+    public void OnReceived(IPEndPoint sender, ReadOnlyMemory<byte> datagram)
     {
         lock (_lock)
         {
-            foreach (var transaction in _pending)
+            foreach (var transaction in _pendingTransactions)
             {
                 if (!StunBinding.TryReadResponse(datagram.Span, transaction.Id, out var observed))
                     continue;
                 transaction.ObservedAddress = observed;
-                transaction.Answered.Set();
+                transaction.ResponseSignal.Set();
                 return;
             }
         }
@@ -50,25 +50,25 @@ internal sealed class AddressProbe(TransportOptions options)
     /// <param name="endpoint">The endpoint that sends the query.</param>
     /// <param name="host">The relay's host.</param>
     /// <param name="port">The relay's STUN port.</param>
-    /// <param name="stop">Cancels the query.</param>
+    /// <param name="cancellationToken">Cancels the query.</param>
     /// <returns>The observed address, or null if the relay does not respond.</returns>
-    public async Task<IPEndPoint?> QueryStunAsync(QuicEndpoint endpoint, string host, int port, CancellationToken stop)
+    public async Task<IPEndPoint?> QueryStunAsync(QuicEndpoint endpoint, string host, int port, CancellationToken cancellationToken)
     {
-        if (await ResolveAsync(host, stop).ConfigureAwait(false) is not { } address)
+        if (await ResolveAsync(host, cancellationToken).ConfigureAwait(false) is not { } address)
             return null;
         var id = new byte[StunBinding.TransactionIdLength];
         options.Random.Fill(id);
         var transaction = new StunTransaction(id, new Signal(options.Scheduler, options.TimeProvider));
         lock (_lock)
-            _pending.Add(transaction);
+            _pendingTransactions.Add(transaction);
         try
         {
             var request = new byte[StunBinding.RequestLength];
             StunBinding.WriteRequest(request, id);
-            for (var i = 0; i < Tries && transaction.ObservedAddress is null; i++)
+            for (var i = 0; i < MaxStunAttempts && transaction.ObservedAddress is null; i++)
             {
                 endpoint.SendForeignDatagram(new IPEndPoint(address, port), request);
-                await transaction.Answered.WaitAsync(StunTimeout, stop).ConfigureAwait(false);
+                await transaction.ResponseSignal.WaitAsync(StunTimeout, cancellationToken).ConfigureAwait(false);
             }
 
             return transaction.ObservedAddress;
@@ -76,7 +76,7 @@ internal sealed class AddressProbe(TransportOptions options)
         finally
         {
             lock (_lock)
-                _pending.Remove(transaction);
+                _pendingTransactions.Remove(transaction);
         }
     }
 
@@ -85,37 +85,37 @@ internal sealed class AddressProbe(TransportOptions options)
     /// <param name="host">The relay's host name, which must match its certificate.</param>
     /// <param name="port">The relay's QUIC port.</param>
     /// <param name="logger">Logs failures.</param>
-    /// <param name="stop">Cancels the query.</param>
+    /// <param name="cancellationToken">Cancels the query.</param>
     /// <returns>The observed address, or null if there is no authenticated response.</returns>
-    public async Task<IPEndPoint?> QueryQuicAsync(QuicEndpoint endpoint, string host, int port, ILogger logger, CancellationToken stop)
+    public async Task<IPEndPoint?> QueryQuicAsync(QuicEndpoint endpoint, string host, int port, ILogger logger, CancellationToken cancellationToken)
     {
         var clock = options.TimeProvider;
-        if ((_quicFailedAt is { } failedAt && clock.GetElapsedTime(failedAt) < QuicRetryDelay) || await ResolveAsync(host, stop).ConfigureAwait(false) is not { } address)
+        if ((_quicFailedAt is { } failedAt && clock.GetElapsedTime(failedAt) < QuicRetryDelay) || await ResolveAsync(host, cancellationToken).ConfigureAwait(false) is not { } address)
             return null;
         using var timeout = new CancellationTokenSource(QuicTimeout, clock);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
-        (IPEndPoint? Observed, string? Failure) answer;
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        (IPEndPoint? Observed, string? Failure) response;
         try
         {
-            answer = await QuicAddressClient.QueryAsync(endpoint, new IPEndPoint(address, port), host, clock, null, linked.Token).ConfigureAwait(false);
+            response = await QuicAddressClient.QueryAsync(endpoint, new IPEndPoint(address, port), host, clock, null, linked.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            answer = (null, "no answer");
+            response = (null, "no answer");
         }
 
-        _quicFailedAt = answer.Failure is null ? null : clock.GetTimestamp();
-        if (answer.Failure is not null)
-            RelayLog.NoAddress(logger, host, port, answer.Failure);
-        return answer.Observed;
+        _quicFailedAt = response.Failure is null ? null : clock.GetTimestamp();
+        if (response.Failure is not null)
+            RelayLog.AddressQueryFailed(logger, host, port, response.Failure);
+        return response.Observed;
     }
 
     /// <summary>Resolves a host name. Prefers IPv4, because that is where NAT is used.</summary>
-    private static async Task<IPAddress?> ResolveAsync(string host, CancellationToken stop)
+    private static async Task<IPAddress?> ResolveAsync(string host, CancellationToken cancellationToken)
     {
         try
         {
-            var addresses = await Dns.GetHostAddressesAsync(host, stop).WaitOrAbandonAsync(stop).ConfigureAwait(false);
+            var addresses = await Dns.GetHostAddressesAsync(host, cancellationToken).WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
             return addresses.OrderBy(static a => a.AddressFamily != AddressFamily.InterNetwork).FirstOrDefault();
         }
         catch (SocketException)
@@ -124,13 +124,13 @@ internal sealed class AddressProbe(TransportOptions options)
         }
     }
 
-    private sealed class StunTransaction(byte[] id, Signal answered)
+    private sealed class StunTransaction(byte[] id, Signal responseSignal)
     {
         private IPEndPoint? _observedAddress;
 
         public byte[] Id => id;
 
-        public Signal Answered => answered;
+        public Signal ResponseSignal => responseSignal;
 
         public IPEndPoint? ObservedAddress
         {

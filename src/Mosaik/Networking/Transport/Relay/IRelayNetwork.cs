@@ -17,5 +17,5 @@ internal interface IRelayNetwork
     /// <param name="url">The relay.</param>
     /// <param name="cancellationToken">Cancels the ping.</param>
     /// <returns>The response time, if the relay responded, and whether it supports address discovery.</returns>
-    ValueTask<RelayPing> PingAsync(string url, CancellationToken cancellationToken);
+    ValueTask<RelayPingResult> PingAsync(string url, CancellationToken cancellationToken);
 }

@@ -37,12 +37,12 @@ internal sealed class PathMigrator(
     /// The base time allowed for hole punching through two NATs before <see cref="StillRelayed"/> is called. Three round-trip times are
     /// added, and the total is capped at three times the base time.
     /// </summary>
-    private static readonly TimeSpan ProbingTime = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan HolePunchTimeout = TimeSpan.FromMilliseconds(200);
 
     private readonly MigrationSchedule _schedule = new();
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
     private readonly long _epoch = options.TimeProvider.GetTimestamp();
-    private CancellationTokenSource _restart = new();
+    private CancellationTokenSource _restartCancellation = new();
     private int _mustRestart;
     private TimeSpan _pathStartedAt;
 
@@ -58,30 +58,30 @@ internal sealed class PathMigrator(
     public void Restart()
     {
         Volatile.Write(ref _mustRestart, 1);
-        Interlocked.Exchange(ref _restart, new()).Cancel();
+        Interlocked.Exchange(ref _restartCancellation, new()).Cancel();
         _wake.Set();
     }
 
     /// <summary>Runs until the connection closes.</summary>
-    public async Task RunAsync(CancellationToken stop)
+    public async Task RunAsync(CancellationToken cancellationToken)
     {
         try
         {
-            var last = connection.RemoteEndPoint;
+            var previousPath = connection.RemoteEndPoint;
             while (connection.CloseInfo is null)
             {
-                if (connection.RemoteEndPoint is var remote && !remote.Equals(last))
+                if (connection.RemoteEndPoint is var remote && !remote.Equals(previousPath))
                 {
-                    RelayLog.Moved(logger, peer, last, remote);
+                    RelayLog.PathMigrated(logger, peer, previousPath, remote);
                     Migrated?.Invoke();
-                    (last, _pathStartedAt) = (remote, options.TimeProvider.GetElapsedTime(_epoch));
+                    (previousPath, _pathStartedAt) = (remote, options.TimeProvider.GetElapsedTime(_epoch));
                 }
 
-                var isSilent = connection.UnansweredProbes >= MaxUnansweredProbes;
-                if (!isSilent && remote is not RelayEndPoint)
-                    await connection.WaitSilentAsync(MaxUnansweredProbes, stop).ConfigureAwait(false);
+                var isUnresponsive = connection.UnansweredProbes >= MaxUnansweredProbes;
+                if (!isUnresponsive && remote is not RelayEndPoint)
+                    await connection.WaitSilentAsync(MaxUnansweredProbes, cancellationToken).ConfigureAwait(false);
                 else
-                    await TryNextPathAsync(isSilent, stop).ConfigureAwait(false);
+                    await TryNextPathAsync(isUnresponsive, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (Exception e) when (e is QuicException or OperationCanceledException)
@@ -90,32 +90,32 @@ internal sealed class PathMigrator(
         }
     }
 
-    private async ValueTask TryNextPathAsync(bool isSilent, CancellationToken stop)
+    private async ValueTask TryNextPathAsync(bool isUnresponsive, CancellationToken cancellationToken)
     {
         var now = options.TimeProvider.GetElapsedTime(_epoch);
-        var restart = Volatile.Read(ref _restart).Token;
+        var restartToken = Volatile.Read(ref _restartCancellation).Token;
         if (Interlocked.Exchange(ref _mustRestart, 0) != 0)
             _schedule.Restart(now);
         var (direct, relayed) = getPaths();
-        var current = connection.RemoteEndPoint;
-        var probingTimeLeft = _pathStartedAt + ProbingTime + Min(3 * connection.SmoothedRtt, 2 * ProbingTime) - now;
-        if (!isSilent && current is RelayEndPoint remote && probingTimeLeft <= TimeSpan.Zero)
+        var currentPath = connection.RemoteEndPoint;
+        var holePunchTimeLeft = _pathStartedAt + HolePunchTimeout + Min(3 * connection.SmoothedRtt, 2 * HolePunchTimeout) - now;
+        if (!isUnresponsive && currentPath is RelayEndPoint remote && holePunchTimeLeft <= TimeSpan.Zero)
             StillRelayed?.Invoke(remote);
         // If the current path is unresponsive, try relays first (other than the current one), because they are the most likely to work.
-        _schedule.Update(now, [.. (isSilent ? relayed.Concat(direct) : direct).Where(e => !e.Equals(current))], isSilent);
-        if (!_schedule.TryNext(now, out var target, out var attemptTimeout))
+        _schedule.Update(now, [.. (isUnresponsive ? relayed.Concat(direct) : direct).Where(e => !e.Equals(currentPath))], isUnresponsive);
+        if (!_schedule.TryGetNextAttempt(now, out var target, out var attemptTimeout))
         {
-            await _wake.WaitAsync(StillRelayed is not null && probingTimeLeft > TimeSpan.Zero ? probingTimeLeft : PollInterval, stop).ConfigureAwait(false);
+            await _wake.WaitAsync(StillRelayed is not null && holePunchTimeLeft > TimeSpan.Zero ? holePunchTimeLeft : PollInterval, cancellationToken).ConfigureAwait(false);
             return;
         }
 
         using var timeout = new CancellationTokenSource(attemptTimeout, options.TimeProvider);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, restart, stop);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, restartToken, cancellationToken);
         try
         {
             await connection.TryMoveAsync(target!, linked.Token).ConfigureAwait(false); // not null if TryGetNextAttempt succeeds
         }
-        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             // The attempt timed out, or the search restarted with a better address.
         }

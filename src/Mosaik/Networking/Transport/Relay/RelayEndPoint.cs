@@ -19,7 +19,7 @@ internal sealed class RelayEndPoint : IPEndPoint
     private const int PrefixLength = 6;
 
     public RelayEndPoint(string url, PeerId peer)
-        : base(AddressOf(url, peer), PortOf(url))
+        : base(CreateSyntheticAddress(url, peer), CreateSyntheticPort(url))
     {
         Url = url;
         Peer = peer;
@@ -40,20 +40,20 @@ internal sealed class RelayEndPoint : IPEndPoint
     /// <summary>Returns the relay's URL, because the synthetic address would be misleading.</summary>
     public override string ToString() => Url;
 
-    private static IPAddress AddressOf(string url, PeerId peer)
+    private static IPAddress CreateSyntheticAddress(string url, PeerId peer)
     {
         Span<byte> bytes = stackalloc byte[16];
         Prefix.CopyTo(bytes);
         // The relay determines the network prefix, so per-network limits on pending handshakes apply per relay.
-        BinaryPrimitives.WriteUInt16BigEndian(bytes[PrefixLength..], (ushort)Hash(url));
+        BinaryPrimitives.WriteUInt16BigEndian(bytes[PrefixLength..], (ushort)ComputeHash(url));
         peer.AsSpan()[..8].CopyTo(bytes[8..]);
         return new IPAddress(bytes);
     }
 
-    private static int PortOf(string url) => 1 + (int)((Hash(url) >> 16) % MaxPort);
+    private static int CreateSyntheticPort(string url) => 1 + (int)((ComputeHash(url) >> 16) % MaxPort);
 
     /// <summary>FNV-1a, which is stable across processes.</summary>
-    private static uint Hash(string url)
+    private static uint ComputeHash(string url)
     {
         var hash = 2166136261u;
         foreach (var character in url)

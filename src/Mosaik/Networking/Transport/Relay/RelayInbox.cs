@@ -33,7 +33,7 @@ internal sealed class RelayInbox
             return;
         var buffer = ArrayPool<byte>.Shared.Rent(datagrams.Length);
         datagrams.CopyTo(buffer);
-        receiver.OnReceived(new Pooled(buffer)
+        receiver.OnReceived(new PooledRelayDatagrams(buffer)
         {
             Length = datagrams.Length,
             SegmentSize = segmentSize,
@@ -43,7 +43,7 @@ internal sealed class RelayInbox
         receiver.OnDrained();
     }
 
-    private sealed class Pooled(byte[] buffer) : ReceivedDatagrams(buffer)
+    private sealed class PooledRelayDatagrams(byte[] buffer) : ReceivedDatagrams(buffer)
     {
         public override void Release() => ArrayPool<byte>.Shared.Return(Buffer);
     }

@@ -24,7 +24,7 @@ internal sealed class RelayNetwork(TransportOptions options) : IRelayNetwork
         },
         listener);
 
-    public ValueTask<RelayPing> PingAsync(string url, CancellationToken cancellationToken) =>
+    public ValueTask<RelayPingResult> PingAsync(string url, CancellationToken cancellationToken) =>
         RelayProbe.PingAsync(new Uri(url), options.TimeProvider, cancellationToken: cancellationToken);
 
     private sealed class Connection : IRelayConnection, IRelayReceiver
@@ -45,10 +45,10 @@ internal sealed class RelayNetwork(TransportOptions options) : IRelayNetwork
         public bool TrySend(ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams) =>
             _client.TrySend(destination, ecn, segmentSize, datagrams);
 
-        public void Received(RelayClient from, ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams) =>
+        public void OnReceived(RelayClient client, ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams) =>
             _listener.OnReceived(source, ecn, segmentSize, datagrams);
 
-        public void StateChanged(RelayClient client, RelayClientState state) => _listener.OnStateChanged();
+        public void OnStateChanged(RelayClient client, RelayClientState state) => _listener.OnStateChanged();
 
         public ValueTask DisposeAsync() => _client.DisposeAsync();
     }

@@ -24,31 +24,31 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
     internal static readonly TimeSpan MinIdleForEviction = TimeSpan.FromSeconds(15);
 
     private readonly Dictionary<string, Entry> _entries = new(StringComparer.Ordinal);
-    private readonly List<IRelayConnection> _evicted = [];
-    private IReadOnlyList<string> _homes = [];
+    private readonly List<IRelayConnection> _evictedConnections = [];
+    private IReadOnlyList<string> _homeUrls = [];
 
     /// <summary>The earliest time at which a connection can reach its idle timeout, or null if none can.</summary>
-    public TimeSpan? NextExpiry => NonHomeEntries.Select(static e => (TimeSpan?)(e.Value.UsedAt + IdleTimeout)).Min();
+    public TimeSpan? NextExpiry => NonHomeEntries.Select(static e => (TimeSpan?)(e.Value.LastUsedAt + IdleTimeout)).Min();
 
-    private IEnumerable<KeyValuePair<string, Entry>> NonHomeEntries => _entries.Where(e => !_homes.Contains(e.Key, StringComparer.Ordinal));
+    private IEnumerable<KeyValuePair<string, Entry>> NonHomeEntries => _entries.Where(e => !_homeUrls.Contains(e.Key, StringComparer.Ordinal));
 
-    public IReadOnlyList<IRelayConnection> All => [.. _entries.Values.Select(static e => e.Connection)];
+    public IReadOnlyList<IRelayConnection> Connections => [.. _entries.Values.Select(static e => e.Connection)];
 
     /// <summary>Gets or opens the connection to a relay. Returns null if the pool is full.</summary>
     public IRelayConnection? GetOrConnect(string url, TimeSpan now)
     {
         if (_entries.TryGetValue(url, out var entry))
         {
-            entry.UsedAt = now;
+            entry.LastUsedAt = now;
             return entry.Connection;
         }
 
         if (NonHomeEntries.Count() >= MaxNonHomeRelays)
         {
-            var (oldest, idle) = NonHomeEntries.MinBy(static e => e.Value.UsedAt);
-            if (now - idle.UsedAt < MinIdleForEviction)
+            var (oldestUrl, oldestEntry) = NonHomeEntries.MinBy(static e => e.Value.LastUsedAt);
+            if (now - oldestEntry.LastUsedAt < MinIdleForEviction)
                 return null;
-            Evict(oldest);
+            Evict(oldestUrl);
         }
 
         return Add(url, now).Connection;
@@ -58,17 +58,17 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
     public void OnUsed(string url, TimeSpan now)
     {
         if (_entries.TryGetValue(url, out var entry))
-            entry.UsedAt = now;
+            entry.LastUsedAt = now;
     }
 
     public IRelayConnection? Find(string url) => _entries.GetValueOrDefault(url)?.Connection;
 
     /// <summary>Sets the home relays. A former home relay stays connected while it is in use.</summary>
-    public void SetHomes(IReadOnlyList<string> urls, TimeSpan now)
+    public void SetHomeRelays(IReadOnlyList<string> urls, TimeSpan now)
     {
-        foreach (var formerHome in _homes.Except(urls, StringComparer.Ordinal))
+        foreach (var formerHome in _homeUrls.Except(urls, StringComparer.Ordinal))
             OnUsed(formerHome, now);
-        _homes = urls;
+        _homeUrls = urls;
         foreach (var url in urls)
         {
             if (!_entries.ContainsKey(url))
@@ -79,10 +79,10 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
     /// <summary>Removes and returns the idle and evicted connections, which the owner closes outside its lock.</summary>
     public IReadOnlyList<IRelayConnection> TakeEvicted(TimeSpan now)
     {
-        foreach (var (url, _) in NonHomeEntries.Where(e => now - e.Value.UsedAt >= IdleTimeout).ToArray())
+        foreach (var (url, _) in NonHomeEntries.Where(e => now - e.Value.LastUsedAt >= IdleTimeout).ToArray())
             Evict(url);
-        IRelayConnection[] evicted = [.. _evicted];
-        _evicted.Clear();
+        IRelayConnection[] evicted = [.. _evictedConnections];
+        _evictedConnections.Clear();
         return evicted;
     }
 
@@ -94,18 +94,18 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
     }
 
     private Entry Add(string url, TimeSpan now) =>
-        _entries[url] = new Entry(network.Connect(url, identity, createListener(url))) { UsedAt = now };
+        _entries[url] = new Entry(network.Connect(url, identity, createListener(url))) { LastUsedAt = now };
 
     private void Evict(string url)
     {
         if (_entries.Remove(url, out var entry))
-            _evicted.Add(entry.Connection);
+            _evictedConnections.Add(entry.Connection);
     }
 
     private sealed class Entry(IRelayConnection connection)
     {
         public IRelayConnection Connection => connection;
 
-        public TimeSpan UsedAt { get; set; }
+        public TimeSpan LastUsedAt { get; set; }
     }
 }

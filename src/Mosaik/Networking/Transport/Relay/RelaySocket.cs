@@ -7,7 +7,7 @@ namespace Mosaik.Networking.Transport.Relay;
 /// A virtual socket for relayed peers, which a QUIC endpoint uses alongside its independent UDP sockets. QUIC treats relays as an
 /// additional address family.
 /// </summary>
-internal sealed class RelaySocket(RelayPaths paths) : IDatagramSocket
+internal sealed class RelaySocket(RelayManager relays) : IDatagramSocket
 {
     private const int SegmentsPerSend = 32;
 
@@ -21,24 +21,24 @@ internal sealed class RelaySocket(RelayPaths paths) : IDatagramSocket
     /// Returns a socket factory that creates a relay socket for <see cref="RelayEndPoint.Local"/>, and delegates real addresses to
     /// <paramref name="inner"/>.
     /// </summary>
-    public static Func<IPEndPoint, IDatagramSocket> WrapFactory(Func<IPEndPoint, IDatagramSocket>? inner, RelayPaths paths) =>
-        local => local.Address.Equals(RelayEndPoint.Local.Address)
-            ? new RelaySocket(paths)
-            : inner?.Invoke(local)!; // null selects an operating system socket
+    public static Func<IPEndPoint, IDatagramSocket> WrapFactory(Func<IPEndPoint, IDatagramSocket>? inner, RelayManager relays) =>
+        localEndPoint => localEndPoint.Address.Equals(RelayEndPoint.Local.Address)
+            ? new RelaySocket(relays)
+            : inner?.Invoke(localEndPoint)!; // null selects an operating system socket
 
-    public void Start(IDatagramReceiver receiver) => paths.Inbox.Add(_receiver = receiver);
+    public void Start(IDatagramReceiver receiver) => relays.Inbox.Add(_receiver = receiver);
 
     public DatagramSendResult Send(in OutgoingDatagrams datagrams)
     {
-        if (datagrams.Remote is not RelayEndPoint relayed)
+        if (datagrams.Remote is not RelayEndPoint relayEndPoint)
             return DatagramSendResult.Unreachable;
-        paths.Send(relayed, datagrams);
+        relays.Send(relayEndPoint, datagrams);
         return DatagramSendResult.Sent; // delivery is not guaranteed, as on any path
     }
 
     public void Dispose()
     {
         if (_receiver is { } receiver)
-            paths.Inbox.Remove(receiver);
+            relays.Inbox.Remove(receiver);
     }
 }

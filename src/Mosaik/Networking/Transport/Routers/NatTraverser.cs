@@ -18,7 +18,7 @@ internal sealed class NatTraverser : IAsyncDisposable
     private readonly AddressFinder _finder;
     private readonly PortMapper? _mapper;
     private readonly TaskSet _tasks;
-    private readonly Action _changed;
+    private readonly Action _onAddressesChanged;
     private readonly CancellationTokenSource _stop = new();
     private readonly CancellationTokenSource _abort = new();
     private NatObservation? _observation;
@@ -27,21 +27,21 @@ internal sealed class NatTraverser : IAsyncDisposable
     /// <param name="transport">The owning transport.</param>
     /// <param name="endpoint">The transport's QUIC endpoint.</param>
     /// <param name="options">The transport's options.</param>
-    /// <param name="changed">Called when <see cref="Addresses"/> may have changed. Must not block or throw.</param>
-    /// <param name="found">Called when port guessing finds a path to a peer. Must not block or throw.</param>
+    /// <param name="onAddressesChanged">Called when <see cref="Addresses"/> may have changed. Must not block or throw.</param>
+    /// <param name="onPathFound">Called when port guessing finds a path to a peer. Must not block or throw.</param>
     /// <param name="logger">The logger.</param>
-    public NatTraverser(QuicTransport transport, QuicEndpoint endpoint, TransportOptions options, Action changed, Action<PeerId> found, ILogger logger)
+    public NatTraverser(QuicTransport transport, QuicEndpoint endpoint, TransportOptions options, Action onAddressesChanged, Action<PeerId> onPathFound, ILogger logger)
     {
-        (_transport, _changed) = (transport, changed);
+        (_transport, _onAddressesChanged) = (transport, onAddressesChanged);
         _tasks = new TaskSet(options.Scheduler);
-        _finder = new AddressFinder(() => transport.AuthenticatedTransport, () => transport.DirectPeers(), transport.QueryRelaysAsync, options.TimeProvider, options.Scheduler);
+        _finder = new AddressFinder(() => transport.AuthenticatedTransport, () => transport.DirectPeerProvider(), transport.QueryRelaysAsync, options.TimeProvider, options.Scheduler);
         // Sockets from a custom factory are not operating system sockets, so the router cannot map a port to them.
         if (options is { PortMapping: true, SocketFactory: null })
-            _mapper = new PortMapper(options, FindMappingTarget, Publish, logger);
+            _mapper = new PortMapper(options, FindMappingTarget, NotifyAddressesChanged, logger);
         if (options.PortGuessing)
         {
-            var local = transport.LocalEndPoints.Select(static e => e.Address).FirstOrDefault(static a => IsIpv4(a) && !IPAddress.IsLoopback(a));
-            Guesser = new PortGuesser(endpoint, local ?? IPAddress.Any, options, _tasks, found, logger, _stop.Token);
+            var localAddress = transport.LocalEndPoints.Select(static e => e.Address).FirstOrDefault(static a => IsIpv4(a) && !IPAddress.IsLoopback(a));
+            Guesser = new PortGuesser(endpoint, localAddress ?? IPAddress.Any, options, _tasks, onPathFound, logger, _stop.Token);
         }
     }
 
@@ -53,7 +53,7 @@ internal sealed class NatTraverser : IAsyncDisposable
     /// it.
     /// </summary>
     public IReadOnlyList<IPEndPoint> Addresses =>
-        [.. new[] { _mapper?.Mapped, Volatile.Read(ref _observation) is { Behavior: not NatBehavior.Symmetric } observation ? observation.Address : null }.OfType<IPEndPoint>().Distinct()];
+        [.. new[] { _mapper?.MappedAddress, Volatile.Read(ref _observation) is { Behavior: not NatBehavior.Symmetric } observation ? observation.Address : null }.OfType<IPEndPoint>().Distinct()];
 
     /// <summary>Starts address discovery and port mapping.</summary>
     public void Start()
@@ -92,19 +92,19 @@ internal sealed class NatTraverser : IAsyncDisposable
 
     private static bool IsIpv4(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork;
 
-    private void OnAddressesObserved(IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)> answers)
+    private void OnAddressesObserved(IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)> reports)
     {
-        var observation = NatObservation.Of(answers, _transport.LocalAddresses, _mapper?.Mapped);
+        var observation = NatObservation.FromReports(reports, _transport.LocalAddresses, _mapper?.MappedAddress);
         Volatile.Write(ref _observation, observation);
         _mapper?.OnAddressObserved(observation?.Address.Address is { } address && IsIpv4(address) ? address : null);
-        Publish();
+        NotifyAddressesChanged();
     }
 
-    private void Publish()
+    private void NotifyAddressesChanged()
     {
         // Guessing is unnecessary with a mapped port, which every peer can reach.
-        Guesser?.SetObservation(_mapper?.Mapped is null && Volatile.Read(ref _observation) is { } observation && IsIpv4(observation.Address.Address) ? observation : null);
-        _changed();
+        Guesser?.SetObservation(_mapper?.MappedAddress is null && Volatile.Read(ref _observation) is { } observation && IsIpv4(observation.Address.Address) ? observation : null);
+        _onAddressesChanged();
     }
 
     private MappingTarget? FindMappingTarget(IPAddress observed) =>

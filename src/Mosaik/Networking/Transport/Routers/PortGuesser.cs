@@ -14,25 +14,25 @@ namespace Mosaik.Networking.Transport.Routers;
 /// </summary>
 /// <remarks>Thread-safe.</remarks>
 /// <param name="endpoint">The QUIC endpoint that connects and sends guesses.</param>
-/// <param name="local">The local address on which ports are opened.</param>
+/// <param name="localAddress">The local address on which ports are opened.</param>
 /// <param name="options">The node's transport options.</param>
 /// <param name="tasks">Runs the attempts.</param>
-/// <param name="found">Called when <see cref="PathTo"/> has a new path for a peer. Must not block or throw.</param>
+/// <param name="onPathFound">Called when <see cref="GetPath"/> has a new path for a peer. Must not block or throw.</param>
 /// <param name="logger">Logs the outcome of each attempt.</param>
 /// <param name="stop">Cancels all attempts.</param>
 internal sealed class PortGuesser(
-    QuicEndpoint endpoint, IPAddress local, TransportOptions options, TaskSet tasks, Action<PeerId> found, ILogger logger, CancellationToken stop)
+    QuicEndpoint endpoint, IPAddress localAddress, TransportOptions options, TaskSet tasks, Action<PeerId> onPathFound, ILogger logger, CancellationToken stop)
 {
     /// <summary>The protocol name. Rust nodes do not support it.</summary>
     public const string Alpn = "/mosaik/ports/1";
 
-    private const ulong Done = 0, Busy = 1;
+    private const ulong DoneCloseCode = 0, BusyCloseCode = 1;
 
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(6);
 
     private readonly Lock _lock = new();
     private readonly PortGuessSchedule _schedule = new(options.SecretKey.PeerId);
-    private readonly List<GuessAttempt> _attempts = [];
+    private readonly List<PortGuessAttempt> _attempts = [];
     private readonly long _epoch = options.TimeProvider.GetTimestamp();
     private NatObservation? _observation;
     private IPAddress? _observedAddress;
@@ -40,10 +40,10 @@ internal sealed class PortGuesser(
     private TimeSpan Now => options.TimeProvider.GetElapsedTime(_epoch);
 
     /// <summary>Returns the direct path last found to a peer, or null.</summary>
-    public IPEndPoint? PathTo(PeerId peer)
+    public IPEndPoint? GetPath(PeerId peer)
     {
         lock (_lock)
-            return _schedule.PathTo(peer);
+            return _schedule.GetPath(peer);
     }
 
     /// <summary>Sets this node's observed NAT behavior. Null means that it is unknown or that guessing is unnecessary.</summary>
@@ -63,24 +63,24 @@ internal sealed class PortGuesser(
     }
 
     /// <summary>Handles a non-QUIC datagram on the node's main port. Does not block.</summary>
-    public void OnReceived(IPEndPoint from, ReadOnlySpan<byte> datagram)
+    public void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram)
     {
-        GuessAttempt[] attempts;
+        PortGuessAttempt[] attempts;
         lock (_lock)
             attempts = [.. _attempts];
         foreach (var attempt in attempts)
-            attempt.OnReceived(from, datagram);
+            attempt.OnReceived(sender, datagram);
     }
 
     /// <summary>Starts an attempt, if one is due, for an outbound connection that has found no direct path. Does not block.</summary>
-    public void OnStillRelayed(RelayEndPoint relayed)
+    public void OnStillRelayed(RelayEndPoint relayEndPoint)
     {
         lock (_lock)
         {
-            if (_observation is not { } observation || _schedule.TryDial(Now, relayed.Peer) is not { } round)
+            if (_observation is not { } observation || _schedule.TryStartOutbound(Now, relayEndPoint.Peer) is not { } round)
                 return;
-            var localOffer = new GuessOffer(observation, round);
-            tasks.Start(() => RunAsync(relayed.Peer, localOffer, token => endpoint.ConnectAsync(relayed, relayed.Peer.ToByteArray(), [Alpn], token), isDialler: true));
+            var localOffer = new PortGuessOffer(observation, round);
+            tasks.Start(() => RunAsync(relayEndPoint.Peer, localOffer, token => endpoint.ConnectAsync(relayEndPoint, relayEndPoint.Peer.ToByteArray(), [Alpn], token), isDialler: true));
         }
     }
 
@@ -90,35 +90,35 @@ internal sealed class PortGuesser(
     public void Serve(QuicConnection connection, Func<PeerId, bool> isAdmitted)
     {
         var peer = PeerId.FromRawUnchecked(connection.PeerKey.Span); // authenticated by the handshake
-        var isKnown = isAdmitted(peer);
+        var isPeerAdmitted = isAdmitted(peer);
         NatObservation? observation;
         lock (_lock)
         {
-            observation = isKnown ? _observation : null;
+            observation = isPeerAdmitted ? _observation : null;
             if (observation is not null && _schedule.TryAccept(Now, peer))
             {
-                tasks.Start(() => RunAsync(peer, new GuessOffer(observation, 0), _ => new(connection), isDialler: false));
+                tasks.Start(() => RunAsync(peer, new PortGuessOffer(observation, 0), _ => new(connection), isDialler: false));
                 return;
             }
         }
 
-        connection.Abort(observation is null ? Done : Busy);
+        connection.Abort(observation is null ? DoneCloseCode : BusyCloseCode);
     }
 
-    private static async Task<GuessOffer?> ReadOfferAsync(QuicStream stream, CancellationToken token)
+    private static async Task<PortGuessOffer?> ReadOfferAsync(QuicStream stream, CancellationToken token)
     {
-        var bytes = new byte[GuessOffer.Length];
+        var bytes = new byte[PortGuessOffer.EncodedLength];
         var length = 0;
-        while (length < bytes.Length && await stream.ReadAsync(bytes.AsMemory(length), token).ConfigureAwait(false) is > 0 and var read)
-            length += read;
-        return GuessOffer.Read(bytes.AsSpan(0, length));
+        while (length < bytes.Length && await stream.ReadAsync(bytes.AsMemory(length), token).ConfigureAwait(false) is > 0 and var bytesRead)
+            length += bytesRead;
+        return PortGuessOffer.Decode(bytes.AsSpan(0, length));
     }
 
-    private async Task RunAsync(PeerId peer, GuessOffer localOffer, Func<CancellationToken, ValueTask<QuicConnection>> connect, bool isDialler)
+    private async Task RunAsync(PeerId peer, PortGuessOffer localOffer, Func<CancellationToken, ValueTask<QuicConnection>> connect, bool isDialler)
     {
         using var timeout = new CancellationTokenSource(AttemptTimeout, options.TimeProvider);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
-        var attempt = new GuessAttempt(endpoint, local, options);
+        var attempt = new PortGuessAttempt(endpoint, localAddress, options);
         var isFound = false;
         QuicConnection? connection = null;
         lock (_lock)
@@ -134,44 +134,44 @@ internal sealed class PortGuesser(
         }
         finally
         {
-            var outcome = isFound ? GuessOutcome.Found
-                : attempt.Sent > 0 ? GuessOutcome.Missed
-                : connection?.CloseInfo is { Kind: QuicCloseKind.Application, IsRemote: true, Code: Busy } ? GuessOutcome.Busy : GuessOutcome.Declined;
-            connection?.Abort(Done);
+            var outcome = isFound ? PortGuessOutcome.Found
+                : attempt.SentCount > 0 ? PortGuessOutcome.Missed
+                : connection?.CloseInfo is { Kind: QuicCloseKind.Application, IsRemote: true, Code: BusyCloseCode } ? PortGuessOutcome.Busy : PortGuessOutcome.Declined;
+            connection?.Abort(DoneCloseCode);
             lock (_lock)
             {
                 _attempts.Remove(attempt);
-                _schedule.CompleteAttempt(Now, peer, isDialler, outcome, attempt.Sent);
+                _schedule.CompleteAttempt(Now, peer, isDialler, outcome, attempt.SentCount);
             }
 
-            RouterLog.Guessed(logger, peer, outcome, attempt.Sent);
+            RouterLog.PortGuessingCompleted(logger, peer, outcome, attempt.SentCount);
         }
 
         void OnFound(IPEndPoint path)
         {
             isFound = true;
             lock (_lock)
-                _schedule.OnFound(peer, path);
-            found(peer);
+                _schedule.OnPathFound(peer, path);
+            onPathFound(peer);
         }
     }
 
-    private static async Task NegotiateAndRunAsync(QuicConnection connection, GuessOffer localOffer, GuessAttempt attempt, Action<IPEndPoint> onFound, CancellationToken token)
+    private static async Task NegotiateAndRunAsync(QuicConnection connection, PortGuessOffer localOffer, PortGuessAttempt attempt, Action<IPEndPoint> onFound, CancellationToken token)
     {
         var stream = await (connection.IsClient
             ? connection.OpenStreamAsync(QuicStreamDirection.Bidirectional, token)
             : connection.AcceptStreamAsync(QuicStreamDirection.Bidirectional, token)).ConfigureAwait(false);
-        await stream.WriteAsync(localOffer.Write(), token).ConfigureAwait(false);
+        await stream.WriteAsync(localOffer.Encode(), token).ConfigureAwait(false);
         // An external peer must not be able to direct probes at this node's private network.
         if (await ReadOfferAsync(stream, token).ConfigureAwait(false) is not { } peerOffer
             || (DialOrder.IsPrivate(peerOffer.Observation.Address.Address) && !DialOrder.IsPrivate(localOffer.Observation.Address.Address))
-            || (connection.IsClient ? GuessOffer.DiallerOpens(localOffer, peerOffer) : GuessOffer.DiallerOpens(peerOffer, localOffer)) is not { } diallerOpens)
+            || (connection.IsClient ? PortGuessOffer.ShouldClientOpenPorts(localOffer, peerOffer) : PortGuessOffer.ShouldClientOpenPorts(peerOffer, localOffer)) is not { } clientOpensPorts)
         {
             return;
         }
 
-        await (diallerOpens == connection.IsClient
-            ? attempt.OpenAsync(connection, stream, peerOffer.Observation.Address, onFound, token)
-            : attempt.GuessAsync(connection, stream, peerOffer, onFound, token)).ConfigureAwait(false);
+        await (clientOpensPorts == connection.IsClient
+            ? attempt.OpenPortsAndWaitAsync(connection, stream, peerOffer.Observation.Address, onFound, token)
+            : attempt.SendGuessesAsync(connection, stream, peerOffer, onFound, token)).ConfigureAwait(false);
     }
 }

@@ -9,9 +9,9 @@ namespace Mosaik.Networking.Transport.Routers;
 /// <remarks>Nothing is sent until the node is observed at a translated address, because otherwise there is no NAT to configure.</remarks>
 /// <param name="options">Provides the clock, the scheduler and randomness.</param>
 /// <param name="findTarget">Returns the gateway and the local socket on the route to an address, or null.</param>
-/// <param name="changed">Called when <see cref="Mapped"/> has changed.</param>
+/// <param name="onMappingChanged">Called when <see cref="MappedAddress"/> has changed.</param>
 /// <param name="logger">Logs the outcome of each attempt.</param>
-internal sealed class PortMapper(TransportOptions options, Func<IPAddress, MappingTarget?> findTarget, Action changed, ILogger logger)
+internal sealed class PortMapper(TransportOptions options, Func<IPAddress, MappingTarget?> findTarget, Action onMappingChanged, ILogger logger)
 {
     /// <summary>The maximum time that a stopping node waits for the router.</summary>
     private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(1);
@@ -19,10 +19,10 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
     private readonly long _epoch = options.TimeProvider.GetTimestamp();
     private IPAddress? _observedAddress;
-    private IPEndPoint? _mapped;
+    private IPEndPoint? _mappedAddress;
 
     /// <summary>The external address that the router forwards to this node, or null.</summary>
-    public IPEndPoint? Mapped => Volatile.Read(ref _mapped);
+    public IPEndPoint? MappedAddress => Volatile.Read(ref _mappedAddress);
 
     private TimeSpan Now => options.TimeProvider.GetElapsedTime(_epoch);
 
@@ -37,9 +37,9 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     public void OnNetworkChanged() => _wake.Set();
 
     /// <summary>Runs until the node stops.</summary>
-    /// <param name="stop">Releases the mapping and stops the loop.</param>
-    /// <param name="abort">Skips or cancels the release.</param>
-    public async Task RunAsync(CancellationToken stop, CancellationToken abort)
+    /// <param name="stopToken">Releases the mapping and stops the loop.</param>
+    /// <param name="abortToken">Skips or cancels the release.</param>
+    public async Task RunAsync(CancellationToken stopToken, CancellationToken abortToken)
     {
         PortMappingCore? core = null;
         try
@@ -47,18 +47,18 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
             while (true)
             {
                 core = UpdateCore(core);
-                Publish(core);
-                var delay = core?.NextAttempt - Now;
+                PublishMappedAddress(core);
+                var delay = core?.NextAttemptAt - Now;
                 if (delay <= TimeSpan.Zero)
-                    await AttemptAsync(core!, stop).ConfigureAwait(false); // a non-null delay implies a core
+                    await AttemptAsync(core!, stopToken).ConfigureAwait(false); // a non-null delay implies a core
                 else
-                    await _wake.WaitAsync(delay ?? Timeout.InfiniteTimeSpan, stop).ConfigureAwait(false);
+                    await _wake.WaitAsync(delay ?? Timeout.InfiniteTimeSpan, stopToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
         {
-            if (core is not null && !abort.IsCancellationRequested)
-                await ReleaseAsync(core, abort).ConfigureAwait(false);
+            if (core is not null && !abortToken.IsCancellationRequested)
+                await ReleaseAsync(core, abortToken).ConfigureAwait(false);
         }
     }
 
@@ -77,20 +77,20 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
         return core;
     }
 
-    private async Task AttemptAsync(PortMappingCore core, CancellationToken stop)
+    private async Task AttemptAsync(PortMappingCore core, CancellationToken stopToken)
     {
-        await ExchangeAsync(core, stop).ConfigureAwait(false);
-        if (core.Mapped is null)
-            RouterLog.NotMapped(logger, core.Target.Router, core.Outcome);
-        else if (!core.Mapped.Equals(Mapped))
-            RouterLog.Mapped(logger, core.Target.Router, core.Mapped, core.Outcome);
+        await ExchangeAsync(core, stopToken).ConfigureAwait(false);
+        if (core.MappedAddress is null)
+            RouterLog.PortMappingFailed(logger, core.Target.Router, core.Outcome);
+        else if (!core.MappedAddress.Equals(MappedAddress))
+            RouterLog.PortMapped(logger, core.Target.Router, core.MappedAddress, core.Outcome);
     }
 
-    private async Task ReleaseAsync(PortMappingCore core, CancellationToken abort)
+    private async Task ReleaseAsync(PortMappingCore core, CancellationToken abortToken)
     {
         using var timeout = new CancellationTokenSource(ReleaseTimeout, options.TimeProvider);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, abort);
-        core.Leave();
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, abortToken);
+        core.BeginShutdown();
         try
         {
             await ExchangeAsync(core, linked.Token).ConfigureAwait(false);
@@ -101,15 +101,15 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
         }
     }
 
-    private async Task ExchangeAsync(PortMappingCore core, CancellationToken stop)
+    private async Task ExchangeAsync(PortMappingCore core, CancellationToken stopToken)
     {
         using var client = new RouterClient(core, options.TimeProvider, () => Now);
-        await client.ExchangeAsync(stop).ConfigureAwait(false);
+        await client.ExchangeAsync(stopToken).ConfigureAwait(false);
     }
 
-    private void Publish(PortMappingCore? core)
+    private void PublishMappedAddress(PortMappingCore? core)
     {
-        if (!Equals(Interlocked.Exchange(ref _mapped, core?.Mapped), core?.Mapped))
-            changed();
+        if (!Equals(Interlocked.Exchange(ref _mappedAddress, core?.MappedAddress), core?.MappedAddress))
+            onMappingChanged();
     }
 }

@@ -15,11 +15,11 @@ internal sealed class ProbeSocket : IDatagramSocket
 
     /// <summary>Binds the socket.</summary>
     /// <exception cref="SocketException">The address cannot be bound, or the process is out of sockets.</exception>
-    public ProbeSocket(IPEndPoint local)
+    public ProbeSocket(IPEndPoint localEndPoint)
     {
         try
         {
-            _socket.Bind(local);
+            _socket.Bind(localEndPoint);
             LocalEndPoint = (IPEndPoint)_socket.LocalEndPoint!; // not null after Bind
         }
         catch
@@ -58,8 +58,8 @@ internal sealed class ProbeSocket : IDatagramSocket
             var buffer = new byte[MaxDatagramLength];
             try
             {
-                var received = await _socket.ReceiveFromAsync(buffer.AsMemory(), LocalEndPoint).ConfigureAwait(false);
-                receiver.OnReceived(new ReceivedDatagrams(buffer) { Length = received.ReceivedBytes, Remote = (IPEndPoint)received.RemoteEndPoint });
+                var result = await _socket.ReceiveFromAsync(buffer.AsMemory(), LocalEndPoint).ConfigureAwait(false);
+                receiver.OnReceived(new ReceivedDatagrams(buffer) { Length = result.ReceivedBytes, Remote = (IPEndPoint)result.RemoteEndPoint });
                 receiver.OnDrained();
             }
             catch (SocketException e) when (e.SocketErrorCode is SocketError.ConnectionReset or SocketError.MessageSize)

@@ -6,7 +6,7 @@ using Mosaik.Networking.Protocol.Routers;
 namespace Mosaik.Networking.Transport.Routers;
 
 /// <summary>Performs the I/O for a <see cref="PortMappingCore"/>: sends its requests to the router and passes back the responses.</summary>
-internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Func<TimeSpan> now) : IDisposable
+internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Func<TimeSpan> getNow) : IDisposable
 {
     private const int MaxDatagramLength = 2048;
 
@@ -14,12 +14,12 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
     private HttpClient? _http;
 
     /// <summary>Sends requests until the core has none due.</summary>
-    public async Task ExchangeAsync(CancellationToken stop)
+    public async Task ExchangeAsync(CancellationToken cancellationToken)
     {
-        while (core.GetRequest(now()) is { } routerRequest)
+        while (core.GetRequest(getNow()) is { } routerRequest)
         {
             using var timeout = new CancellationTokenSource(core.RequestTimeout, clock);
-            using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
+            using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
             try
             {
                 await (routerRequest is RouterRequest.Http http
@@ -28,8 +28,8 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
             }
             catch (Exception e) when (e is SocketException or HttpRequestException or IOException or OperationCanceledException)
             {
-                stop.ThrowIfCancellationRequested();
-                core.OnNoResponse(now());
+                cancellationToken.ThrowIfCancellationRequested();
+                core.OnNoResponse(getNow());
             }
         }
     }
@@ -40,7 +40,7 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
         _http?.Dispose();
     }
 
-    private async Task SendAsync(RouterRequest.Datagram routerRequest, CancellationToken stop)
+    private async Task SendAsync(RouterRequest.Datagram routerRequest, CancellationToken cancellationToken)
     {
         _socket ??= new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
         if (!_socket.IsBound)
@@ -51,16 +51,16 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
             _socket.Bind(new IPEndPoint(core.Target.InternalEndPoint.Address, 0));
         }
 
-        foreach (var to in routerRequest.To)
-            await _socket.SendToAsync(routerRequest.Bytes, to, stop).ConfigureAwait(false);
+        foreach (var destination in routerRequest.Destinations)
+            await _socket.SendToAsync(routerRequest.Bytes, destination, cancellationToken).ConfigureAwait(false);
         var buffer = new byte[MaxDatagramLength];
         while (true)
         {
-            stop.ThrowIfCancellationRequested();
+            cancellationToken.ThrowIfCancellationRequested();
             try
             {
-                var received = await _socket.ReceiveFromAsync(buffer, new IPEndPoint(IPAddress.Any, 0), stop).ConfigureAwait(false);
-                if (core.OnDatagram(now(), (IPEndPoint)received.RemoteEndPoint, buffer.AsSpan(0, received.ReceivedBytes)))
+                var result = await _socket.ReceiveFromAsync(buffer, new IPEndPoint(IPAddress.Any, 0), cancellationToken).ConfigureAwait(false);
+                if (core.OnDatagram(getNow(), (IPEndPoint)result.RemoteEndPoint, buffer.AsSpan(0, result.ReceivedBytes)))
                     return;
             }
             catch (SocketException e) when (e.SocketErrorCode is SocketError.ConnectionReset or SocketError.MessageSize)
@@ -70,23 +70,23 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
         }
     }
 
-    private async Task SendAsync(RouterRequest.Http routerRequest, CancellationToken stop)
+    private async Task SendAsync(RouterRequest.Http routerRequest, CancellationToken cancellationToken)
     {
         _http ??= new HttpClient(new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, UseCookies = false, ActivityHeadersPropagator = null })
         {
             MaxResponseContentBufferSize = Upnp.MaxResponseLength,
         };
-        using var request = new HttpRequestMessage(routerRequest.Action is null ? HttpMethod.Get : HttpMethod.Post, routerRequest.Url);
+        using var request = new HttpRequestMessage(routerRequest.SoapAction is null ? HttpMethod.Get : HttpMethod.Post, routerRequest.Url);
         request.Headers.ConnectionClose = true;
-        if (routerRequest.Action is not null)
+        if (routerRequest.SoapAction is not null)
         {
-            request.Headers.Add("SOAPAction", routerRequest.Action);
+            request.Headers.Add("SOAPAction", routerRequest.SoapAction);
             request.Content = new StringContent(routerRequest.Body, Encoding.UTF8, "text/xml");
         }
 
-        using var response = await _http.SendAsync(request, stop).ConfigureAwait(false);
+        using var response = await _http.SendAsync(request, cancellationToken).ConfigureAwait(false);
         // Read bytes, because some routers declare unknown character sets.
-        var body = await response.Content.ReadAsByteArrayAsync(stop).ConfigureAwait(false);
-        core.OnHttpResponse(now(), (int)response.StatusCode, Encoding.UTF8.GetString(body));
+        var body = await response.Content.ReadAsByteArrayAsync(cancellationToken).ConfigureAwait(false);
+        core.OnHttpResponse(getNow(), (int)response.StatusCode, Encoding.UTF8.GetString(body));
     }
 }

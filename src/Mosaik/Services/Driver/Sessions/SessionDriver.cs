@@ -35,19 +35,19 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     protected Exception? Failure { get; private set; }
 
     /// <summary>Guards the session's state. Application code must not run while this lock is held.</summary>
-    protected Lock Gate { get; } = new();
+    protected Lock SyncRoot { get; } = new();
 
-    protected Signal Signal { get; } = new(context.Scheduler, context.TimeProvider);
+    protected Signal WakeSignal { get; } = new(context.Scheduler, context.TimeProvider);
 
     protected bool IsSending { get; private set; }
 
-    /// <summary>Call options that retry a batch until it is applied. Each retry sends the commands that <see cref="Rebuild"/> returns.</summary>
-    protected CallOptions UntilApplied =>
-        field ??= new() { Retry = RetryPolicy.Idempotent, Timeout = Timeout.InfiniteTimeSpan, Rebuild = () => Group.Encode(Rebuild()) };
+    /// <summary>Call options that retry a batch until it is applied. Each retry sends the commands that <see cref="RebuildBatch"/> returns.</summary>
+    protected CallOptions RetryUntilAppliedOptions =>
+        field ??= new() { Retry = RetryPolicy.Idempotent, Timeout = Timeout.InfiniteTimeSpan, Rebuild = () => Group.Encode(RebuildBatch()) };
 
     /// <summary>
     /// The time at which the next batch must be sent, for pending requests, a lease renewal or a lease expiration. Read under
-    /// <see cref="Gate"/>.
+    /// <see cref="SyncRoot"/>.
     /// </summary>
     protected abstract TimeSpan NextBatchAt { get; }
 
@@ -60,10 +60,10 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     public void Start(Group<TCommand, Unit, TResult> group)
     {
         Group = group;
-        Completion = Task.WhenAll(context.Scheduler.Start(RunAsync), context.Scheduler.Start(WatchAsync));
+        Completion = Task.WhenAll(context.Scheduler.Start(RunAsync), context.Scheduler.Start(WatchGroupStatusAsync));
     }
 
-    public virtual void Wake() => Signal.Set();
+    public virtual void Wake() => WakeSignal.Set();
 
     /// <summary>Handles timeouts and notifies callers. Returns the deadline for the next call to this method.</summary>
     protected virtual TimeSpan Advance() => TimeSpan.MaxValue;
@@ -74,42 +74,42 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     /// <summary>
     /// Rebuilds the in-flight batch for a retry, replacing each timed-out or canceled request with a no-op. Runs on the group's event loop.
     /// </summary>
-    protected abstract TCommand[] Rebuild();
+    protected abstract TCommand[] RebuildBatch();
 
-    /// <summary>Fails all pending requests. Runs under <see cref="Gate"/>.</summary>
+    /// <summary>Fails all pending requests. Runs under <see cref="SyncRoot"/>.</summary>
     protected abstract void OnClosed();
 
-    protected GroupOfflineException<Unit> Offline(OfflineOutcome outcome, OfflineReason? reason = null) => new(
+    protected GroupOfflineException<Unit> CreateOfflineException(OfflineOutcome outcome, OfflineReason? reason = null) => new(
         Group.Id, [], outcome, reason ?? (Group.IsSealed ? OfflineReason.MigrationPending : Group.IsOnline ? OfflineReason.ForwardTimeout
             : Group.When.Status.Current.Core.IsAuthorized ? OfflineReason.NoLeader : OfflineReason.Unauthorized), null, Group.MissingVoters);
 
     private async Task RunAsync()
     {
-        var sending = Task.CompletedTask;
+        var sendTask = Task.CompletedTask;
         while (!IsClosed)
         {
-            ContinuationChain.QueueNext();
-            var next = Advance();
+            ContinuationChain.QueueSuccessor();
+            var nextDeadline = Advance();
             bool isDue;
-            lock (Gate)
+            lock (SyncRoot)
             {
                 var batchAt = !IsSending && CanSend ? NextBatchAt : TimeSpan.MaxValue;
                 IsSending |= isDue = batchAt <= context.Now;
-                next = isDue ? next : Min(next, batchAt);
+                nextDeadline = isDue ? nextDeadline : Min(nextDeadline, batchAt);
             }
 
             if (isDue)
             {
                 using var handOff = ContinuationChain.BeginHandOff();
-                sending = SendBatchAsync();
+                sendTask = SendBatchAsync();
             }
 
-            var wait = next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(next - context.Now, TimeSpan.Zero);
-            await Signal.WaitAsync(context.Policy.LimitWait(wait)).ConfigureAwait(false);
+            var timeout = nextDeadline == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(nextDeadline - context.Now, TimeSpan.Zero);
+            await WakeSignal.WaitAsync(context.Policy.ClampDelay(timeout)).ConfigureAwait(false);
         }
 
-        await sending.ConfigureAwait(false);
-        lock (Gate)
+        await sendTask.ConfigureAwait(false);
+        lock (SyncRoot)
             OnClosed();
     }
 
@@ -118,7 +118,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
         try
         {
             await SendAsync().ConfigureAwait(false);
-            lock (Gate)
+            lock (SyncRoot)
                 IsSending = false;
             Wake();
         }
@@ -128,7 +128,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
         }
     }
 
-    private async Task WatchAsync()
+    private async Task WatchGroupStatusAsync()
     {
         try
         {
@@ -136,12 +136,12 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
             {
                 // Subscribe to status changes before waking the loop. Otherwise the loop could observe a brief outage that this watcher
                 // misses. Nothing would then wake the loop when the group is back online, and the session would never send again.
-                var seen = Group.When.Status.Current;
-                var changed = GroupCondition.On(Group.When.Status, now =>
-                    (now.IsOnline, now.IsLeader, now.Core.Term, now.Core.IsSealed) != (seen.IsOnline, seen.IsLeader, seen.Core.Term, seen.Core.IsSealed))
+                var lastStatus = Group.When.Status.Current;
+                var statusChange = GroupCondition.Create(Group.When.Status, status =>
+                    (status.IsOnline, status.IsLeader, status.Core.Term, status.Core.IsSealed) != (lastStatus.IsOnline, lastStatus.IsLeader, lastStatus.Core.Term, lastStatus.Core.IsSealed))
                     .WaitAsync().AsTask();
                 Wake();
-                await changed.ConfigureAwait(false);
+                await statusChange.ConfigureAwait(false);
             }
         }
         catch (MosaikException)
@@ -153,7 +153,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 
     private void Close(Exception? failure)
     {
-        lock (Gate)
+        lock (SyncRoot)
             (Failure, _isClosed) = (Failure ?? failure, true);
         Wake();
     }

@@ -4,36 +4,36 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Services.Protocol.Sessions;
 
 /// <summary>Orders, batches and times out the requests of one process (docs/protocol/groups.md#client-sessions).</summary>
-/// <param name="fail">Fails a request that has timed out or was canceled. The callback must ignore a request that already has a result.</param>
-internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fail)
+/// <param name="failRequest">Fails a request that has timed out or was canceled. The callback must ignore a request that already has a result.</param>
+internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> failRequest)
     where TRequest : SessionRequest
 {
     // Extra time for the reply to a request that is already in flight. Without it, a request sent just before its deadline would often fail
     // with an unknown outcome.
-    private readonly TimeSpan _replyGrace = TimeSpan.FromSeconds(1);
-    private readonly Queue<TRequest> _waiting = [];
-    private readonly Stack<TRequest> _returned = [];
+    private readonly TimeSpan _replyGracePeriod = TimeSpan.FromSeconds(1);
+    private readonly Queue<TRequest> _waitingRequests = [];
+    private readonly Stack<TRequest> _requeuedRequests = [];
     private readonly List<TRequest> _batch = [];
     private TimeSpan _timeoutsStartAt;
 
     /// <summary>The oldest waiting request that is not part of the current batch.</summary>
-    public TRequest? Next => _returned.TryPeek(out var next) || _waiting.TryPeek(out next) ? next : null;
+    public TRequest? NextRequest => _requeuedRequests.TryPeek(out var next) || _waitingRequests.TryPeek(out next) ? next : null;
 
-    public int WaitingCount => _returned.Count + _waiting.Count;
+    public int WaitingCount => _requeuedRequests.Count + _waitingRequests.Count;
 
     public int BatchCount => _batch.Count;
 
-    public void Add(TRequest request) => _waiting.Enqueue(request);
+    public void Add(TRequest request) => _waitingRequests.Enqueue(request);
 
     /// <summary>Extends the deadlines so that no timeout is measured from earlier than <paramref name="start"/>.</summary>
-    public void Postpone(TimeSpan start) => _timeoutsStartAt = Max(_timeoutsStartAt, start);
+    public void PostponeTimeouts(TimeSpan start) => _timeoutsStartAt = Max(_timeoutsStartAt, start);
 
-    /// <summary>Moves <see cref="Next"/> into the batch, or fails that request if it was canceled.</summary>
-    public void TakeNext()
+    /// <summary>Moves <see cref="NextRequest"/> into the batch, or fails that request if it was canceled.</summary>
+    public void MoveNextToBatch()
     {
         var request = Dequeue();
         if (request.IsCanceled)
-            fail(request, OfflineOutcome.NotSubmitted);
+            failRequest(request, OfflineOutcome.NotSubmitted);
         else
             _batch.Add(request);
     }
@@ -42,57 +42,57 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
     /// Builds the items to send for the current batch. A timed-out or canceled request is replaced with a no-op rather than removed. Every
     /// request thus keeps its position in the reply, regardless of which retry is applied.
     /// </summary>
-    public TItem[] Build<TItem>(Func<TRequest, TItem> select, TItem noOp)
+    public TItem[] BuildBatch<TItem>(Func<TRequest, TItem> selector, TItem noOp)
     {
         var items = _batch.Count == 0 ? [] : new TItem[_batch.Count];
         for (var i = 0; i < items.Length; i++)
-            items[i] = _batch[i] is { IsAnswered: false, IsCanceled: false } ? select(_batch[i]) : noOp;
+            items[i] = _batch[i] is { IsCompleted: false, IsCanceled: false } ? selector(_batch[i]) : noOp;
         return items;
     }
 
     /// <summary>
-    /// Completes the batch by calling <paramref name="answer"/> for each request. Requests that still have no result afterwards return to
+    /// Completes the batch by calling <paramref name="completeRequest"/> for each request. Requests that still have no result afterwards return to
     /// the front of the queue.
     /// </summary>
-    public void Complete(Action<TRequest, int> answer)
+    public void CompleteBatch(Action<TRequest, int> completeRequest)
     {
         for (var i = 0; i < _batch.Count; i++)
         {
             if (_batch[i].IsCanceled)
-                fail(_batch[i], OfflineOutcome.Unknown); // either the request or its no-op replacement was applied
+                failRequest(_batch[i], OfflineOutcome.Unknown); // either the request or its no-op replacement was applied
             else
-                answer(_batch[i], i);
+                completeRequest(_batch[i], i);
         }
 
         for (var i = _batch.Count - 1; i >= 0; i--)
         {
-            if (!_batch[i].IsAnswered)
-                _returned.Push(_batch[i]);
+            if (!_batch[i].IsCompleted)
+                _requeuedRequests.Push(_batch[i]);
         }
 
         _batch.Clear();
     }
 
     /// <summary>Fails the requests whose deadline has passed, and returns the next deadline.</summary>
-    public TimeSpan Expire(TimeSpan now)
+    public TimeSpan ExpireRequests(TimeSpan now)
     {
         var next = TimeSpan.MaxValue;
         foreach (var request in _batch)
         {
-            if (DeadlineOf(request) + _replyGrace > now)
-                next = Min(next, DeadlineOf(request) + _replyGrace);
-            else if (!request.IsAnswered)
-                fail(request, OfflineOutcome.Unknown);
+            if (GetDeadline(request) + _replyGracePeriod > now)
+                next = Min(next, GetDeadline(request) + _replyGracePeriod);
+            else if (!request.IsCompleted)
+                failRequest(request, OfflineOutcome.Unknown);
         }
 
-        while (Next is { } request && (DeadlineOf(request) <= now || request.IsCanceled))
-            fail(Dequeue(), OfflineOutcome.NotSubmitted);
-        return Next is { } first ? Min(next, DeadlineOf(first)) : next;
+        while (NextRequest is { } request && (GetDeadline(request) <= now || request.IsCanceled))
+            failRequest(Dequeue(), OfflineOutcome.NotSubmitted);
+        return NextRequest is { } first ? Min(next, GetDeadline(first)) : next;
     }
 
-    private TimeSpan DeadlineOf(TRequest request) => Max(request.StartedAt, _timeoutsStartAt) + request.Timeout;
+    private TimeSpan GetDeadline(TRequest request) => Max(request.StartedAt, _timeoutsStartAt) + request.Timeout;
 
-    private TRequest Dequeue() => _returned.TryPop(out var request) ? request : _waiting.Dequeue();
+    private TRequest Dequeue() => _requeuedRequests.TryPop(out var request) ? request : _waitingRequests.Dequeue();
 }
 
 /// <summary>A request that is queued in a <see cref="SessionCore{TRequest}"/>.</summary>
@@ -102,7 +102,7 @@ internal abstract class SessionRequest
 
     public TimeSpan Timeout { get; set; }
 
-    public abstract bool IsAnswered { get; }
+    public abstract bool IsCompleted { get; }
 
     /// <summary>Whether the request must no longer be sent. Once true, it stays true.</summary>
     public virtual bool IsCanceled => false;

@@ -13,27 +13,27 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// The receiving half of a broadcast. It wraps a consumer whose queue contains both messages and disconnect markers, in order.
 /// </summary>
 /// <remarks>Only the single reader accesses the <see cref="ListenerCore"/>.</remarks>
-internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDisposable
+internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>, IAsyncDisposable
 {
     private readonly StreamContext _context;
     private readonly IDatumCodec<T> _codec;
     private readonly string _name;
     private readonly TimeSpan _openedAt;
-    private readonly LogLimiter _undecodableLog;
+    private readonly LogLimiter _logLimiter;
     private readonly ListenerCore _core = new();
-    private readonly Consumer<Speech<T>> _consumer;
-    private readonly Router _router;
+    private readonly Consumer<BroadcastEnvelope<T>> _consumer;
+    private readonly BroadcastRouter _router;
     private readonly BroadcastParticipants _participants;
     private volatile bool _isDisposed;
 
     public BroadcastListener(
         NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch,
-        Router router, BroadcastParticipants participants)
+        BroadcastRouter router, BroadcastParticipants participants)
     {
         (_router, _participants) = (router, participants);
         (_context, _codec, _name, _openedAt) = (context, codec, stream.Describe(), context.Now);
-        _undecodableLog = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
-        _consumer = streams.Consume(new ConsumerOptions<Speech<T>>
+        _logLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
+        _consumer = streams.Consume(new ConsumerOptions<BroadcastEnvelope<T>>
         {
             StreamId = stream,
             SubscribeIf = options.AcceptIf,
@@ -54,14 +54,14 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
     {
         while (_consumer.TryRead(out var envelope))
         {
-            var action = envelope.Header is { } header ? _core.OnMessage(envelope.From, header, envelope.PredatesListener)
+            var action = envelope.Header is { } header ? _core.OnMessage(envelope.Sender, header, envelope.PredatesListener)
                 : !envelope.IsDisconnect ? ListenerOutput.Gap
                 : _isDisposed || _context.IsStopping ? ListenerOutput.Nothing // this node closed the connection itself
-                : _core.OnEnded(envelope.From);
+                : _core.OnDisconnected(envelope.Sender);
             if (action == ListenerOutput.Nothing)
                 continue;
-            var isGap = action != ListenerOutput.Datum || !envelope.HasDatum;
-            message = new(envelope.From, (isGap ? default : envelope.Datum)!, isGap); // not null unless this is a gap
+            var isGap = action != ListenerOutput.Message || !envelope.HasMessage;
+            message = new(envelope.Sender, (isGap ? default : envelope.Message)!, isGap); // not null unless this is a gap
             return true;
         }
 
@@ -73,7 +73,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
     public ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken) => _consumer.WaitToReadAsync(cancellationToken);
 
     /// <inheritdoc/>
-    public IDatumCodec<Speech<T>> CodecOf(PeerId producer)
+    public IDatumCodec<BroadcastEnvelope<T>> GetCodec(PeerId producer)
     {
         _participants.OnAdvertised(producer); // called once when a peer appears, and again if it restarts
         return new Decoder(this, producer, _codec);
@@ -83,10 +83,10 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
     public IBackChannel OnConnected(Link link, Signal wake) => _router.AddReceivingLink(link, wake);
 
     /// <inheritdoc/>
-    public Speech<T> CreateDisconnectMarker(PeerId producer) => new(producer, null) { IsDisconnect = true };
+    public BroadcastEnvelope<T> CreateDisconnectMarker(PeerId producer) => new(producer, null) { IsDisconnect = true };
 
     /// <inheritdoc/>
-    public Speech<T> CreateLossMarker(PeerId producer) => new(producer, null);
+    public BroadcastEnvelope<T> CreateLossMarker(PeerId producer) => new(producer, null);
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync()
@@ -96,52 +96,52 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
     }
 
     /// <summary>Decodes a message without throwing. An undecodable message is still queued, and is reported to the reader as a gap.</summary>
-    private Speech<T> Decode(PeerId from, IDatumCodec<T> codec, ReadOnlySpan<byte> message)
+    private BroadcastEnvelope<T> Decode(PeerId sender, IDatumCodec<T> codec, ReadOnlySpan<byte> message)
     {
         if (!BroadcastHeader.TryRead(ref message, out var header))
         {
-            LogUndecodable(from, "it is not a broadcast message. Check whether that node produces a stream with the same name.");
-            return CreateLossMarker(from);
+            LogUndecodable(sender, "it is not a broadcast message. Check whether that node produces a stream with the same name.");
+            return CreateLossMarker(sender);
         }
 
-        var isOld = header.Kind != BroadcastFrameKind.Datum && header.Age > _context.Now - _openedAt;
-        var envelope = new Speech<T>(from, header) { PredatesListener = isOld };
-        if (isOld || header.Kind is BroadcastFrameKind.Opening or BroadcastFrameKind.Departure)
+        var predatesListener = header.Kind != BroadcastFrameKind.Message && header.Age > _context.Now - _openedAt;
+        var envelope = new BroadcastEnvelope<T>(sender, header) { PredatesListener = predatesListener };
+        if (predatesListener || header.Kind is BroadcastFrameKind.Opening or BroadcastFrameKind.Departure)
             return envelope;
         try
         {
             if (codec.TryDecode(message, out var datum))
-                return envelope with { HasDatum = true, Datum = datum };
-            LogUndecodable(from,
-                $"it is not a valid {typeof(T).DisplayName()}. Use the same type on all nodes, or a new broadcast name for the new type.");
+                return envelope with { HasMessage = true, Message = datum };
+            LogUndecodable(sender,
+                $"it is not a valid {typeof(T).GetDisplayName()}. Use the same type on all nodes, or a new broadcast name for the new type.");
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            LogUndecodable(from, $"the codec failed with {error.GetType().Name}: {error.Message}"); // a codec should return false instead of throwing
+            LogUndecodable(sender, $"the codec failed with {error.GetType().Name}: {error.Message}"); // a codec should return false instead of throwing
         }
 
         return envelope;
     }
 
-    private void LogUndecodable(PeerId from, string problem)
+    private void LogUndecodable(PeerId sender, string problem)
     {
-        if (_undecodableLog.TryPass(nameof(LogUndecodable), out var suppressed))
-            BroadcastLog.Undecodable(_context.Logger, _name, from, problem, suppressed);
+        if (_logLimiter.ShouldLog(nameof(LogUndecodable), out var suppressed))
+            BroadcastLog.Undecodable(_context.Logger, _name, sender, problem, suppressed);
     }
 
-    private sealed class Decoder(BroadcastListener<T> listener, PeerId from, IDatumCodec<T> codec) : IDatumCodec<Speech<T>>, ILayoutFallback<Speech<T>>
+    private sealed class Decoder(BroadcastListener<T> listener, PeerId sender, IDatumCodec<T> codec) : IDatumCodec<BroadcastEnvelope<T>>, ILayoutFallback<BroadcastEnvelope<T>>
     {
         public Layout? Layout => (codec as ILayoutSource)?.Layout;
 
-        public IDatumCodec<Speech<T>>? CodecFor(string conflict) =>
-            (codec as ILayoutFallback<T>)?.CodecFor(conflict) is { } fallback ? new Decoder(listener, from, fallback) : null;
+        public IDatumCodec<BroadcastEnvelope<T>>? GetFallbackCodec(string conflict) =>
+            (codec as ILayoutFallback<T>)?.GetFallbackCodec(conflict) is { } fallback ? new Decoder(listener, sender, fallback) : null;
 
-        public void Encode(Speech<T> datum, IBufferWriter<byte> writer) => throw new NotSupportedException(
+        public void Encode(BroadcastEnvelope<T> datum, IBufferWriter<byte> writer) => throw new NotSupportedException(
             "A broadcast listener cannot send.");
 
-        public bool TryDecode(ReadOnlySpan<byte> payload, out Speech<T> datum)
+        public bool TryDecode(ReadOnlySpan<byte> payload, out BroadcastEnvelope<T> datum)
         {
-            datum = listener.Decode(from, codec, payload);
+            datum = listener.Decode(sender, codec, payload);
             return true;
         }
     }

@@ -19,27 +19,27 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     /// <summary>
     /// Whether the node is still waiting for its first catalog, from a seed node or a discovered peer. Always false after the join period.
     /// </summary>
-    public bool IsAwaitingFirstCatalog => context.Now < JoinDeadline && Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
+    public bool IsAwaitingFirstCatalog => context.Now < JoinDeadline && InitialSync.TimeSinceFirstSync is null && InitialSync.GetRemainingTime() != TimeSpan.Zero;
 
     /// <summary>Whether the node has seed nodes and has reached none of them.</summary>
-    public bool IsIsolated => Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
+    public bool IsIsolated => InitialSync.TimeSinceFirstSync is null && InitialSync.GetRemainingTime() != TimeSpan.Zero;
 
-    private InitialSyncTracker Contacts => context.Discovery.Driver.InitialSync;
+    private InitialSyncTracker InitialSync => context.Discovery.Driver.InitialSync;
 
     /// <summary>Called when a peer starts to advertise the broadcast, or restarts.</summary>
     public void OnAdvertised(PeerId peer)
     {
-        var advertising = GetAdvertisingPeers().ToHashSet();
+        var advertisingPeers = GetAdvertisingPeers().ToHashSet();
         lock (_lock)
         {
             foreach (var (id, entry) in _entries)
             {
-                if (entry.Connections == 0 && !advertising.Contains(id))
+                if (entry.ConnectionCount == 0 && !advertisingPeers.Contains(id))
                     _entries.Remove(id);
             }
 
             var peerEntry = GetOrAddEntry(peer);
-            (peerEntry.ExpectedUntil, peerEntry.HasConnected, peerEntry.HasLeft) = (context.Now + InitialSyncTracker.ResponseTimeout, peerEntry.Connections > 0, false);
+            (peerEntry.ConnectDeadline, peerEntry.HasConnected, peerEntry.HasLeft) = (context.Now + InitialSyncTracker.ResponseTimeout, peerEntry.ConnectionCount > 0, false);
         }
     }
 
@@ -48,7 +48,7 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
         lock (_lock)
         {
             var entry = GetOrAddEntry(peer);
-            (entry.Connections, entry.HasConnected, entry.HasLeft) = (entry.Connections + 1, true, false);
+            (entry.ConnectionCount, entry.HasConnected, entry.HasLeft) = (entry.ConnectionCount + 1, true, false);
         }
     }
 
@@ -57,47 +57,47 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
         lock (_lock)
         {
             var entry = GetOrAddEntry(peer);
-            (entry.Connections, entry.HasLeft) = (entry.Connections - 1, hasLeft);
+            (entry.ConnectionCount, entry.HasLeft) = (entry.ConnectionCount - 1, hasLeft);
         }
     }
 
     /// <summary>Returns the peers that have only recently advertised the broadcast and are still expected to connect.</summary>
-    public List<PeerId> Expected() => FindDisconnected(entry => !entry.HasConnected && context.Now < entry.ExpectedUntil);
+    public List<PeerId> GetExpectedPeers() => FindDisconnected(entry => !entry.HasConnected && context.Now < entry.ConnectDeadline);
 
     /// <summary>Returns the peers that advertise the broadcast and have never connected.</summary>
-    public List<PeerId> NeverConnected() => FindDisconnected(static entry => !entry.HasConnected);
+    public List<PeerId> GetNeverConnectedPeers() => FindDisconnected(static entry => !entry.HasConnected);
 
     /// <summary>
     /// Returns the peers that advertise the broadcast but are disconnected without having left gracefully. They have crashed or are
     /// partitioned.
     /// </summary>
-    public List<PeerId> Unreachable() => FindDisconnected(entry => !entry.HasLeft && (entry.HasConnected || context.Now >= entry.ExpectedUntil));
+    public List<PeerId> GetUnreachablePeers() => FindDisconnected(entry => !entry.HasLeft && (entry.HasConnected || context.Now >= entry.ConnectDeadline));
 
     private IEnumerable<PeerId> GetAdvertisingPeers() => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id);
 
     private List<PeerId> FindDisconnected(Func<Entry, bool> predicate)
     {
-        List<PeerId> absent = [.. GetAdvertisingPeers()];
+        List<PeerId> disconnectedPeers = [.. GetAdvertisingPeers()];
         lock (_lock)
-            absent.RemoveAll(peer => peer == context.LocalId || GetOrAddEntry(peer) is not { Connections: 0 } entry || !predicate(entry));
+            disconnectedPeers.RemoveAll(peer => peer == context.LocalId || GetOrAddEntry(peer) is not { ConnectionCount: 0 } entry || !predicate(entry));
 
         // The rules are user code, so they run outside the lock.
-        absent.RemoveAll(id => context.Find(id) is not { } peer || !rules.Evaluate(peer.Entry, peer.Rtt).IsAllowed);
-        return absent;
+        disconnectedPeers.RemoveAll(id => context.FindPeer(id) is not { } peer || !rules.Evaluate(peer.Entry, peer.Rtt).IsAllowed);
+        return disconnectedPeers;
     }
 
     private Entry GetOrAddEntry(PeerId peer)
     {
         if (!_entries.TryGetValue(peer, out var entry))
-            _entries.Add(peer, entry = new Entry { ExpectedUntil = context.Now + InitialSyncTracker.ResponseTimeout });
+            _entries.Add(peer, entry = new Entry { ConnectDeadline = context.Now + InitialSyncTracker.ResponseTimeout });
         return entry;
     }
 
     private sealed class Entry
     {
-        public TimeSpan ExpectedUntil { get; set; }
+        public TimeSpan ConnectDeadline { get; set; }
 
-        public int Connections { get; set; }
+        public int ConnectionCount { get; set; }
 
         public bool HasConnected { get; set; }
 

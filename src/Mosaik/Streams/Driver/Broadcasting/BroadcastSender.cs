@@ -21,16 +21,16 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
     private readonly StreamContext _context;
     private readonly IDatumCodec<T> _codec;
     private readonly BroadcastSenderCore _core;
-    private readonly Router _router;
+    private readonly BroadcastRouter _router;
     private readonly BroadcastParticipants _participants;
     private readonly ITimer _joinTimer;
 
     public BroadcastSender(
-        NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, Router router, BroadcastParticipants participants)
+        NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, BroadcastRouter router, BroadcastParticipants participants)
     {
         (_context, _codec, _router, _participants) = (context, codec, router, participants);
         _core = new BroadcastSenderCore(context.Random.NextUInt64()) { JoinLimits = (participants.JoinDeadline, options.BufferSize, options.MaxBufferedBytes) };
-        var settings = new ProducerOptions<byte[]>
+        var producerOptions = new ProducerOptions<byte[]>
         {
             StreamId = stream,
             BufferSize = options.BufferSize,
@@ -42,7 +42,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
             Codec = this,
             Framing = this,
         };
-        if (!streams.TryProduceNew(settings, out var producer))
+        if (!streams.TryProduceNew(producerOptions, out var producer))
         {
             producer.TryComplete();
             throw new InvalidOperationException(
@@ -52,7 +52,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
 
         Producer = producer;
         _joinTimer = context.TimeProvider.StartTimer(
-            static self => ((BroadcastSender<T>)self!).OnJoined(), this, context.TimeUntil(participants.JoinDeadline) + TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan);
+            static self => ((BroadcastSender<T>)self!).OnJoinPeriodElapsed(), this, context.GetTimeUntil(participants.JoinDeadline) + TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan);
     }
 
     public Producer<byte[]> Producer { get; }
@@ -61,12 +61,12 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
     public Layout? Layout => (_codec as ILayoutSource)?.Layout;
 
     /// <summary>Whether a message was sent recently enough to be replayed to a new listener.</summary>
-    public bool HasRecent
+    public bool HasRecentMessages
     {
         get
         {
             lock (_lock)
-                return _core.HasRecent(_context.Now);
+                return _core.HasRecentMessages(_context.Now);
         }
     }
 
@@ -81,7 +81,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
         {
             // A connection that opens later is not among the recipients, and receives the message as a replay.
             _core.Append(message, _context.Now, peers);
-            return Producer.WriteToAsync(peers is not null ? _router.RecipientsOf(peers) : topics is null ? null : _router.RecipientsOf(topics), message);
+            return Producer.WriteToAsync(peers is not null ? _router.GetRecipients(peers) : topics is null ? null : _router.GetRecipients(topics), message);
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
     {
         lock (_lock)
         {
-            _core.Open(_context.Now, isAddressable ? link.RemoteId : default(PeerId?)).ForEach(preamble.Enqueue);
+            _core.CreatePreamble(_context.Now, isAddressable ? link.RemoteId : default(PeerId?)).ForEach(preamble.Enqueue);
             return new Connection(this, _router.AddSendingLink(link, backlog, isAddressable));
         }
     }
@@ -116,7 +116,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
     /// Trims the replay buffer, which may grow larger while the node is joining. A timer calls this method, so the memory is freed even if
     /// nothing more is sent.
     /// </summary>
-    private void OnJoined()
+    private void OnJoinPeriodElapsed()
     {
         lock (_lock)
             _core.Trim(_context.Now);
@@ -124,9 +124,9 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
 
     private byte[] EncodeMessage(T datum)
     {
-        var frame = _context.Frames.Encode(datum, _codec, _context.Options.MaxDatumBytes - BroadcastHeader.ReplayLength);
-        var message = new byte[BroadcastHeader.DatumLength + frame.PayloadLength];
-        frame.Payload.Span.CopyTo(message.AsSpan(BroadcastHeader.DatumLength));
+        var frame = _context.Frames.Encode(datum, _codec, _context.Options.MaxDatumBytes - BroadcastHeader.ReplayHeaderLength);
+        var message = new byte[BroadcastHeader.MessageHeaderLength + frame.PayloadLength];
+        frame.Payload.Span.CopyTo(message.AsSpan(BroadcastHeader.MessageHeaderLength));
         frame.Release();
         return message;
     }
@@ -134,28 +134,28 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
     private byte[] Close(bool isComplete)
     {
         lock (_lock)
-            return _core.Close(isComplete);
+            return _core.CreateDepartureFrame(isComplete);
     }
 
-    private sealed class Connection(BroadcastSender<T> sender, Router.SendingLink sending) : IFramedConnection
+    private sealed class Connection(BroadcastSender<T> sender, BroadcastRouter.SendingLink sendingLink) : IFramedConnection
     {
         private bool _isConnected;
 
         public void OnConnected()
         {
             _isConnected = true;
-            sender._participants.OnConnected(sending.Link.RemoteId);
+            sender._participants.OnConnected(sendingLink.Link.RemoteId);
         }
 
-        public void OnMessage(ReadOnlySpan<byte> message) => sender._router.OnMessage(sending, message);
+        public void OnMessage(ReadOnlySpan<byte> message) => sender._router.OnMessage(sendingLink, message);
 
-        public byte[] Close(bool hasDiscardedMessages) => sender.Close(isComplete: sending.IsAddressable && !hasDiscardedMessages);
+        public byte[] CreateFinalMessage(bool hasDiscardedMessages) => sender.Close(isComplete: sendingLink.IsAddressable && !hasDiscardedMessages);
 
-        public void OnEnded(CloseCode? remoteCode)
+        public void OnClosed(CloseCode? remoteCode)
         {
-            sender._router.Remove(sending);
+            sender._router.Remove(sendingLink);
             if (_isConnected)
-                sender._participants.OnDisconnected(sending.Link.RemoteId, hasLeft: remoteCode is not null);
+                sender._participants.OnDisconnected(sendingLink.Link.RemoteId, hasLeft: remoteCode is not null);
         }
     }
 }

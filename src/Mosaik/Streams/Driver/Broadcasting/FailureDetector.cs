@@ -25,7 +25,7 @@ internal sealed class FailureDetector(StreamContext context)
         {
             if (!_peers.TryGetValue(peer, out var state))
                 return PeerHealth.Disconnected;
-            var (bytes, rtt) = (state.Links.Sum(static link => link.TakeBytes()), state.Links[^1].Link.Rtt ?? TimeSpan.Zero);
+            var (bytes, rtt) = (state.Links.Sum(static link => link.TakeByteDelta()), state.Links[^1].Link.Rtt ?? TimeSpan.Zero);
             health = state.Core.OnSample(bytes, rtt, context.Now, out var shouldProbe);
             probe = shouldProbe ? state.Links.FindLast(static link => link.Probe is not null)?.Probe : null;
         }
@@ -60,7 +60,7 @@ internal sealed class FailureDetector(StreamContext context)
 
     private sealed class WatchedLink(Link link, Action? probe)
     {
-        private long _counted;
+        private long _lastByteCount;
 
         public Link Link => link;
 
@@ -70,11 +70,11 @@ internal sealed class FailureDetector(StreamContext context)
         /// Returns the number of bytes received or acknowledged since the previous call. If the transport does not count acknowledgements,
         /// the result is at least 1, so the peer appears alive until the link closes.
         /// </summary>
-        public long TakeBytes()
+        public long TakeByteDelta()
         {
-            var (before, acknowledged) = (_counted, link.Sender.State.Stream.AcknowledgedBytes);
-            _counted = link.Receiver.ReadBytes + (acknowledged ?? 0);
-            return Math.Max(_counted - before, acknowledged is null ? 1 : 0);
+            var (previousByteCount, acknowledgedBytes) = (_lastByteCount, link.Sender.State.Stream.AcknowledgedBytes);
+            _lastByteCount = link.Receiver.TotalBytesRead + (acknowledgedBytes ?? 0);
+            return Math.Max(_lastByteCount - previousByteCount, acknowledgedBytes is null ? 1 : 0);
         }
     }
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 internal enum BroadcastFrameKind : byte
 {
     /// <summary>A new message follows the header.</summary>
-    Datum = 0,
+    Message = 0,
 
     /// <summary>The first frame of a connection. It carries the sequence number of the newest message that can no longer be replayed.</summary>
     Opening = 1,
@@ -31,25 +31,25 @@ internal enum BroadcastFrameKind : byte
 internal readonly record struct BroadcastHeader(BroadcastFrameKind Kind, ulong Sequence, TimeSpan Age = default, ulong Session = 0)
 {
     /// <summary>The length of a Message or Departure header.</summary>
-    public const int DatumLength = 1 + sizeof(ulong);
+    public const int MessageHeaderLength = 1 + sizeof(ulong);
 
-    public const int ReplayLength = DatumLength + sizeof(uint);
+    public const int ReplayHeaderLength = MessageHeaderLength + sizeof(uint);
 
-    private const int OpeningLength = ReplayLength + sizeof(ulong);
+    private const int OpeningHeaderLength = ReplayHeaderLength + sizeof(ulong);
 
-    private int Length => LengthOf(Kind);
+    private int Length => GetHeaderLength(Kind);
 
     /// <summary>Parses a header and advances <paramref name="message"/> past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> message, out BroadcastHeader header)
     {
         header = default;
-        if (message is not [<= (byte)BroadcastFrameKind.Departure and var kind, ..] || message.Length < LengthOf((BroadcastFrameKind)kind))
+        if (message is not [<= (byte)BroadcastFrameKind.Departure and var kind, ..] || message.Length < GetHeaderLength((BroadcastFrameKind)kind))
             return false;
         header = new((BroadcastFrameKind)kind, BinaryPrimitives.ReadUInt64LittleEndian(message[1..]));
-        if (header.Length >= ReplayLength)
-            header = header with { Age = TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32LittleEndian(message[DatumLength..])) };
-        if (header.Length == OpeningLength)
-            header = header with { Session = BinaryPrimitives.ReadUInt64LittleEndian(message[ReplayLength..]) };
+        if (header.Length >= ReplayHeaderLength)
+            header = header with { Age = TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32LittleEndian(message[MessageHeaderLength..])) };
+        if (header.Length == OpeningHeaderLength)
+            header = header with { Session = BinaryPrimitives.ReadUInt64LittleEndian(message[ReplayHeaderLength..]) };
         message = message[header.Length..];
         return true;
     }
@@ -58,25 +58,25 @@ internal readonly record struct BroadcastHeader(BroadcastFrameKind Kind, ulong S
     {
         message[0] = (byte)Kind;
         BinaryPrimitives.WriteUInt64LittleEndian(message[1..], Sequence);
-        if (Length >= ReplayLength)
-            BinaryPrimitives.WriteUInt32LittleEndian(message[DatumLength..], (uint)Math.Min(Age.Ticks / TimeSpan.TicksPerMillisecond, uint.MaxValue));
-        if (Length == OpeningLength)
-            BinaryPrimitives.WriteUInt64LittleEndian(message[ReplayLength..], Session);
+        if (Length >= ReplayHeaderLength)
+            BinaryPrimitives.WriteUInt32LittleEndian(message[MessageHeaderLength..], (uint)Math.Min(Age.Ticks / TimeSpan.TicksPerMillisecond, uint.MaxValue));
+        if (Length == OpeningHeaderLength)
+            BinaryPrimitives.WriteUInt64LittleEndian(message[ReplayHeaderLength..], Session);
     }
 
     /// <summary>Encodes the header followed by a payload.</summary>
-    public byte[] Encode(ReadOnlySpan<byte> datum = default)
+    public byte[] Encode(ReadOnlySpan<byte> payload = default)
     {
-        var message = new byte[Length + datum.Length];
+        var message = new byte[Length + payload.Length];
         Write(message);
-        datum.CopyTo(message.AsSpan(Length));
+        payload.CopyTo(message.AsSpan(Length));
         return message;
     }
 
-    private static int LengthOf(BroadcastFrameKind kind) => kind switch
+    private static int GetHeaderLength(BroadcastFrameKind kind) => kind switch
     {
-        BroadcastFrameKind.Opening => OpeningLength,
-        BroadcastFrameKind.Replay => ReplayLength,
-        _ => DatumLength,
+        BroadcastFrameKind.Opening => OpeningHeaderLength,
+        BroadcastFrameKind.Replay => ReplayHeaderLength,
+        _ => MessageHeaderLength,
     };
 }

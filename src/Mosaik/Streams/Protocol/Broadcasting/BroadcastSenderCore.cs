@@ -10,14 +10,14 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 /// <param name="session">A random session id.</param>
 internal sealed class BroadcastSenderCore(ulong session)
 {
-    public const int MaxRecentDatums = 4096;
-    public const int MaxRecentBytes = 1024 * 1024;
+    public const int MaxReplayMessages = 4096;
+    public const int MaxReplayBytes = 1024 * 1024;
 
     /// <summary>The maximum age of a message in the replay buffer.</summary>
-    public static readonly TimeSpan MaxRecentAge = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan MaxReplayAge = TimeSpan.FromSeconds(30);
 
-    private readonly Queue<(byte[] Message, TimeSpan SentAt, PeerId[]? To)> _recent = new();
-    private long _recentBytes;
+    private readonly Queue<(byte[] Message, TimeSpan SentAt, PeerId[]? To)> _replayBuffer = new();
+    private long _replayBytes;
     private ulong _lastSequence;
     private TimeSpan _lastTrimmedSentAt, _lastSentAt;
 
@@ -26,19 +26,19 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// </summary>
     public (TimeSpan Until, int MaxMessages, long MaxBytes) JoinLimits { get; init; }
 
-    /// <summary>Returns whether a message was sent within <see cref="MaxRecentAge"/>.</summary>
-    public bool HasRecent(TimeSpan now) => _lastSequence > 0 && now - _lastSentAt <= MaxRecentAge;
+    /// <summary>Returns whether a message was sent within <see cref="MaxReplayAge"/>.</summary>
+    public bool HasRecentMessages(TimeSpan now) => _lastSequence > 0 && now - _lastSentAt <= MaxReplayAge;
 
     /// <summary>Assigns the next sequence number to a message, and adds it to the replay buffer.</summary>
     /// <param name="message">The payload, preceded by space for the header. The array is retained.</param>
     /// <param name="now">The time.</param>
-    /// <param name="to">The peers to which the message may be replayed, or null for all peers.</param>
-    public void Append(byte[] message, TimeSpan now, PeerId[]? to = null)
+    /// <param name="recipients">The peers to which the message may be replayed, or null for all peers.</param>
+    public void Append(byte[] message, TimeSpan now, PeerId[]? recipients = null)
     {
         _lastSentAt = now;
-        new BroadcastHeader(BroadcastFrameKind.Datum, ++_lastSequence).Write(message);
-        _recent.Enqueue((message, now, to));
-        _recentBytes += message.Length;
+        new BroadcastHeader(BroadcastFrameKind.Message, ++_lastSequence).Write(message);
+        _replayBuffer.Enqueue((message, now, recipients));
+        _replayBytes += message.Length;
         Trim(now);
     }
 
@@ -48,16 +48,16 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// The listener's id, to omit messages addressed to other peers. Null replays every message, which is required for earlier releases,
     /// because they report skipped sequence numbers as gaps.
     /// </param>
-    public List<byte[]> Open(TimeSpan now, PeerId? listener = null)
+    public List<byte[]> CreatePreamble(TimeSpan now, PeerId? listener = null)
     {
         Trim(now);
-        var number = _lastSequence - (ulong)_recent.Count;
-        List<byte[]> messages = [new BroadcastHeader(BroadcastFrameKind.Opening, number, number == 0 ? default : now - _lastTrimmedSentAt, session).Encode()];
-        foreach (var (message, sentAt, to) in _recent)
+        var sequence = _lastSequence - (ulong)_replayBuffer.Count;
+        List<byte[]> messages = [new BroadcastHeader(BroadcastFrameKind.Opening, sequence, sequence == 0 ? default : now - _lastTrimmedSentAt, session).Encode()];
+        foreach (var (message, sentAt, recipients) in _replayBuffer)
         {
-            number++;
-            if (listener is not { } peer || to is null || to.Contains(peer))
-                messages.Add(new BroadcastHeader(BroadcastFrameKind.Replay, number, now - sentAt).Encode(message.AsSpan(BroadcastHeader.DatumLength)));
+            sequence++;
+            if (listener is not { } peer || recipients is null || recipients.Contains(peer))
+                messages.Add(new BroadcastHeader(BroadcastFrameKind.Replay, sequence, now - sentAt).Encode(message.AsSpan(BroadcastHeader.MessageHeaderLength)));
         }
 
         return messages;
@@ -68,22 +68,22 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// True if the listener tolerates skipped sequence numbers and was sent every message addressed to it. The final message then has
     /// sequence number 0, so that the listener reports no gap.
     /// </param>
-    public byte[] Close(bool isComplete = false) => new BroadcastHeader(BroadcastFrameKind.Departure, isComplete ? 0 : _lastSequence).Encode();
+    public byte[] CreateDepartureFrame(bool isComplete = false) => new BroadcastHeader(BroadcastFrameKind.Departure, isComplete ? 0 : _lastSequence).Encode();
 
     /// <summary>Discards the oldest messages until the replay buffer is within its limits.</summary>
     public void Trim(TimeSpan now)
     {
-        var (maxDatums, maxBytes) = now < JoinLimits.Until
-            ? (Math.Max(JoinLimits.MaxMessages, MaxRecentDatums), Math.Max(JoinLimits.MaxBytes, MaxRecentBytes))
-            : (MaxRecentDatums, MaxRecentBytes);
-        while (_recent.TryPeek(out var oldest)
-            && (_recent.Count > maxDatums || _recentBytes > maxBytes || now - oldest.SentAt > MaxRecentAge))
+        var (maxMessages, maxBytes) = now < JoinLimits.Until
+            ? (Math.Max(JoinLimits.MaxMessages, MaxReplayMessages), Math.Max(JoinLimits.MaxBytes, MaxReplayBytes))
+            : (MaxReplayMessages, MaxReplayBytes);
+        while (_replayBuffer.TryPeek(out var oldest)
+            && (_replayBuffer.Count > maxMessages || _replayBytes > maxBytes || now - oldest.SentAt > MaxReplayAge))
         {
-            _recent.Dequeue();
-            _recentBytes -= oldest.Message.Length;
+            _replayBuffer.Dequeue();
+            _replayBytes -= oldest.Message.Length;
             _lastTrimmedSentAt = oldest.SentAt;
         }
 
-        Invariant.Holds((ulong)_recent.Count <= _lastSequence && _recentBytes >= 0 && _recentBytes <= maxBytes);
+        Invariant.Holds((ulong)_replayBuffer.Count <= _lastSequence && _replayBytes >= 0 && _replayBytes <= maxBytes);
     }
 }

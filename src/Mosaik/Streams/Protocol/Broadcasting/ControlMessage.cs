@@ -18,13 +18,13 @@ internal enum ControlKind : byte
     /// Sent by a subscriber: grants a lease, during which the publisher may rely on its copy of the bitmap. The value is echoed from the
     /// lease request.
     /// </summary>
-    Grant = 2,
+    LeaseGrant = 2,
 
     /// <summary>Sent by a publisher: acknowledges an update. The value is the bitmap version that the publisher has applied.</summary>
     Acknowledge = 3,
 
     /// <summary>Sent by a publisher: requests a lease. The value is the publisher's current time in ticks.</summary>
-    Request = 4,
+    LeaseRequest = 4,
 }
 
 /// <summary>
@@ -49,7 +49,7 @@ internal sealed record ControlMessage(ControlKind Kind, ulong Epoch, ulong Value
     /// <summary>Returns null for a message that is malformed or of an unknown kind.</summary>
     public static ControlMessage? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < HeaderLength || bytes[0] > (byte)ControlKind.Request || (bytes.Length - HeaderLength) % WordLength != 0)
+        if (bytes.Length < HeaderLength || bytes[0] > (byte)ControlKind.LeaseRequest || (bytes.Length - HeaderLength) % WordLength != 0)
             return null;
         var words = new (ushort, ulong)[(bytes.Length - HeaderLength) / WordLength];
         for (var i = 0; i < words.Length; i++)

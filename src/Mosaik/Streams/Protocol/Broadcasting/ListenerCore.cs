@@ -7,7 +7,7 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 internal enum ListenerOutput
 {
     Nothing,
-    Datum,
+    Message,
     Gap,
 }
 
@@ -18,26 +18,26 @@ internal enum ListenerOutput
 internal sealed class ListenerCore
 {
     /// <summary>The maximum number of disconnected senders whose position is retained.</summary>
-    public const int MaxDisconnected = 1024;
+    public const int MaxDisconnectedSenders = 1024;
 
-    private readonly Dictionary<PeerId, Position> _connected = [];
-    private readonly OrderedDictionary<PeerId, Position> _disconnected = [];
+    private readonly Dictionary<PeerId, Position> _connectedSenders = [];
+    private readonly OrderedDictionary<PeerId, Position> _disconnectedSenders = [];
 
     /// <summary>Handles a received message.</summary>
-    /// <param name="from">The sender.</param>
+    /// <param name="sender">The sender.</param>
     /// <param name="header">The message's header.</param>
     /// <param name="predatesListener">
     /// Whether the referenced message was sent before this node started listening. It is then neither delivered nor reported as a gap.
     /// </param>
-    public ListenerOutput OnMessage(PeerId from, in BroadcastHeader header, bool predatesListener)
+    public ListenerOutput OnMessage(PeerId sender, in BroadcastHeader header, bool predatesListener)
     {
         if (header.Kind == BroadcastFrameKind.Opening)
-            return OnOpening(from, header, predatesListener);
-        if (!_connected.TryGetValue(from, out var position))
+            return OnOpening(sender, header, predatesListener);
+        if (!_connectedSenders.TryGetValue(sender, out var position))
             return ListenerOutput.Gap; // a correct sender always starts with an Opening header
         if (header.Kind == BroadcastFrameKind.Departure)
         {
-            _connected.Remove(from);
+            _connectedSenders.Remove(sender);
             return header.Sequence > position.LastSequence ? ListenerOutput.Gap : ListenerOutput.Nothing;
         }
 
@@ -46,29 +46,29 @@ internal sealed class ListenerCore
 
         // The connection is reliable, so skipped sequence numbers belong to messages addressed to other nodes.
         position.LastSequence = header.Sequence;
-        return predatesListener ? ListenerOutput.Nothing : ListenerOutput.Datum;
+        return predatesListener ? ListenerOutput.Nothing : ListenerOutput.Message;
     }
 
     /// <summary>
     /// Handles a closed connection. If no Departure header was received, the result is a gap, because messages may be missing and the
     /// sender may never reconnect.
     /// </summary>
-    public ListenerOutput OnEnded(PeerId from)
+    public ListenerOutput OnDisconnected(PeerId sender)
     {
-        if (!_connected.Remove(from, out var position))
+        if (!_connectedSenders.Remove(sender, out var position))
             return ListenerOutput.Nothing;
-        if (_disconnected.Count == MaxDisconnected)
-            _disconnected.RemoveAt(0);
-        _disconnected.Add(from, position);
+        if (_disconnectedSenders.Count == MaxDisconnectedSenders)
+            _disconnectedSenders.RemoveAt(0);
+        _disconnectedSenders.Add(sender, position);
         return ListenerOutput.Gap;
     }
 
-    private ListenerOutput OnOpening(PeerId from, in BroadcastHeader header, bool predatesListener)
+    private ListenerOutput OnOpening(PeerId sender, in BroadcastHeader header, bool predatesListener)
     {
-        if (!_disconnected.Remove(from, out var position) || position.Session != header.Session)
+        if (!_disconnectedSenders.Remove(sender, out var position) || position.Session != header.Session)
             position = new Position(header.Session);
-        _connected[from] = position;
-        Invariant.Holds(_disconnected.Count <= MaxDisconnected);
+        _connectedSenders[sender] = position;
+        Invariant.Holds(_disconnectedSenders.Count <= MaxDisconnectedSenders);
         if (header.Sequence <= position.LastSequence)
             return ListenerOutput.Nothing;
         position.LastSequence = header.Sequence;

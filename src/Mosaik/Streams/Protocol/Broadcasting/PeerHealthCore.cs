@@ -6,9 +6,9 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 internal sealed class PeerHealthCore
 {
     /// <summary>A peer is suspected to have failed if it ignores probes for this long plus four round-trip times.</summary>
-    public static readonly TimeSpan SuspectAfter = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan SuspicionTimeout = TimeSpan.FromSeconds(2);
 
-    private const int BulkBytes = 16 * 1024;
+    private const int BulkThresholdBytes = 16 * 1024;
 
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan BulkWindow = TimeSpan.FromSeconds(2);
@@ -19,7 +19,7 @@ internal sealed class PeerHealthCore
     private static readonly TimeSpan MaxSilencePerSample = TimeSpan.FromSeconds(1);
 
     private TimeSpan? _sampledAt;
-    private TimeSpan _silence, _probeAt, _windowEndsAt, _bulkUntil;
+    private TimeSpan _silenceDuration, _nextProbeAt, _windowEndsAt, _bulkUntil;
     private long _windowBytes;
 
     /// <summary>Records a traffic sample and returns the peer's health.</summary>
@@ -32,18 +32,18 @@ internal sealed class PeerHealthCore
         var elapsed = now - _sampledAt;
         _sampledAt = now;
         if (bytes > 0)
-            (_silence, _probeAt) = (TimeSpan.Zero, now + ProbeInterval);
+            (_silenceDuration, _nextProbeAt) = (TimeSpan.Zero, now + ProbeInterval);
         else if (elapsed is { } step)
-            _silence += step < MaxSilencePerSample ? step : MaxSilencePerSample;
-        shouldProbe = now >= _probeAt;
+            _silenceDuration += step < MaxSilencePerSample ? step : MaxSilencePerSample;
+        shouldProbe = now >= _nextProbeAt;
         if (shouldProbe)
-            _probeAt = now + ProbeInterval;
+            _nextProbeAt = now + ProbeInterval;
 
         if (now >= _windowEndsAt)
             (_windowBytes, _windowEndsAt) = (0, now + BulkWindow);
-        if (elapsed <= BulkWindow && bytes > 0 && (_windowBytes += bytes) >= BulkBytes)
+        if (elapsed <= BulkWindow && bytes > 0 && (_windowBytes += bytes) >= BulkThresholdBytes)
             _bulkUntil = now + BulkWindow;
-        return _silence >= SuspectAfter + (4 * rtt) ? PeerHealth.Suspected
+        return _silenceDuration >= SuspicionTimeout + (4 * rtt) ? PeerHealth.Suspected
             : now < _bulkUntil ? PeerHealth.Transferring
             : PeerHealth.Responsive;
     }

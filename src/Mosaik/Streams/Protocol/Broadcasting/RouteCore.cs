@@ -8,18 +8,18 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 internal sealed class RouteCore
 {
     /// <summary>The duration of a lease, measured from when it was requested.</summary>
-    public static readonly TimeSpan LeaseTime = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan LeaseDuration = TimeSpan.FromSeconds(2);
 
-    private readonly Dictionary<ushort, ulong> _words = [];
+    private readonly Dictionary<ushort, ulong> _bitmapWords = [];
     private ulong _epoch, _version;
-    private TimeSpan _leaseUntil, _renewAt;
+    private TimeSpan _leaseExpiresAt, _renewAt;
     private bool _isAckPending, _isRequestPending;
 
     /// <summary>Whether <see cref="TakeMessage"/> has a message.</summary>
     public bool HasMessage => _isAckPending || _isRequestPending;
 
     /// <summary>Whether a message for these topics must be sent on the connection.</summary>
-    public bool MustSend(ReadOnlySpan<Topic> topics, TimeSpan now) => now >= _leaseUntil || WasSubscribed(topics);
+    public bool MustSend(ReadOnlySpan<Topic> topics, TimeSpan now) => now >= _leaseExpiresAt || WasSubscribed(topics);
 
     /// <summary>
     /// Whether the last known subscriptions include any of the topics. Also true if the listener's subscriptions have not been received
@@ -29,7 +29,7 @@ internal sealed class RouteCore
     {
         foreach (var topic in topics)
         {
-            if ((_words.GetValueOrDefault(topic.Word) & topic.Bit) != 0)
+            if ((_bitmapWords.GetValueOrDefault(topic.WordIndex) & topic.BitMask) != 0)
                 return true;
         }
 
@@ -42,9 +42,9 @@ internal sealed class RouteCore
         foreach (var (index, bits) in update.Words)
         {
             if (bits == 0)
-                _words.Remove(index);
+                _bitmapWords.Remove(index);
             else
-                _words[index] = bits;
+                _bitmapWords[index] = bits;
         }
 
         if (update.Value > _version)
@@ -54,16 +54,16 @@ internal sealed class RouteCore
     public void OnGrant(ControlMessage grant, TimeSpan now)
     {
         if (grant.Epoch == _epoch && grant.Value <= (ulong)now.Ticks)
-            _leaseUntil = TimeSpan.FromTicks((long)grant.Value) + LeaseTime;
+            _leaseExpiresAt = TimeSpan.FromTicks((long)grant.Value) + LeaseDuration;
     }
 
     /// <summary>
     /// Requests a new lease once half of the current lease has elapsed. Called periodically while the node publishes to topics.
     /// </summary>
-    public void Renew(TimeSpan now)
+    public void RenewLease(TimeSpan now)
     {
         if (_version > 0 && now >= _renewAt)
-            (_isRequestPending, _renewAt) = (true, now + (LeaseTime / 2));
+            (_isRequestPending, _renewAt) = (true, now + (LeaseDuration / 2));
     }
 
     /// <summary>Dequeues the next control message for the listener, or returns null.</summary>
@@ -78,6 +78,6 @@ internal sealed class RouteCore
         if (!_isRequestPending)
             return null;
         _isRequestPending = false;
-        return new ControlMessage(ControlKind.Request, _epoch, (ulong)now.Ticks);
+        return new ControlMessage(ControlKind.LeaseRequest, _epoch, (ulong)now.Ticks);
     }
 }

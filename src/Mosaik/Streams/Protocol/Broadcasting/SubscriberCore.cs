@@ -16,34 +16,34 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     /// How long this node treats a lease as valid after receiving the request. It exceeds the sender's lease time by 10% to allow for clock
     /// drift.
     /// </summary>
-    public static readonly TimeSpan HoldTime = RouteCore.LeaseTime * 1.1;
+    public static readonly TimeSpan LeaseHoldTime = RouteCore.LeaseDuration * 1.1;
 
     private readonly Dictionary<Topic, (int Count, ulong Version)> _topics = [];
-    private readonly Dictionary<ushort, ulong> _words = [];
-    private readonly Queue<(ulong Version, TimeSpan At)> _unconfirmed = [];
+    private readonly Dictionary<ushort, ulong> _bitmapWords = [];
+    private readonly Queue<(ulong Version, TimeSpan At)> _unconfirmedVersions = [];
     private readonly List<SenderSession> _senders = [];
     private ulong _lastEpoch = lastEpoch;
     private ulong _version = 1;
 
     /// <summary>The subscriptions up to this version are confirmed.</summary>
-    public ulong Confirmed { get; private set; } = 1;
+    public ulong ConfirmedVersion { get; private set; } = 1;
 
     /// <summary>Whether <see cref="OnTick"/> has anything to do.</summary>
-    public bool NeedsTicks => _unconfirmed.Count > 0 || _senders.Exists(static sender => sender.ChangedWords.Count > 0);
+    public bool NeedsTicks => _unconfirmedVersions.Count > 0 || _senders.Exists(static sender => sender.ChangedWords.Count > 0);
 
     /// <summary>
-    /// Increments a topic's reference count. Returns the version that <see cref="Confirmed"/> must reach before the subscription is in
+    /// Increments a topic's reference count. Returns the version that <see cref="ConfirmedVersion"/> must reach before the subscription is in
     /// effect.
     /// </summary>
-    public ulong Add(Topic topic, TimeSpan now)
+    public ulong Subscribe(Topic topic, TimeSpan now)
     {
         if (!_topics.TryGetValue(topic, out var entry))
         {
             entry.Version = ++_version;
-            _unconfirmed.Enqueue((_version, now));
-            SetWord(topic.Word, _words.GetValueOrDefault(topic.Word) | topic.Bit);
+            _unconfirmedVersions.Enqueue((_version, now));
+            SetWord(topic.WordIndex, _bitmapWords.GetValueOrDefault(topic.WordIndex) | topic.BitMask);
             foreach (var sender in _senders)
-                sender.IsUpdateDue |= now < sender.LeaseUntil;
+                sender.IsUpdateDue |= now < sender.LeaseExpiresAt;
         }
 
         _topics[topic] = (entry.Count + 1, entry.Version);
@@ -52,7 +52,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     }
 
     /// <summary>Decrements a topic's reference count. If the subscription is removed, senders are notified at the next tick.</summary>
-    public void Remove(Topic topic)
+    public void Unsubscribe(Topic topic)
     {
         var (count, version) = _topics[topic];
         if (count > 1)
@@ -62,13 +62,13 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         }
 
         _topics.Remove(topic);
-        SetWord(topic.Word, _words[topic.Word] & ~topic.Bit);
+        SetWord(topic.WordIndex, _bitmapWords[topic.WordIndex] & ~topic.BitMask);
     }
 
     /// <summary>Registers a connection to a sender, and schedules the whole bitmap to be sent on it.</summary>
-    public SenderSession Open()
+    public SenderSession OpenSession()
     {
-        var sender = new SenderSession(unchecked(++_lastEpoch), [.. _words.Keys]);
+        var sender = new SenderSession(unchecked(++_lastEpoch), [.. _bitmapWords.Keys]);
         _senders.Add(sender);
         return sender;
     }
@@ -77,7 +77,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     /// Removes a closed connection, including its lease. This is safe because the sender's next connection starts without a lease and
     /// replays the skipped messages.
     /// </summary>
-    public void Close(SenderSession sender, TimeSpan now)
+    public void CloseSession(SenderSession sender, TimeSpan now)
     {
         _senders.Remove(sender);
         AdvanceConfirmed(now);
@@ -88,10 +88,10 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     {
         if (message.Epoch != sender.Epoch)
             return;
-        if (message.Kind == ControlKind.Request)
-            (sender.LeaseUntil, sender.Request, sender.IsUpdateDue) = (now + HoldTime, message.Value, sender.IsUpdateDue || sender.ChangedWords.Count > 0);
+        if (message.Kind == ControlKind.LeaseRequest)
+            (sender.LeaseExpiresAt, sender.PendingLeaseRequest, sender.IsUpdateDue) = (now + LeaseHoldTime, message.Value, sender.IsUpdateDue || sender.ChangedWords.Count > 0);
         else if (message.Value <= _version)
-            sender.Acknowledged = Math.Max(sender.Acknowledged, message.Value);
+            sender.AcknowledgedVersion = Math.Max(sender.AcknowledgedVersion, message.Value);
         AdvanceConfirmed(now);
     }
 
@@ -111,62 +111,62 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     {
         if (sender.IsUpdateDue)
         {
-            (ushort Index, ulong Bits)[] words = [.. sender.ChangedWords.Take(ControlMessage.MaxWords).Select(index => (index, _words.GetValueOrDefault(index)))];
+            (ushort Index, ulong Bits)[] words = [.. sender.ChangedWords.Take(ControlMessage.MaxWords).Select(index => (index, _bitmapWords.GetValueOrDefault(index)))];
             foreach (var (index, _) in words)
                 sender.ChangedWords.Remove(index);
             sender.IsUpdateDue = sender.ChangedWords.Count > 0;
             return new ControlMessage(ControlKind.Update, sender.Epoch, sender.IsUpdateDue ? 0 : _version, words);
         }
 
-        if (sender.Request is not { } request)
+        if (sender.PendingLeaseRequest is not { } request)
             return null;
-        sender.Request = null;
-        return new ControlMessage(ControlKind.Grant, sender.Epoch, request);
+        sender.PendingLeaseRequest = null;
+        return new ControlMessage(ControlKind.LeaseGrant, sender.Epoch, request);
     }
 
     private void SetWord(ushort index, ulong bits)
     {
         if (bits == 0)
-            _words.Remove(index);
+            _bitmapWords.Remove(index);
         else
-            _words[index] = bits;
+            _bitmapWords[index] = bits;
         foreach (var sender in _senders)
             sender.ChangedWords.Add(index);
     }
 
     private void AdvanceConfirmed(TimeSpan now)
     {
-        var known = _version;
+        var minAcknowledgedVersion = _version;
         foreach (var sender in _senders)
         {
-            if (now < sender.LeaseUntil)
-                known = Math.Min(known, sender.Acknowledged);
+            if (now < sender.LeaseExpiresAt)
+                minAcknowledgedVersion = Math.Min(minAcknowledgedVersion, sender.AcknowledgedVersion);
         }
 
         // Once LeaseHoldTime has passed since a change, every lease granted before the change has expired.
-        while (_unconfirmed.TryPeek(out var oldest) && (oldest.Version <= known || now >= oldest.At + HoldTime))
-            Confirmed = _unconfirmed.Dequeue().Version;
-        Invariant.Holds(Confirmed + (ulong)_unconfirmed.Count == _version);
+        while (_unconfirmedVersions.TryPeek(out var oldest) && (oldest.Version <= minAcknowledgedVersion || now >= oldest.At + LeaseHoldTime))
+            ConfirmedVersion = _unconfirmedVersions.Dequeue().Version;
+        Invariant.Holds(ConfirmedVersion + (ulong)_unconfirmedVersions.Count == _version);
     }
 
     /// <summary>The state of one connection to a sender.</summary>
-    internal sealed class SenderSession(ulong epoch, SortedSet<ushort> changed)
+    internal sealed class SenderSession(ulong epoch, SortedSet<ushort> changedWords)
     {
         public ulong Epoch => epoch;
 
         /// <summary>The indexes of the bitmap words that have changed and have not been sent yet.</summary>
-        public SortedSet<ushort> ChangedWords => changed;
+        public SortedSet<ushort> ChangedWords => changedWords;
 
         public bool IsUpdateDue { get; set; } = true;
 
         /// <summary>The value to echo in the grant for a pending lease request, or null if no request is pending.</summary>
-        public ulong? Request { get; set; }
+        public ulong? PendingLeaseRequest { get; set; }
 
-        public ulong Acknowledged { get; set; }
+        public ulong AcknowledgedVersion { get; set; }
 
-        public TimeSpan LeaseUntil { get; set; }
+        public TimeSpan LeaseExpiresAt { get; set; }
 
         /// <summary>Whether <see cref="TakeMessage"/> has a message.</summary>
-        public bool HasMessage => IsUpdateDue || Request is not null;
+        public bool HasMessage => IsUpdateDue || PendingLeaseRequest is not null;
     }
 }

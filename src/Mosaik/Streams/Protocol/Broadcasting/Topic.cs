@@ -11,15 +11,15 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 internal readonly record struct Topic(int Slot)
 {
     /// <summary>The index of the 64-bit word that holds the slot in a bitmap.</summary>
-    public ushort Word => (ushort)(Slot >> 6);
+    public ushort WordIndex => (ushort)(Slot >> 6);
 
     /// <summary>The slot's bit in that word.</summary>
-    public ulong Bit => 1UL << (Slot & 63);
+    public ulong BitMask => 1UL << (Slot & 63);
 
     /// <summary>Hashes a name with FNV-1a over its UTF-16 code units, and mixes the bits with a final multiplication.</summary>
     /// <param name="kind">Separates namespaces, such as groups and users.</param>
     /// <param name="name">Any text.</param>
-    public static Topic Of(byte kind, ReadOnlySpan<char> name)
+    public static Topic FromName(byte kind, ReadOnlySpan<char> name)
     {
         const ulong prime = 0x100000001b3;
         unchecked

@@ -6,15 +6,15 @@ namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 internal interface IBondHeartbeat
 {
     /// <summary>The heartbeat that all bonds on the same underlying connection share, or null if this bond sends its own pings.</summary>
-    Pulse? Pulse { get; }
+    SharedHeartbeat? SharedHeartbeat { get; }
 
     bool HasMissedHeartbeat { get; }
 
     void Start();
 
-    void OnQueued();
+    void OnMessageQueued();
 
-    void OnWritten();
+    void OnWriteCompleted();
 
     ValueTask StopAsync();
 }

@@ -17,21 +17,21 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
     private readonly Lock _lock = new();
     private readonly HeartbeatCore _core;
     private readonly ITimer _timer;
-    private readonly long _formedAt;
+    private readonly long _createdAt;
     private long _lastWriteAt;
     private bool _isStopped;
 
     public PingingHeartbeat(GroupContext context, BondConnection bond)
     {
         (_context, _bond) = (context, bond);
-        _formedAt = _lastWriteAt = context.TimeProvider.GetTimestamp();
+        _createdAt = _lastWriteAt = context.TimeProvider.GetTimestamp();
         _core = new HeartbeatCore(context.Options.Consensus, context.Random, context.Now);
         _timer = context.TimeProvider.StartTimer(
             static self => ((PingingHeartbeat)self!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <inheritdoc/>
-    public Pulse? Pulse => null;
+    public SharedHeartbeat? SharedHeartbeat => null;
 
     /// <inheritdoc/>
     public bool HasMissedHeartbeat
@@ -39,7 +39,7 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
         get
         {
             lock (_lock)
-                return _core.Missed > 0;
+                return _core.MissedCount > 0;
         }
     }
 
@@ -47,13 +47,13 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
     public void Start() => Tick(); // the first tick is immediate
 
     /// <inheritdoc/>
-    public void OnQueued()
+    public void OnMessageQueued()
     {
         // Only completed writes count as activity.
     }
 
     /// <inheritdoc/>
-    public void OnWritten() => Volatile.Write(ref _lastWriteAt, _context.TimeProvider.GetTimestamp());
+    public void OnWriteCompleted() => Volatile.Write(ref _lastWriteAt, _context.TimeProvider.GetTimestamp());
 
     /// <inheritdoc/>
     public ValueTask StopAsync()
@@ -71,12 +71,12 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
             if (_isStopped)
                 return;
             var now = _context.Now;
-            var lastReceived = _context.Node.TimeOf(Math.Max(_bond.LastReadAt, _formedAt));
-            var lastSent = _context.Node.TimeOf(Volatile.Read(ref _lastWriteAt));
-            while (_core.NextTick <= now && action != HeartbeatCore.Action.Disconnect)
-                action = _core.Tick(now, lastReceived, lastSent, _bond.IsIdle, _bond.HasRaftTraffic);
-            var due = TimeSpan.FromMilliseconds(Math.Ceiling((_core.NextTick - now).TotalMilliseconds));
-            _timer.Change(due, Timeout.InfiniteTimeSpan);
+            var lastReceivedAt = _context.Node.ToElapsedTime(Math.Max(_bond.LastReadAt, _createdAt));
+            var lastSentAt = _context.Node.ToElapsedTime(Volatile.Read(ref _lastWriteAt));
+            while (_core.NextTickAt <= now && action != HeartbeatCore.Action.Disconnect)
+                action = _core.Tick(now, lastReceivedAt, lastSentAt, _bond.IsSendQueueEmpty, _bond.HasRaftTraffic);
+            var delay = TimeSpan.FromMilliseconds(Math.Ceiling((_core.NextTickAt - now).TotalMilliseconds));
+            _timer.Change(delay, Timeout.InfiniteTimeSpan);
         }
 
         if (action == HeartbeatCore.Action.Ping)

@@ -8,35 +8,35 @@ namespace Mosaik.Groups.Protocol.Raft.Available;
 /// Tracks the match index of the leader and every connected member in Available mode. Members that abstain (opt out of the quorum) are
 /// excluded.
 /// </summary>
-/// <param name="self">The leader.</param>
-/// <param name="elected">The leader's last log position at the time of its election.</param>
-internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) : ProgressTracker
+/// <param name="leaderId">The leader.</param>
+/// <param name="lastEntryAtElection">The leader's last log position at the time of its election.</param>
+internal sealed class AvailableProgressTracker(PeerId leaderId, LogCursor lastEntryAtElection) : ProgressTracker
 {
     private readonly List<(PeerId Peer, ulong Index)> _members = [];
-    private ulong[] _sorted = [];
+    private ulong[] _sortedIndexes = [];
     private ulong _quorumIndex;
-    private ulong _commonIndex;
+    private ulong _minMatchIndex;
     private bool _isStale = true;
 
     public override int Count => _members.Count;
 
-    public override ulong CommonIndex
+    public override ulong MinMatchIndex
     {
         get
         {
             Recalculate();
-            return _commonIndex;
+            return _minMatchIndex;
         }
     }
 
-    public override ulong QuorumIndex(ulong own)
+    public override ulong GetQuorumIndex(ulong leaderIndex)
     {
-        Acknowledge(self, own);
+        Acknowledge(leaderId, leaderIndex);
         Recalculate();
         return _quorumIndex;
     }
 
-    public override ulong? MatchIndexOf(BondView bond) => IndexOf(bond.Peer) is >= 0 and var at ? _members[at].Index : null;
+    public override ulong? GetMatchIndex(BondView bond) => IndexOf(bond.Peer) is >= 0 and var position ? _members[position].Index : null;
 
     public override void OnResponse(BondView bond, Vote vote, ulong index, ulong round)
     {
@@ -46,18 +46,18 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
             Remove(bond.Peer);
     }
 
-    public override void OnLateVote(BondView bond, Vote vote) => OnResponse(bond, vote, elected.Index.Value, 0);
+    public override void OnLateVote(BondView bond, Vote vote) => OnResponse(bond, vote, lastEntryAtElection.Index.Value, 0);
 
     public override void OnBondDown(BondView bond) => Remove(bond.Peer);
 
     /// <summary>Adds a member, or raises its match index.</summary>
     public void Acknowledge(PeerId peer, ulong index)
     {
-        var at = IndexOf(peer);
-        if (at < 0)
+        var position = IndexOf(peer);
+        if (position < 0)
             _members.Add((peer, index));
-        else if (index > _members[at].Index)
-            _members[at] = (peer, index);
+        else if (index > _members[position].Index)
+            _members[position] = (peer, index);
         else
             return;
         _isStale = true;
@@ -65,10 +65,10 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
 
     private void Remove(PeerId peer)
     {
-        var at = IndexOf(peer);
-        if (at < 0)
+        var position = IndexOf(peer);
+        if (position < 0)
             return;
-        _members.RemoveAt(at);
+        _members.RemoveAt(position);
         _isStale = true;
     }
 
@@ -77,13 +77,13 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
         if (!_isStale)
             return;
         var count = _members.Count;
-        if (_sorted.Length < count)
-            _sorted = new ulong[Math.Max(8, count * 2)];
+        if (_sortedIndexes.Length < count)
+            _sortedIndexes = new ulong[Math.Max(8, count * 2)];
         for (var i = 0; i < count; i++)
-            _sorted[i] = _members[i].Index;
-        _sorted.AsSpan(0, count).Sort();
-        _quorumIndex = count == 0 ? 0 : _sorted[count - ((count / 2) + 1)];
-        _commonIndex = count == 0 ? 0 : _sorted[0];
+            _sortedIndexes[i] = _members[i].Index;
+        _sortedIndexes.AsSpan(0, count).Sort();
+        _quorumIndex = count == 0 ? 0 : _sortedIndexes[count - ((count / 2) + 1)];
+        _minMatchIndex = count == 0 ? 0 : _sortedIndexes[0];
         _isStale = false;
     }
 

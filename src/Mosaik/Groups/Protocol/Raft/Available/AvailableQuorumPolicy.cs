@@ -13,46 +13,46 @@ internal sealed class AvailableQuorumPolicy(
     RaftSettings settings, BondTable bonds, IRaftMachine machine, RandomSource random, RestartBarrier restartBarrier)
     : QuorumPolicy(machine)
 {
-    private const int StripeBits = 20;
+    private const int TermSuffixBits = 20;
 
-    private readonly ulong _stripe = random.NextBelow(1UL << StripeBits);
+    private readonly ulong _termSuffix = random.NextBelow(1UL << TermSuffixBits);
     private BootstrapPermit _permit;
 
     public override bool IsVoter => true;
 
-    public override bool IsCounted => !Preference.IsObserver;
+    public override bool CountsTowardQuorum => !Preference.IsObserver;
 
     /// <inheritdoc/>
     /// <remarks>
     /// Each node fills the low bits of its terms with a fixed random suffix, so two candidates almost never use the same term above 1.
     /// </remarks>
-    public override Term NextTerm(Term current)
+    public override Term GetNextTerm(Term current)
     {
         if (current.IsZero)
             return current.Next;
-        var next = (current.Value >> StripeBits << StripeBits) | _stripe;
-        return new Term(next > current.Value ? next : next + (1UL << StripeBits));
+        var next = (current.Value >> TermSuffixBits << TermSuffixBits) | _termSuffix;
+        return new Term(next > current.Value ? next : next + (1UL << TermSuffixBits));
     }
 
-    public override bool MayRequestVotes(LogCursor last) => (_permit != BootstrapPermit.Refuse || !last.Index.IsZero) && restartBarrier.Allows(last);
+    public override bool MayRequestVotes(LogCursor last) => (_permit != BootstrapPermit.Refuse || !last.Index.IsZero) && restartBarrier.AllowsCampaign(last);
 
-    public override void Permit(BootstrapPermit permit) => _permit = permit;
+    public override void SetBootstrapPermit(BootstrapPermit permit) => _permit = permit;
 
-    public override bool WithholdsVote(LogCursor last) => restartBarrier.IsWaiting;
+    public override bool ShouldWithholdVote(LogCursor last) => restartBarrier.IsWaiting;
 
-    public override Vote DecideVote(bool isEqual, bool isRecentlyJoined) =>
-        isRecentlyJoined || !isEqual || Preference.IsObserver ? Vote.Abstained : Vote.Granted;
+    public override Vote DecideVote(bool areLogsEqual, bool isRecentlyJoined) =>
+        isRecentlyJoined || !areLogsEqual || Preference.IsObserver ? Vote.Abstained : Vote.Granted;
 
     public override bool IsElected(Election election) => election.HasMajorityOfPresent;
 
-    public override ProgressTracker Elect(Election election, LogCursor last)
+    public override ProgressTracker CreateProgressTracker(Election election, LogCursor last)
     {
-        var progress = new AvailableProgressTracker(settings.Self, last);
-        foreach (var member in election.Requested)
+        var progress = new AvailableProgressTracker(settings.LocalId, last);
+        foreach (var member in election.Participants)
         {
             var isPresent = member == settings.Member || bonds.Contains(member);
-            if (isPresent && !election.IsAbstained(member))
-                progress.Acknowledge(member.PeerId, election.IsGranted(member) ? last.Index.Value : 0);
+            if (isPresent && !election.HasAbstained(member))
+                progress.Acknowledge(member.PeerId, election.HasGranted(member) ? last.Index.Value : 0);
         }
 
         return progress;

@@ -18,12 +18,12 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
     private static readonly TimeSpan NewBondPeriod = TimeSpan.FromSeconds(10);
 
-    private bool Applies => !settings.IsMajority && !history.IsMixed && !log.Committed.Index.IsZero;
+    private bool IsApplicable => !settings.IsMajority && !history.HasHadLegacyPeer && !log.Committed.Index.IsZero;
 
     /// <summary>
     /// The number of members on this node's side. New bonds are excluded, so that the other side is not counted when the partition heals.
     /// </summary>
-    private int Size
+    private int LocalSideSize
     {
         get
         {
@@ -35,7 +35,7 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     }
 
     /// <summary>Describes this node's side for a heartbeat or a vote request; null if no bond is new, or the tie-break does not apply.</summary>
-    public PartitionSide? Describe() => Applies && Size is var size && size <= bonds.Count ? new PartitionSide((ulong)size, TermHistory()) : null;
+    public PartitionSide? DescribeLocalSide() => IsApplicable && LocalSideSize is var size && size <= bonds.Count ? new PartitionSide((ulong)size, GetTermHistory()) : null;
 
     /// <summary>
     /// Compares another member's side with this node's side. <paramref name="lineage"/> identifies the bootstrap that started the other
@@ -43,35 +43,35 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     /// </summary>
     public PartitionSideOrder Compare(PartitionSide? other, UniqueId? lineage)
     {
-        if (other is null || !Applies || other.Size == (ulong)Size || !HasDiverged(other.TermHistory, lineage))
+        if (other is null || !IsApplicable || other.Size == (ulong)LocalSideSize || !HasDiverged(other.TermHistory, lineage))
             return PartitionSideOrder.None;
-        return other.Size > (ulong)Size ? PartitionSideOrder.Larger : PartitionSideOrder.Smaller;
+        return other.Size > (ulong)LocalSideSize ? PartitionSideOrder.Larger : PartitionSideOrder.Smaller;
     }
 
     /// <summary>
     /// Whether each side is known to have committed entries that the other side lacks. If not, the longer log can win without data loss.
     /// </summary>
-    private bool HasDiverged(IReadOnlyList<LogCursor> others, UniqueId? lineage) =>
-        history.IsOther(lineage) || (TermHistory() is var own && Lacks(own, others[0]) && Lacks(others, own[0]));
+    private bool HasDiverged(IReadOnlyList<LogCursor> remoteTerms, UniqueId? lineage) =>
+        history.IsDifferentLineage(lineage) || (GetTermHistory() is var localTerms && LacksEntry(localTerms, remoteTerms[0]) && LacksEntry(remoteTerms, localTerms[0]));
 
     /// <summary>
-    /// Whether a log is known to lack <paramref name="entry"/>. <paramref name="ends"/> lists the last entry of each recent term in that
+    /// Whether a log is known to lack <paramref name="entry"/>. <paramref name="termEnds"/> lists the last entry of each recent term in that
     /// log, newest first. For an entry of an older term, only the log's length is checked.
     /// </summary>
-    private static bool Lacks(IReadOnlyList<LogCursor> ends, LogCursor entry) => entry.Index > ends[0].Index
-        || (entry.Term >= ends[^1].Term && !ends.Any(end => end.Term == entry.Term && end.Index >= entry.Index));
+    private static bool LacksEntry(IReadOnlyList<LogCursor> termEnds, LogCursor entry) => entry.Index > termEnds[0].Index
+        || (entry.Term >= termEnds[^1].Term && !termEnds.Any(end => end.Term == entry.Term && end.Index >= entry.Index));
 
-    private List<LogCursor> TermHistory()
+    private List<LogCursor> GetTermHistory()
     {
         // Prefer the term history kept for snapshot transfers, because the entries from the start of a long partition may already be
         // compacted.
         if (provider.Terms is { } terms && terms.Last == log.Committed)
-            return [.. terms.All.TakeLast(PartitionSide.MaxTerms).Reverse()];
-        List<LogCursor> ends = [log.Committed];
-        while (ends.Count < PartitionSide.MaxTerms && ends[^1] is { Term.IsZero: false } last
-            && LogDivergence.LastShared(log.Store, new LogCursor(new Term(last.Term.Value - 1), last.Index)) is { } before)
-            ends.Add(before);
-        return ends;
+            return [.. terms.TermEnds.TakeLast(PartitionSide.MaxTerms).Reverse()];
+        List<LogCursor> termEnds = [log.Committed];
+        while (termEnds.Count < PartitionSide.MaxTerms && termEnds[^1] is { Term.IsZero: false } last
+            && LogDivergence.FindLastCommonEntry(log.Store, new LogCursor(new Term(last.Term.Value - 1), last.Index)) is { } previousTermEnd)
+            termEnds.Add(previousTermEnd);
+        return termEnds;
     }
 }
 

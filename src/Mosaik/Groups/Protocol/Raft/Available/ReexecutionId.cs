@@ -17,7 +17,7 @@ internal static class ReexecutionId
     /// <param name="lineage">
     /// The id of the bootstrap that started the log. It is needed for entries of term 1, because every bootstrap uses that term.
     /// </param>
-    public static UniqueId Of(GroupId group, LogCursor entry, UniqueId? lineage)
+    public static UniqueId Create(GroupId group, LogCursor entry, UniqueId? lineage)
     {
         Span<byte> id = stackalloc byte[UniqueId.Length];
         BinaryPrimitives.WriteUInt64LittleEndian(id, entry.Term.Value);
@@ -35,6 +35,6 @@ internal static class ReexecutionId
         var entry = new LogCursor(
             new Term(BinaryPrimitives.ReadUInt64LittleEndian(id.AsSpan())),
             new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(id.AsSpan()[sizeof(ulong)..])));
-        return log.TermAt(entry.Index) == entry.Term && Of(group, entry, lineage) == id;
+        return log.TermAt(entry.Index) == entry.Term && Create(group, entry, lineage) == id;
     }
 }

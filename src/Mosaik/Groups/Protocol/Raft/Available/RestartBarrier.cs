@@ -9,9 +9,9 @@ namespace Mosaik.Groups.Protocol.Raft.Available;
 /// </summary>
 internal sealed class RestartBarrier(RaftSettings settings, StepContext step, BondTable bonds)
 {
-    private TimeSpan _until;
-    private bool _hasFollowed;
-    private bool _isChanged;
+    private TimeSpan _deadline;
+    private bool _hasFollowedLeader;
+    private bool _havePeersChanged;
     private bool _hasRaisedEvent;
 
     /// <summary>
@@ -20,16 +20,16 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     public IReadOnlyList<PeerId> KnownPeers { get; private set; } = [];
 
     /// <summary>Whether this node still waits for a majority of its last known members. It neither campaigns nor votes meanwhile.</summary>
-    public bool IsWaiting => step.Now < _until && 1 + KnownPeers.Count(bonds.Contains) <= (1 + KnownPeers.Count) / 2;
+    public bool IsWaiting => step.Now < _deadline && 1 + KnownPeers.Count(bonds.Contains) <= (1 + KnownPeers.Count) / 2;
 
     /// <summary>Whether this node may campaign with a log that ends at the given entry. The first refusal raises an event.</summary>
-    public bool Allows(LogCursor last)
+    public bool AllowsCampaign(LogCursor lastEntry)
     {
         var isWaiting = IsWaiting;
-        if (!isWaiting && (settings.AllowBootstrap || _hasFollowed || !last.Index.IsZero))
+        if (!isWaiting && (settings.AllowBootstrap || _hasFollowedLeader || !lastEntry.Index.IsZero))
             return true;
         if (!_hasRaisedEvent)
-            step.Raise(isWaiting ? new RaftEvent.WaitsForKnownPeers([.. KnownPeers.Where(peer => !bonds.Contains(peer))]) : new RaftEvent.WaitsForData());
+            step.RaiseEvent(isWaiting ? new RaftEvent.WaitsForKnownPeers([.. KnownPeers.Where(peer => !bonds.Contains(peer))]) : new RaftEvent.WaitsForData());
         _hasRaisedEvent = true;
         return false;
     }
@@ -37,16 +37,16 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     public void Restore(IReadOnlyList<PeerId> knownPeers)
     {
         KnownPeers = knownPeers;
-        _until = settings.RejoinTimeout < TimeSpan.Zero ? TimeSpan.MaxValue : step.Now + settings.RejoinTimeout;
+        _deadline = settings.RejoinTimeout < TimeSpan.Zero ? TimeSpan.MaxValue : step.Now + settings.RejoinTimeout;
     }
 
     /// <summary>Lifts the barrier, because this node's log matches a leader's.</summary>
-    public void OnVerified() => (_until, _hasFollowed) = (TimeSpan.Zero, true);
+    public void OnLogVerified() => (_deadline, _hasFollowedLeader) = (TimeSpan.Zero, true);
 
     /// <summary>Lifts the barrier, because this node has become the leader.</summary>
-    public void OnElected() => (_until, _isChanged) = (TimeSpan.Zero, true);
+    public void OnElected() => (_deadline, _havePeersChanged) = (TimeSpan.Zero, true);
 
-    public void OnBondsChanged() => _isChanged = true;
+    public void OnBondsChanged() => _havePeersChanged = true;
 
     /// <summary>
     /// Updates <see cref="KnownPeers"/> after a commit. A disconnect alone must not remove a peer: until this node commits without that
@@ -54,18 +54,18 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     /// </summary>
     public void OnCommitted()
     {
-        if (!_isChanged || settings.IsMajority)
+        if (!_havePeersChanged || settings.IsMajority)
             return;
-        _isChanged = false;
-        List<PeerId> present = [];
+        _havePeersChanged = false;
+        List<PeerId> connectedPeers = [];
         foreach (var bond in bonds)
         {
             // A peer without a disk is not worth waiting for: it is either running and will connect soon, or has lost its state.
             if (bond.IsDurable)
-                present.Add(bond.Peer);
+                connectedPeers.Add(bond.Peer);
         }
 
-        if (!present.SequenceEqual(KnownPeers))
-            KnownPeers = present;
+        if (!connectedPeers.SequenceEqual(KnownPeers))
+            KnownPeers = connectedPeers;
     }
 }

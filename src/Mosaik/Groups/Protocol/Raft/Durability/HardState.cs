@@ -9,19 +9,19 @@ namespace Mosaik.Groups.Protocol.Raft.Durability;
 /// <remarks>The lists are compared by reference, so a changed list must be a new instance.</remarks>
 /// <param name="Term">The current term.</param>
 /// <param name="Vote">The candidate that the member voted for in that term.</param>
-/// <param name="Committed">The commit index.</param>
+/// <param name="CommitIndex">The commit index.</param>
 /// <param name="Lineage">In Available mode, the id of the bootstrap that wrote the entries of term 1.</param>
-/// <param name="IsMixed">In Available mode, whether the group has ever had a member without the .NET extensions, such as a Rust node.</param>
+/// <param name="HasHadLegacyPeer">In Available mode, whether the group has ever had a member without the .NET extensions, such as a Rust node.</param>
 /// <param name="KnownPeers">
 /// In Available mode, the peers with a data directory that were connected at the last commit, in ascending order.
 /// </param>
 /// <param name="Watermarks">In Majority mode, the term and index that each of the other members has reported as durable.</param>
 internal readonly record struct HardState(
-    Term Term, GroupMember? Vote, LogIndex Committed, UniqueId? Lineage, bool IsMixed, IReadOnlyList<PeerId> KnownPeers,
+    Term Term, GroupMember? Vote, LogIndex CommitIndex, UniqueId? Lineage, bool HasHadLegacyPeer, IReadOnlyList<PeerId> KnownPeers,
     IReadOnlyList<DurableWatermark> Watermarks)
 {
     /// <summary>The state of a member that has never run.</summary>
-    public static HardState Empty { get; } = new(Term.Zero, null, LogIndex.Zero, null, IsMixed: false, [], []);
+    public static HardState Empty { get; } = new(Term.Zero, null, LogIndex.Zero, null, HasHadLegacyPeer: false, [], []);
 
     public bool HasSameVote(in HardState other) => Term == other.Term && Vote == other.Vote;
 }

@@ -30,11 +30,11 @@ internal sealed class WriteRequest
     public LogIndex FirstIndex { get; private set; }
 
     /// <summary>The position that a snapshot of the state machine would have if it were taken now.</summary>
-    public SnapshotPoint Applied { get; private set; }
+    public SnapshotPoint AppliedPosition { get; private set; }
 
     public void Append(LogEntry entry)
     {
-        BeginNext();
+        ResetIfIssued();
         _entries.Add(entry);
     }
 
@@ -43,17 +43,17 @@ internal sealed class WriteRequest
     /// </summary>
     public void Truncate(LogIndex oldLast, LogIndex newLast)
     {
-        BeginNext();
-        var removed = oldLast.Value - newLast.Value;
-        var unsent = (int)Math.Min(removed, (ulong)_entries.Count);
-        _entries.RemoveRange(_entries.Count - unsent, unsent);
-        if (removed > (ulong)unsent)
+        ResetIfIssued();
+        var removedCount = oldLast.Value - newLast.Value;
+        var unwrittenCount = (int)Math.Min(removedCount, (ulong)_entries.Count);
+        _entries.RemoveRange(_entries.Count - unwrittenCount, unwrittenCount);
+        if (removedCount > (ulong)unwrittenCount)
             TruncateFrom = newLast.Next;
     }
 
-    public void Replace()
+    public void OnSnapshotInstalled()
     {
-        BeginNext();
+        ResetIfIssued();
         _entries.Clear();
         ReplacesLog = true;
         TruncateFrom = LogIndex.One;
@@ -63,20 +63,20 @@ internal sealed class WriteRequest
     /// Caps the durable index reported by the storage if the log has been truncated since the last request. The storage does not know about
     /// that truncation yet, so its index may cover entries that have been replaced.
     /// </summary>
-    public LogIndex CapDurableIndex(LogIndex durable) => !_isIssued && TruncateFrom is { } from && from <= durable ? from.Previous : durable;
+    public LogIndex CapDurableIndex(LogIndex durableIndex) => !_isIssued && TruncateFrom is { } from && from <= durableIndex ? from.Previous : durableIndex;
 
     /// <summary>Finalizes the request for the storage. The next change starts a new request.</summary>
-    public WriteRequest Issue(in HardState hardState, LogIndex last, SnapshotPoint applied)
+    public WriteRequest Issue(in HardState hardState, LogIndex lastIndex, SnapshotPoint appliedPosition)
     {
-        BeginNext();
+        ResetIfIssued();
         HardState = hardState;
-        FirstIndex = new LogIndex(last.Value + 1 - (ulong)_entries.Count);
-        Applied = applied;
+        FirstIndex = new LogIndex(lastIndex.Value + 1 - (ulong)_entries.Count);
+        AppliedPosition = appliedPosition;
         _isIssued = true;
         return this;
     }
 
-    private void BeginNext()
+    private void ResetIfIssued()
     {
         if (!_isIssued)
             return;

@@ -20,24 +20,24 @@ internal sealed class Leadership
     private readonly QueuedCalls _calls;
     private readonly QueuedReads _reads;
     private readonly StepContext _step;
-    private readonly Departure _departure;
+    private readonly DepartureTracker _departure;
     private bool _isTransferring;
     private GroupMember? _successor;
-    private TimeSpan? _displacedAt;
+    private TimeSpan? _replacedAt;
 
     // Whether new calls are delayed until the whole log is committed. This is required before the voter set shrinks below a majority of its
     // target size, because the smaller quorum must not commit any application write.
     private bool _isDraining;
 
-    /// <summary>Creates the state of a newly elected leader. <see cref="Begin"/> announces it to the other members.</summary>
+    /// <summary>Creates the state of a newly elected leader. <see cref="Start"/> announces it to the other members.</summary>
     public Leadership(
-        RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pending, ProgressTracker progress, PartitionTieBreak tieBreak, Departure departure,
+        RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pendingCalls, ProgressTracker progress, PartitionTieBreak tieBreak, DepartureTracker departure,
         Term term)
     {
         (_step, _bonds, _log, _term, _progress, _departure) = (step, bonds, log, term, progress, departure);
         _settings = settings;
         _replicator = new Replicator(settings, step, bonds, log, tieBreak, term);
-        _calls = new QueuedCalls(settings, step, pending);
+        _calls = new QueuedCalls(settings, step, pendingCalls);
         _reads = new QueuedReads(step, log);
         Quiescence = new Quiescence(settings, step, bonds, log, progress, _replicator);
         Quiescence.ClearResponses();
@@ -48,10 +48,10 @@ internal sealed class Leadership
 
     public ProgressTracker ProgressTracker => _progress;
 
-    public int Waiting => _calls.Count + _reads.Count;
+    public int QueuedCount => _calls.Count + _reads.Count;
 
     /// <summary>Whether a quorum has responded within the election timeout (check-quorum).</summary>
-    public bool HasQuorum => _step.Now < _progress.Deadline;
+    public bool HasQuorum => _step.Now < _progress.StepDownDeadline;
 
     /// <summary>
     /// When <see cref="TryAdvance"/> must be called next. While the group is quiescent, <see cref="Quiescence"/> has its own deadline
@@ -63,8 +63,8 @@ internal sealed class Leadership
         {
             if (Quiescence.IsActive)
                 return TimeSpan.MaxValue;
-            var next = _replicator.Deadline < _reads.Deadline ? _replicator.Deadline : _reads.Deadline;
-            return next < _progress.Deadline ? next : _progress.Deadline;
+            var next = _replicator.NextHeartbeatAt < _reads.Deadline ? _replicator.NextHeartbeatAt : _reads.Deadline;
+            return next < _progress.StepDownDeadline ? next : _progress.StepDownDeadline;
         }
     }
 
@@ -72,20 +72,20 @@ internal sealed class Leadership
     // ensures that no uncommitted change from an earlier leader can still take effect.
     private bool IsConfigCommitted => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
-    private bool IsMembershipStable => _settings.IsMajority && !_isTransferring && !_departure.IsAnyAnnounced
-        && _log.Committed.Index.Value > _log.Configs.LastIndex && _progress.IsComplete;
+    private bool IsMembershipStable => _settings.IsMajority && !_isTransferring && !_departure.IsAnyAwaitingRelease
+        && _log.Committed.Index.Value > _log.Configs.LastIndex && _progress.AreAllVotersPresent;
 
     /// <summary>Sends the first messages of the term.</summary>
-    public void Begin()
+    public void Start()
     {
-        if (_progress.FirstEntry is { } opening)
+        if (_progress.FirstEntry is { } firstEntry)
         {
-            AppendOwn(opening);
+            AppendProtocolEntry(firstEntry);
             return;
         }
 
         _replicator.ResendLastEntry();
-        _replicator.Heartbeat();
+        _replicator.BroadcastHeartbeat();
     }
 
     /// <summary>Queues a call, which is appended at the end of the step.</summary>
@@ -94,23 +94,23 @@ internal sealed class Leadership
         _calls.Add(token, from, requestId, _log.AddTimestamps(commands), mode);
 
     /// <summary>Answers a strong query immediately in Available mode, and after a ReadIndex round in Majority mode.</summary>
-    public void Submit(Read read)
+    public void Submit(QueuedRead read)
     {
-        if (_progress.ConfirmsReads)
+        if (_progress.UsesReadIndex)
             _reads.Add(read);
         else
-            _reads.Answer(read);
+            _reads.Respond(read);
     }
 
     /// <summary>Appends the entry that activates a feature level, if that is possible now.</summary>
-    public void Activate(int level, RaftSettings settings)
+    public void ActivateLevel(int level, RaftSettings settings)
     {
         if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted || _isTransferring
-            || !voterSet.Contains(settings.Member) || LevelObstacle.Find(level, settings, _bonds, _log.Configs) is not null)
+            || !voterSet.Contains(settings.Member) || FeatureLevelBlocker.Find(level, settings, _bonds, _log.Configs) is not null)
             return;
         Quiescence.End();
-        var voters = new VoterSet(voterSet.Members, settings.TargetSizeOf(voterSet));
-        AppendOwn(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed }.Encode());
+        var voters = new VoterSet(voterSet.Members, settings.GetTargetSize(voterSet));
+        AppendProtocolEntry(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed }.Encode());
     }
 
     /// <summary>
@@ -122,10 +122,10 @@ internal sealed class Leadership
         if (isSealed == _log.Configs.IsSealed || _log.Configs is not { Level: >= ConfigEntry.SealLevel, Current: { } current }
             || _isTransferring || !IsConfigCommitted || !current.Contains(_settings.Member) || current.Count != current.TargetSize)
             return;
-        if (!isSealed && !SealRelease.IsAgreed(current, _settings.Member, _bonds, _step.Now))
+        if (!isSealed && !UnsealCoordinator.HaveAllVotersAgreed(current, _settings.Member, _bonds, _step.Now))
             return;
         Quiescence.End();
-        AppendOwn(new ConfigEntry(ConfigChangeKind.Seal, _settings.Member, current) { IsSealed = isSealed, Level = _log.Configs.Level }.Encode());
+        AppendProtocolEntry(new ConfigEntry(ConfigChangeKind.Seal, _settings.Member, current) { IsSealed = isSealed, Level = _log.Configs.Level }.Encode());
     }
 
     /// <summary>Handles an AppendEntries response of this term.</summary>
@@ -162,13 +162,13 @@ internal sealed class Leadership
         if (Quiescence.IsActive && _step.Now < Quiescence.Deadline)
             return true;
         Quiescence.End();
-        if (_step.Now >= _progress.Deadline)
+        if (_step.Now >= _progress.StepDownDeadline)
             return false;
-        _reads.Expire();
-        if (_step.Now < _replicator.Deadline)
+        _reads.FailExpired();
+        if (_step.Now < _replicator.NextHeartbeatAt)
             return true;
-        if (Waiting > 0 || _isTransferring || _departure.IsAnyAnnounced || !Quiescence.TryBegin())
-            _replicator.Heartbeat();
+        if (QueuedCount > 0 || _isTransferring || _departure.IsAnyAwaitingRelease || !Quiescence.TryBegin())
+            _replicator.BroadcastHeartbeat();
         _progress.OnHeartbeat(_log.Committed.Index.Value);
         return true;
     }
@@ -177,14 +177,14 @@ internal sealed class Leadership
     /// Appends queued calls, advances the commit index and answers reads at the end of a step. Returns false if the leader must step down
     /// because it is no longer a voter.
     /// </summary>
-    public bool TryFlush(bool moreFollows)
+    public bool TryFlush(bool hasMoreCommands)
     {
         AdvanceCommit();
         if (!TryChangeConfig())
             return false;
         if (_log.Committed.Term == _term && _reads.AssignRound(_replicator.Round + 1))
             _replicator.RequestHeartbeat();
-        if (_log.Configs.IsMinority)
+        if (_log.Configs.IsBelowMajority)
             _calls.RejectWrites();
         if (_log.Configs.IsSealed)
             _calls.RejectWrites(OfflineReason.MigrationPending);
@@ -192,11 +192,11 @@ internal sealed class Leadership
         if (!_isTransferring && !_isDraining && _progress.AcceptsCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
-        NameSuccessor();
-        if (_replicator.IsHeartbeatRequested || (!moreFollows && _replicator.HasUnannouncedCommit))
-            _replicator.Heartbeat();
+        AnnounceSuccessor();
+        if (_replicator.IsHeartbeatRequested || (!hasMoreCommands && _replicator.HasUnannouncedCommit))
+            _replicator.BroadcastHeartbeat();
         _replicator.IsOnlyReplicating = false;
-        _reads.Answer(_progress);
+        _reads.Respond(_progress);
         ReleaseLeavingMembers();
         return true;
     }
@@ -215,29 +215,29 @@ internal sealed class Leadership
     public void CancelTransfer() => (_isTransferring, _successor) = (false, null);
 
     /// <summary>Fails the queued calls and queries when leadership ends, or redirects them to the successor after a transfer.</summary>
-    public void End()
+    public void StepDown()
     {
         if (_isTransferring)
         {
-            _calls.Redirect();
-            _reads.Redirect();
+            _calls.RedirectAll();
+            _reads.RedirectAll();
             return;
         }
 
-        _calls.Fail();
+        _calls.FailAll();
         _reads.Fail();
     }
 
     private void AdvanceCommit()
     {
-        var quorum = _progress.QuorumIndex(_log.Stored.Value);
-        if (quorum <= _log.Committed.Index.Value || _log.Store.TermAt(new LogIndex(quorum)) != _term)
+        var quorumIndex = _progress.GetQuorumIndex(_log.DurableIndex.Value);
+        if (quorumIndex <= _log.Committed.Index.Value || _log.Store.TermAt(new LogIndex(quorumIndex)) != _term)
         {
             // In Available mode, entries from earlier terms can also be committed once every member that counts toward the quorum has them.
-            quorum = _progress.CommonIndex;
+            quorumIndex = _progress.MinMatchIndex;
         }
 
-        _log.CommitUpTo(quorum, _progress);
+        _log.CommitUpTo(quorumIndex, _progress);
     }
 
     /// <summary>
@@ -245,9 +245,9 @@ internal sealed class Leadership
     /// </summary>
     private bool TryChangeConfig()
     {
-        var committed = _log.Committed.Index.Value;
+        var commitIndex = _log.Committed.Index.Value;
         _isDraining = false;
-        if (_progress.TryRecordLeavingVoters(committed))
+        if (_progress.TryRecordLeavingVoters(commitIndex))
             _replicator.RequestHeartbeat();
         if (_log.Configs.Current is null || !IsConfigCommitted)
             return true;
@@ -256,16 +256,16 @@ internal sealed class Leadership
             // A departing leader stays until it has named a successor, so that the followers do not have to wait for an election timeout.
             if (_departure.Phase != DeparturePhase.None || TryYieldToDurableVoter())
                 return true;
-            _replicator.Heartbeat();
+            _replicator.BroadcastHeartbeat();
             return false;
         }
 
-        if (!_isTransferring && _progress.NextChange(committed) is { } change)
+        if (!_isTransferring && _progress.GetNextConfigChange(commitIndex) is { } change)
         {
             Quiescence.End();
-            _isDraining = change.IsMinority() && _log.Committed != _log.Last;
+            _isDraining = change.IsBelowMajority() && _log.Committed != _log.Last;
             if (!_isDraining)
-                AppendOwn((change with { Level = _log.Configs.Level, IsSealed = _log.Configs.IsSealed }).Encode());
+                AppendProtocolEntry((change with { Level = _log.Configs.Level, IsSealed = _log.Configs.IsSealed }).Encode());
         }
 
         return true;
@@ -274,21 +274,21 @@ internal sealed class Leadership
     // A leader without a disk that was replaced by a voter with a disk also transfers leadership. No shutdown timeout applies in this case,
     // so the transfer is limited to one election timeout here.
     private bool TryYieldToDurableVoter() => !_settings.IsDurable && _departure.Selection.UsesDisks
-        && _step.Now < (_displacedAt ??= _step.Now) + _settings.ElectionTimeout && BeginTransfer();
+        && _step.Now < (_replacedAt ??= _step.Now) + _settings.ElectionTimeout && BeginTransfer();
 
     // Tells departing members that they may stop. The successor is excluded, because as the next leader it decides when it can leave.
     private void ReleaseLeavingMembers()
     {
-        if (!_departure.IsAnyAnnounced)
+        if (!_departure.IsAnyAwaitingRelease)
             return;
-        foreach (var member in _departure.Waiting)
+        foreach (var member in _departure.MembersAwaitingRelease)
         {
             if (member != _successor && _progress.MayRelease(member, IsConfigCommitted))
                 _departure.Release(member);
         }
     }
 
-    private void AppendOwn(ReadOnlyMemory<byte> bytes)
+    private void AppendProtocolEntry(ReadOnlyMemory<byte> bytes)
     {
         var previous = _log.Last;
         var entry = new LogEntry(_term, bytes);
@@ -298,7 +298,7 @@ internal sealed class Leadership
     }
 
     // The named successor campaigns immediately instead of waiting for an election timeout (docs/protocol/groups.md#leadership-transfer).
-    private void NameSuccessor()
+    private void AnnounceSuccessor()
     {
         if (!_isTransferring || _successor is not null || _log.Committed.Index != _log.Last.Index)
             return;
@@ -307,7 +307,7 @@ internal sealed class Leadership
         var phase = DeparturePhase.Announced;
         foreach (var bond in _bonds)
         {
-            if (bond is { IsExtended: true, Departure: DeparturePhase.None } && _progress.CanBeSuccessor(bond) && _progress.MatchIndexOf(bond) is not null)
+            if (bond is { SupportsExtensions: true, Departure: DeparturePhase.None } && _progress.CanBeSuccessor(bond) && _progress.GetMatchIndex(bond) is not null)
                 phase = DeparturePhase.None;
         }
 
@@ -315,13 +315,13 @@ internal sealed class Leadership
         {
             if (bond.Departure != phase || !_progress.CanBeSuccessor(bond))
                 continue;
-            if (!bond.IsExtended || _progress.MatchIndexOf(bond) is not { } acknowledged || acknowledged < _log.Last.Index.Value)
+            if (!bond.SupportsExtensions || _progress.GetMatchIndex(bond) is not { } matchIndex || matchIndex < _log.Last.Index.Value)
                 continue;
 
             // The successor is named only once. If it declines, an ordinary election follows. The heartbeat is broadcast, because all
             // followers need the final commit index to complete their pending calls before the leader steps down.
             _successor = bond.Member;
-            _replicator.Heartbeat(bond.Peer);
+            _replicator.BroadcastHeartbeat(bond.Peer);
             return;
         }
     }

@@ -13,7 +13,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     private readonly RaftSettings _settings;
     private readonly ConfigLog _configs;
-    private readonly MajorityQuorumPolicy _quorum;
+    private readonly MajorityQuorumPolicy _quorumPolicy;
     private readonly StepContext _step;
     private readonly BondTable _bonds;
     private readonly VoterProgress _progress;
@@ -22,13 +22,13 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     private TimeSpan? _minoritySince;
 
     public MajorityProgressTracker(
-        RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, MajorityQuorumPolicy quorumPolicy, LostVoters absences,
+        RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, MajorityQuorumPolicy quorumPolicy, LostVoters lostVoters,
         ReadOnlyMemory<byte> firstEntry)
     {
-        (_settings, _step, _bonds, _configs, _quorum) = (settings, step, bonds, configs, quorumPolicy);
+        (_settings, _step, _bonds, _configs, _quorumPolicy) = (settings, step, bonds, configs, quorumPolicy);
         _progress = new VoterProgress(step.Now);
         _handover = new VoteHandover(settings, step, bonds, configs, quorumPolicy.Departure, _progress);
-        _replacement = new VoterReplacement(settings, step, bonds, configs, absences, _progress, quorumPolicy.Departure, _handover);
+        _replacement = new VoterReplacement(settings, step, bonds, configs, lostVoters, _progress, quorumPolicy.Departure, _handover);
         FirstEntry = firstEntry;
     }
 
@@ -40,30 +40,30 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override ReadOnlyMemory<byte>? FirstEntry { get; }
 
-    public override bool ConfirmsReads => true;
+    public override bool UsesReadIndex => true;
 
-    public override bool AcceptsCommands => !_quorum.Rule.IsActive;
+    public override bool AcceptsCommands => !_quorumPolicy.BootstrapRule.IsActive;
 
-    public override bool IsComplete => _quorum.IsComplete;
+    public override bool AreAllVotersPresent => _quorumPolicy.IsVoterSetComplete;
 
-    public override ulong ConfirmedRound => ReachedByQuorum(ulong.MaxValue, static (self, member) => self._progress.RoundOf(member));
+    public override ulong ConfirmedRound => GetQuorumValue(ulong.MaxValue, static (self, member) => self._progress.GetRound(member));
 
     /// <inheritdoc/>
     /// <remarks>
     /// The deadline is one election timeout after the last contact with a quorum. Initially, it is measured from the election.
     /// </remarks>
-    public override TimeSpan Deadline
+    public override TimeSpan StepDownDeadline
     {
         get
         {
-            var quorum = ReachedByQuorum(TimeSpan.MaxValue, static (self, member) => self._progress.HeardAt(member) ?? self._progress.ElectedAt);
-            return quorum == TimeSpan.MaxValue ? quorum : quorum + _settings.ElectionTimeout;
+            var lastQuorumContactAt = GetQuorumValue(TimeSpan.MaxValue, static (self, member) => self._progress.GetLastContactTime(member) ?? self._progress.ElectedAt);
+            return lastQuorumContactAt == TimeSpan.MaxValue ? lastQuorumContactAt : lastQuorumContactAt + _settings.ElectionTimeout;
         }
     }
 
-    public override ulong QuorumIndex(ulong own) => ReachedByQuorum(own, static (self, member) => self._progress.IndexOf(member));
+    public override ulong GetQuorumIndex(ulong leaderIndex) => GetQuorumValue(leaderIndex, static (self, member) => self._progress.GetMatchIndex(member));
 
-    public override ulong? MatchIndexOf(BondView bond) => _configs.Current?.Contains(bond.Member) == true ? _progress.IndexOf(bond.Member) : null;
+    public override ulong? GetMatchIndex(BondView bond) => _configs.Current?.Contains(bond.Member) == true ? _progress.GetMatchIndex(bond.Member) : null;
 
     public override void OnResponse(BondView bond, Vote vote, ulong index, ulong round)
     {
@@ -74,7 +74,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override void OnActivity(BondView bond) => _progress.RecordContact(bond.Member, _step.Now, round: 0);
 
-    public override void OnPulse(BondView bond, TimeSpan at) => _progress.ExtendContact(bond.Member, at);
+    public override void OnSharedHeartbeat(BondView bond, TimeSpan contactAt) => _progress.ExtendContact(bond.Member, contactAt);
 
     public override void OnBondDown(BondView bond)
     {
@@ -82,74 +82,74 @@ internal sealed class MajorityProgressTracker : ProgressTracker
             _progress.Remove(bond.Member);
     }
 
-    public override void OnHeartbeat(ulong committed)
+    public override void OnHeartbeat(ulong commitIndex)
     {
-        _replacement.OnHeartbeat(committed);
-        _quorum.ReportSurplus();
+        _replacement.OnHeartbeat(commitIndex);
+        _quorumPolicy.ReportSurplus();
 
         // Warn only if the voter set stays below a majority of its target size. That state is normal for a short time while a cluster shuts
         // down.
-        _minoritySince = _configs.IsMinority ? _minoritySince ?? _step.Now : null;
+        _minoritySince = _configs.IsBelowMajority ? _minoritySince ?? _step.Now : null;
         if (_step.Now - _minoritySince >= _settings.FallbackElectionTimeout)
-            _quorum.ReportMissingQuorum();
+            _quorumPolicy.ReportMissingQuorum();
     }
 
-    public override bool CanBeSuccessor(BondView bond) => base.CanBeSuccessor(bond) && bond.IsVoter && MatchIndexOf(bond) is not null;
+    public override bool CanBeSuccessor(BondView bond) => base.CanBeSuccessor(bond) && bond.IsVoter && GetMatchIndex(bond) is not null;
 
-    public override bool TryRecordLeavingVoters(ulong committed) => _handover.TryRecordRequest(committed);
+    public override bool TryRecordLeavingVoters(ulong commitIndex) => _handover.TryRecordRequest(commitIndex);
 
     public override bool MayRelease(GroupMember member, bool isConfigCommitted) => _handover.MayRelease(member, isConfigCommitted);
 
-    public override ConfigEntry? NextChange(ulong committed) => _replacement.Next(committed);
+    public override ConfigEntry? GetNextConfigChange(ulong commitIndex) => _replacement.GetNextConfigChange(commitIndex);
 
-    public override VoterRemoval? Removed(GroupMember member) => _replacement.Removed(member);
+    public override VoterRemoval? OnVoterRemoved(GroupMember member) => _replacement.OnVoterRemoved(member);
 
     /// <summary>The highest value that a quorum of the voter set has reached. All of the leader's quorums are computed here.</summary>
-    /// <param name="own">The leader's value, which counts only if the leader is in the set.</param>
-    /// <param name="valueOf">Returns the value of another member.</param>
-    private T ReachedByQuorum<T>(T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
+    /// <param name="leaderValue">The leader's value, which counts only if the leader is in the set.</param>
+    /// <param name="getValue">Returns the value of another member.</param>
+    private T GetQuorumValue<T>(T leaderValue, Func<MajorityProgressTracker, GroupMember, T> getValue)
         where T : unmanaged, IComparable<T>
     {
-        var reached = _configs.Current is { } voterSet ? Reached(voterSet, _configs.Quorum, own, valueOf) : default;
-        if (!_quorum.Rule.IsActive)
-            return reached;
-        var bootstrapValue = ReachedByBootstrapQuorum(own, valueOf);
-        return bootstrapValue.CompareTo(reached) < 0 ? bootstrapValue : reached;
+        var quorumValue = _configs.Current is { } voterSet ? GetKthHighestValue(voterSet, _configs.QuorumSize, leaderValue, getValue) : default;
+        if (!_quorumPolicy.BootstrapRule.IsActive)
+            return quorumValue;
+        var bootstrapValue = GetBootstrapQuorumValue(leaderValue, getValue);
+        return bootstrapValue.CompareTo(quorumValue) < 0 ? bootstrapValue : quorumValue;
     }
 
     /// <summary>
     /// The highest value that the larger quorum required during bootstrap has reached. All members with the voter role count, even outside
     /// the voter set.
     /// </summary>
-    private T ReachedByBootstrapQuorum<T>(T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
+    private T GetBootstrapQuorumValue<T>(T leaderValue, Func<MajorityProgressTracker, GroupMember, T> getValue)
         where T : unmanaged, IComparable<T>
     {
-        List<T> values = [own];
+        List<T> values = [leaderValue];
         foreach (var bond in _bonds)
         {
             if (bond.IsVoter)
-                values.Add(valueOf(this, bond.Member));
+                values.Add(getValue(this, bond.Member));
         }
 
         // If too few voters are connected, pad the list with the value of a member that has never responded.
-        while (values.Count < _quorum.Rule.BootstrapQuorumSize)
-            values.Add(valueOf(this, default));
+        while (values.Count < _quorumPolicy.BootstrapRule.BootstrapQuorumSize)
+            values.Add(getValue(this, default));
         values.Sort();
-        return values[^_quorum.Rule.BootstrapQuorumSize];
+        return values[^_quorumPolicy.BootstrapRule.BootstrapQuorumSize];
     }
 
-    /// <summary>The highest value that at least <paramref name="members"/> voters have reached.</summary>
-    private T Reached<T>(VoterSet voterSet, int members, T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
+    /// <summary>The highest value that at least <paramref name="quorumSize"/> voters have reached.</summary>
+    private T GetKthHighestValue<T>(VoterSet voterSet, int quorumSize, T leaderValue, Func<MajorityProgressTracker, GroupMember, T> getValue)
         where T : unmanaged, IComparable<T>
     {
         var values = voterSet.Count <= MaxStackValues ? stackalloc T[voterSet.Count] : new T[voterSet.Count];
         for (var i = 0; i < values.Length; i++)
         {
             var member = voterSet.Members[i];
-            values[i] = member == _settings.Member ? own : valueOf(this, member);
+            values[i] = member == _settings.Member ? leaderValue : getValue(this, member);
         }
 
         values.Sort();
-        return values[^members];
+        return values[^quorumSize];
     }
 }

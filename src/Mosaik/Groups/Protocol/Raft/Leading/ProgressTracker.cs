@@ -25,10 +25,10 @@ internal abstract class ProgressTracker
     /// The highest index that every member counting toward the quorum has. Entries from earlier terms can be committed up to this index. It
     /// is 0 in safety modes without this rule.
     /// </summary>
-    public virtual ulong CommonIndex => 0;
+    public virtual ulong MinMatchIndex => 0;
 
     /// <summary>Whether a quorum must confirm the leadership before a strong query is answered (ReadIndex).</summary>
-    public virtual bool ConfirmsReads => false;
+    public virtual bool UsesReadIndex => false;
 
     /// <summary>
     /// Whether commands may be appended. False until the bootstrap entry is committed. A member that holds a command can therefore conclude
@@ -37,19 +37,19 @@ internal abstract class ProgressTracker
     public virtual bool AcceptsCommands => true;
 
     /// <summary>Whether all voters are present. If so, no timeout can trigger a membership change.</summary>
-    public virtual bool IsComplete => true;
+    public virtual bool AreAllVotersPresent => true;
 
     /// <summary>The highest ReadIndex round that a quorum has responded to.</summary>
     public virtual ulong ConfirmedRound => 0;
 
     /// <summary>When the leader steps down unless a quorum responds (check-quorum).</summary>
-    public virtual TimeSpan Deadline => TimeSpan.MaxValue;
+    public virtual TimeSpan StepDownDeadline => TimeSpan.MaxValue;
 
     /// <summary>The highest index that a quorum has acknowledged, given the leader's own durable index.</summary>
-    public abstract ulong QuorumIndex(ulong own);
+    public abstract ulong GetQuorumIndex(ulong leaderIndex);
 
     /// <summary>The match index of a member; null if the member does not count toward the quorum.</summary>
-    public abstract ulong? MatchIndexOf(BondView bond);
+    public abstract ulong? GetMatchIndex(BondView bond);
 
     /// <summary>Records an AppendEntries response.</summary>
     /// <param name="bond">The connection to the responding member.</param>
@@ -71,7 +71,7 @@ internal abstract class ProgressTracker
     }
 
     /// <summary>Records a connection-level heartbeat, which shows that the member was in contact with the leader at the given time.</summary>
-    public virtual void OnPulse(BondView bond, TimeSpan at)
+    public virtual void OnSharedHeartbeat(BondView bond, TimeSpan contactAt)
     {
         // Without check-quorum, liveness is not tracked.
     }
@@ -79,7 +79,7 @@ internal abstract class ProgressTracker
     public abstract void OnBondDown(BondView bond);
 
     /// <summary>Records that a periodic heartbeat was sent, with the commit index at that time.</summary>
-    public virtual void OnHeartbeat(ulong committed)
+    public virtual void OnHeartbeat(ulong commitIndex)
     {
         // Only voter replacement needs this.
     }
@@ -88,14 +88,14 @@ internal abstract class ProgressTracker
     public virtual bool CanBeSuccessor(BondView bond) => bond.Departure != DeparturePhase.Final;
 
     /// <inheritdoc cref="VoteHandover.TryRecordRequest"/>
-    public virtual bool TryRecordLeavingVoters(ulong committed) => false;
+    public virtual bool TryRecordLeavingVoters(ulong commitIndex) => false;
 
     /// <inheritdoc cref="VoteHandover.MayRelease"/>
     public virtual bool MayRelease(GroupMember member, bool isConfigCommitted) => true;
 
     /// <summary>Returns the next membership change to propose, given the current commit index, or null if none is needed.</summary>
-    public virtual ConfigEntry? NextChange(ulong committed) => null;
+    public virtual ConfigEntry? GetNextConfigChange(ulong commitIndex) => null;
 
     /// <summary>Records that a voter's removal is committed. Returns the reason if this leader proposed it.</summary>
-    public virtual VoterRemoval? Removed(GroupMember member) => null;
+    public virtual VoterRemoval? OnVoterRemoved(GroupMember member) => null;
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// Collects the calls that a leader accepts during one event loop iteration, and appends them together at the end of the iteration
 /// (docs/protocol/groups.md#calls).
 /// </summary>
-internal sealed class QueuedCalls(RaftSettings settings, StepContext step, PendingCalls pending)
+internal sealed class QueuedCalls(RaftSettings settings, StepContext step, PendingCalls pendingCalls)
 {
     private readonly List<QueuedCall> _calls = [];
     private readonly List<ReadOnlyMemory<byte>> _commands = [];
@@ -17,12 +17,12 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
 
     /// <summary>Queues a call.</summary>
     /// <param name="token">Identifies a call from the local application; null for forwarded and internal calls.</param>
-    /// <param name="from">The connection on which the call was forwarded, if any.</param>
+    /// <param name="sender">The connection on which the call was forwarded, if any.</param>
     /// <param name="requestId">The id for the acknowledgement; null if none is wanted.</param>
     /// <param name="commands">The commands, which stay together in the log.</param>
     /// <param name="mode">What the caller waits for.</param>
     public void Add(
-        object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode)
+        object? token, BondView? sender, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode)
     {
         long bytes = 0;
         foreach (var command in commands)
@@ -31,7 +31,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
             ConfigEntry.AddCommands(commands, _commands);
         else
             _commands.AddRange(commands);
-        _calls.Add(new QueuedCall(token, from, requestId, commands.Length, bytes, mode));
+        _calls.Add(new QueuedCall(token, sender, requestId, commands.Length, bytes, mode));
     }
 
     /// <summary>Appends all queued calls, and replicates them in as few messages as the batch limits allow.</summary>
@@ -47,21 +47,21 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
             var first = call;
             do
             {
-                var queued = _calls[call];
-                for (var i = 0; i < queued.Count; i++)
+                var queuedCall = _calls[call];
+                for (var i = 0; i < queuedCall.Count; i++)
                 {
                     var entry = new LogEntry(term, _commands[command++]);
                     log.Append(entry);
                     _batch.Add(entry);
                 }
 
-                bytes += queued.Bytes;
+                bytes += queuedCall.Bytes;
                 call++;
             }
             while (call < _calls.Count && bytes + _calls[call].Bytes <= settings.MaxBatchBytes
                 && _batch.Count + _calls[call].Count <= settings.MaxBatchCommands);
             replicator.Send(previous, CollectionsMarshal.AsSpan(_batch));
-            Appended(first, call, previous.Index.Value, term);
+            OnAppended(first, call, previous.Index.Value, term);
         }
 
         _batch.Clear();
@@ -80,22 +80,22 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         {
             var call = _calls[i];
             end -= call.Count;
-            if (call is { Token: null, From: null })
+            if (call is { Token: null, Sender: null })
                 continue;
             if (call.Token is { } token)
-                step.Fail(token, OfflineOutcome.NotSubmitted, reason);
+                step.FailCall(token, OfflineOutcome.NotSubmitted, reason);
             _commands.RemoveRange(end, call.Count);
             _calls.RemoveAt(i);
         }
     }
 
     /// <summary>Fails the local calls, because this node has lost leadership.</summary>
-    public void Fail()
+    public void FailAll()
     {
         foreach (var call in _calls)
         {
             if (call.Token is { } token)
-                step.Fail(token, OfflineOutcome.Unknown, OfflineReason.LeadershipLost);
+                step.FailCall(token, OfflineOutcome.Unknown, OfflineReason.LeadershipLost);
         }
     }
 
@@ -103,39 +103,39 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
     /// Redirects the local calls to the new leader after a leadership transfer. Forwarded calls get no response, because their senders can
     /// tell from the log that the calls were not appended.
     /// </summary>
-    public void Redirect()
+    public void RedirectAll()
     {
         foreach (var call in _calls)
         {
             if (call.Token is { } token)
-                step.Effects.Commands.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
+                step.Effects.CommandCompletions.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
         }
     }
 
-    private void Appended(int first, int end, ulong previous, Term term)
+    private void OnAppended(int first, int end, ulong previous, Term term)
     {
         for (var i = first; i < end; i++)
         {
             var call = _calls[i];
-            var assigned = LogRange.Of(previous + 1, previous + (ulong)call.Count);
-            previous = assigned.End.Value;
+            var assignedRange = LogRange.FromBounds(previous + 1, previous + (ulong)call.Count);
+            previous = assignedRange.End.Value;
             if (call.Token is not { } token)
             {
-                if (call is { RequestId: { } id, From: { } caller })
-                    step.Send(caller, RaftFrames.ForwardCommandAck(id, assigned));
+                if (call is { RequestId: { } id, Sender: { } caller })
+                    step.Send(caller, RaftFrames.EncodeForwardCommandAck(id, assignedRange));
             }
             else if (call.Mode == SubmitMode.Feed)
             {
-                step.Effects.Commands.Add(new CommandCompletion(token, null, assigned));
+                step.Effects.CommandCompletions.Add(new CommandCompletion(token, null, assignedRange));
             }
             else
             {
-                pending.AddAppended(token, assigned, term);
+                pendingCalls.AddAppended(token, assignedRange, term);
             }
         }
     }
 
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct QueuedCall(
-        object? Token, BondView? From, ulong? RequestId, int Count, long Bytes, SubmitMode Mode);
+        object? Token, BondView? Sender, ulong? RequestId, int Count, long Bytes, SubmitMode Mode);
 }

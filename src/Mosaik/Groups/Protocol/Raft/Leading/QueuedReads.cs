@@ -13,19 +13,19 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     private const int MaxReads = 65_536;
 
     // Ordered by arrival, so reads with an assigned round precede unassigned reads.
-    private readonly List<Read> _reads = [];
+    private readonly List<QueuedRead> _reads = [];
 
     public int Count => _reads.Count;
 
     public DeadlineExtension DeadlineExtension { get; } = new();
 
     /// <summary>When the oldest read times out.</summary>
-    public TimeSpan Deadline => _reads.Count > 0 ? DeadlineExtension.Of(_reads[0].Deadline) : TimeSpan.MaxValue;
+    public TimeSpan Deadline => _reads.Count > 0 ? DeadlineExtension.Apply(_reads[0].Deadline) : TimeSpan.MaxValue;
 
-    public void Add(Read read)
+    public void Add(QueuedRead read)
     {
         var isOverLimit = _reads.Count >= MaxReads
-            || (read.From is not null && _reads.Count >= MaxReadsPerPeer && _reads.Count(r => r.From == read.From) >= MaxReadsPerPeer);
+            || (read.Sender is not null && _reads.Count >= MaxReadsPerPeer && _reads.Count(r => r.Sender == read.Sender) >= MaxReadsPerPeer);
         if (isOverLimit)
             Fail(read);
         else
@@ -35,44 +35,44 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     /// <summary>Assigns the upcoming round to all unassigned reads. Returns whether any read was assigned.</summary>
     public bool AssignRound(ulong round)
     {
-        var isAny = false;
+        var hasAssigned = false;
         for (var i = _reads.Count - 1; i >= 0 && _reads[i].Round == 0; i--)
         {
             _reads[i] = _reads[i] with { Round = round };
-            isAny = true;
+            hasAssigned = true;
         }
 
-        return isAny;
+        return hasAssigned;
     }
 
     /// <summary>Answers the reads whose round a quorum has confirmed.</summary>
-    public void Answer(ProgressTracker progress)
+    public void Respond(ProgressTracker progress)
     {
         if (_reads.Count == 0 || _reads[0].Round == 0)
             return;
-        var confirmed = progress.ConfirmedRound;
-        var done = 0;
+        var confirmedRound = progress.ConfirmedRound;
+        var completedCount = 0;
 
         // Committed entries are applied immediately, so the state is at least as new as when the round started.
-        while (done < _reads.Count && _reads[done].Round != 0 && _reads[done].Round <= confirmed)
-            Answer(_reads[done++]);
-        _reads.RemoveRange(0, done);
+        while (completedCount < _reads.Count && _reads[completedCount].Round != 0 && _reads[completedCount].Round <= confirmedRound)
+            Respond(_reads[completedCount++]);
+        _reads.RemoveRange(0, completedCount);
     }
 
-    public void Answer(Read read)
+    public void Respond(QueuedRead read)
     {
-        if (read.From is { } from)
-            log.Answer(from, read.RequestId, read.Query);
+        if (read.Sender is { } sender)
+            log.ExecuteQuery(sender, read.RequestId, read.Query);
         else
-            log.Answer(read.Token!, read.Query); // only forwarded reads have no token
+            log.ExecuteQuery(read.Token!, read.Query); // only forwarded reads have no token
     }
 
-    public void Expire()
+    public void FailExpired()
     {
-        var due = 0;
-        while (due < _reads.Count && DeadlineExtension.Of(_reads[due].Deadline) <= step.Now)
-            Fail(_reads[due++]);
-        _reads.RemoveRange(0, due);
+        var expiredCount = 0;
+        while (expiredCount < _reads.Count && DeadlineExtension.Apply(_reads[expiredCount].Deadline) <= step.Now)
+            Fail(_reads[expiredCount++]);
+        _reads.RemoveRange(0, expiredCount);
     }
 
     /// <summary>Fails all reads, because this node has lost leadership.</summary>
@@ -83,32 +83,32 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     }
 
     /// <summary>Redirects the local reads to the successor after a leadership transfer.</summary>
-    public void Redirect()
+    public void RedirectAll()
     {
         foreach (var read in _reads)
         {
             if (read.Token is { } token)
-                step.Effects.Queries.Add(QueryCompletion.Redirected(token));
+                step.Effects.QueryCompletions.Add(QueryCompletion.Redirected(token));
         }
     }
 
-    public void DropForwardedBy(BondView bond) => _reads.RemoveAll(r => r.From == bond);
+    public void DropForwardedBy(BondView bond) => _reads.RemoveAll(r => r.Sender == bond);
 
-    private void Fail(Read read)
+    private void Fail(QueuedRead read)
     {
         // A forwarded read gets no response, so its caller times out.
         if (read.Token is { } token)
-            step.Effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
+            step.Effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
     }
 }
 
 /// <summary>A strong query that the leader must answer.</summary>
 /// <param name="Token">Identifies a local query; null for a forwarded one.</param>
-/// <param name="From">The connection on which the query was forwarded, if any.</param>
+/// <param name="Sender">The connection on which the query was forwarded, if any.</param>
 /// <param name="RequestId">The id for the response to a forwarded query.</param>
 /// <param name="Query">The encoded query.</param>
 /// <param name="Deadline">When the query times out.</param>
 /// <param name="Round">The round that a quorum must confirm; 0 if none is assigned yet.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct Read(
-    object? Token, BondView? From, ulong RequestId, ReadOnlyMemory<byte> Query, TimeSpan Deadline, ulong Round = 0);
+internal readonly record struct QueuedRead(
+    object? Token, BondView? Sender, ulong RequestId, ReadOnlyMemory<byte> Query, TimeSpan Deadline, ulong Round = 0);

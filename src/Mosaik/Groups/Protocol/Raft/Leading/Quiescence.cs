@@ -34,22 +34,22 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
     }
 
     /// <summary>Records a shared heartbeat, which confirms that the member was receiving from this node at the given time.</summary>
-    public void OnPulse(BondView bond, TimeSpan at)
+    public void OnSharedHeartbeat(BondView bond, TimeSpan contactAt)
     {
-        if (!IsActive || at <= bond.RespondedAt)
+        if (!IsActive || contactAt <= bond.RespondedAt)
             return;
-        bond.RespondedAt = at;
-        progress.OnPulse(bond, at);
+        bond.RespondedAt = contactAt;
+        progress.OnSharedHeartbeat(bond, contactAt);
     }
 
     /// <summary>Enters quiescence if possible, and sends a final heartbeat that announces it.</summary>
     public bool TryBegin()
     {
-        if (!settings.MayQuiesce || log.Committed != log.Last || !progress.IsComplete)
+        if (!settings.MayQuiesce || log.Committed != log.Last || !progress.AreAllVotersPresent)
             return false;
         foreach (var bond in bonds)
         {
-            if (!bond.IsPulsed || bond.ReportedIndex != log.Last.Index.Value)
+            if (!bond.HasSharedHeartbeat || bond.ReportedIndex != log.Last.Index.Value)
                 return false;
         }
 
@@ -67,7 +67,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
             return;
         IsActive = false;
         ClearResponses();
-        replicator.Heartbeat();
+        replicator.BroadcastHeartbeat();
     }
 
     /// <summary>Requires every member to respond again before the next quiescence.</summary>

@@ -17,7 +17,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     private ulong _announcedCommit = log.Committed.Index.Value;
     private bool _isHeartbeatRequested;
 
-    public TimeSpan Deadline { get; private set; }
+    public TimeSpan NextHeartbeatAt { get; private set; }
 
     /// <summary>The ReadIndex round of the last message. Every message starts a new round.</summary>
     public ulong Round { get; private set; }
@@ -35,13 +35,13 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     public void RequestHeartbeat() => _isHeartbeatRequested = true;
 
     /// <summary>Broadcasts a heartbeat with the commit index and, during a leadership transfer, the successor.</summary>
-    public void Heartbeat(PeerId? successor = null) =>
-        Broadcast(Message(NextRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
+    public void BroadcastHeartbeat(PeerId? successor = null) =>
+        Broadcast(CreateMessage(StartRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
 
     /// <summary>Broadcasts a heartbeat that tells the followers that heartbeats will pause while the group is idle.</summary>
-    public void BeginQuiescence() => Broadcast(Message(NextRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
+    public void BeginQuiescence() => Broadcast(CreateMessage(StartRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
 
-    public void SendHeartbeatTo(BondView bond) => step.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
+    public void SendHeartbeatTo(BondView bond) => step.Send(bond, CreateMessage(StartRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
     /// <summary>
     /// Resends the last entry to Rust peers if it is uncommitted. Rust peers acknowledge entries but not heartbeats, so this is the only
@@ -52,12 +52,12 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     {
         if (log.Last.Index <= log.Committed.Index || !log.Store.TryGet(log.Last.Index, out var last))
             return;
-        var before = log.Last.Index.Previous;
-        var previous = new LogCursor(log.Store.TermAt(before) ?? Term.Zero, before);
+        var previousIndex = log.Last.Index.Previous;
+        var previous = new LogCursor(log.Store.TermAt(previousIndex) ?? Term.Zero, previousIndex);
         foreach (var bond in bonds)
         {
-            if (!bond.IsExtended)
-                step.Send(bond, Message(NextRound(), previous, [last], last.Bytes.Length), FrameKind.Entries);
+            if (!bond.SupportsExtensions)
+                step.Send(bond, CreateMessage(StartRound(), previous, [last], last.Bytes.Length), FrameKind.Entries);
         }
     }
 
@@ -66,18 +66,18 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// the bond's send queue does not overflow and drop them. A heartbeat follows the page. It shows the member that it is still behind, so
     /// that the member requests the next page.
     /// </summary>
-    public void Resend(BondView to, LogCursor cursor)
+    public void Resend(BondView recipient, LogCursor cursor)
     {
         List<LogEntry> page = [];
         long bytes = 0;
         for (var index = cursor.Index.Next; index <= log.Committed.Index && log.Store.TryGet(index, out var entry); index = index.Next)
         {
-            if (page.Count > 0 && bytes + entry.Bytes.Length + (page.Count * EntryOverhead) > settings.ReplayResponseBytes)
+            if (page.Count > 0 && bytes + entry.Bytes.Length + (page.Count * EntryOverhead) > settings.MaxReplayResponseBytes)
             {
                 // A normal page is sent as FrameKind.Message, which the send queue never drops. That is safe because only one page is in
                 // flight. A page that consists of a single oversized entry remains droppable.
-                Send(cursor, CollectionsMarshal.AsSpan(page), to, bytes <= settings.ReplayResponseBytes ? FrameKind.Message : FrameKind.Entries);
-                SendHeartbeatTo(to);
+                Send(cursor, CollectionsMarshal.AsSpan(page), recipient, bytes <= settings.MaxReplayResponseBytes ? FrameKind.Message : FrameKind.Entries);
+                SendHeartbeatTo(recipient);
                 return;
             }
 
@@ -86,14 +86,14 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         }
 
         if (cursor.Index < log.Last.Index)
-            Send(cursor, [.. log.Store.GetRange(new LogRange(cursor.Index.Next, log.Last.Index))], to);
+            Send(cursor, [.. log.Store.GetRange(new LogRange(cursor.Index.Next, log.Last.Index))], recipient);
     }
 
     /// <summary>
-    /// Broadcasts entries, or sends them only to <paramref name="onlyTo"/>. They are split into several messages only if they exceed the
+    /// Broadcasts entries, or sends them only to <paramref name="recipient"/>. They are split into several messages only if they exceed the
     /// frame size.
     /// </summary>
-    public void Send(LogCursor previous, ReadOnlySpan<LogEntry> entries, BondView? onlyTo = null, FrameKind kind = FrameKind.Entries)
+    public void Send(LogCursor previous, ReadOnlySpan<LogEntry> entries, BondView? recipient = null, FrameKind kind = FrameKind.Entries)
     {
         while (!entries.IsEmpty)
         {
@@ -102,9 +102,9 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             while (count < entries.Length
                 && bytes + entries[count].Bytes.Length + ((count + 1L) * EntryOverhead) <= settings.MaxEntryBytes)
                 bytes += entries[count++].Bytes.Length;
-            var frame = Message(NextRound(), previous, entries[..count], bytes);
-            if (onlyTo is { } one)
-                step.Send(one, frame, kind);
+            var frame = CreateMessage(StartRound(), previous, entries[..count], bytes);
+            if (recipient is { } destination)
+                step.Send(destination, frame, kind);
             else
                 Broadcast(frame, kind);
             previous = new LogCursor(entries[count - 1].Term, new LogIndex(previous.Index.Value + (ulong)count));
@@ -116,19 +116,19 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     private void Broadcast(SharedFrame frame, FrameKind kind)
     {
         step.Broadcast(frame, kind);
-        Deadline = step.Now + settings.HeartbeatInterval;
+        NextHeartbeatAt = step.Now + settings.HeartbeatInterval;
 
         // Followers with pre-vote may use a short election timeout, so send at least four heartbeats per timeout. HeartbeatInterval itself
         // cannot be lowered for this purpose, because it is hashed into the group id.
         if (settings.ElectionTimeout / 4 < settings.HeartbeatInterval && bonds is { Count: > 0, AllSupportPreVote: true })
-            Deadline = step.Now + (settings.ElectionTimeout / 4);
+            NextHeartbeatAt = step.Now + (settings.ElectionTimeout / 4);
         _announcedCommit = log.Committed.Index.Value;
         _isHeartbeatRequested = false;
     }
 
-    private ulong NextRound() => ++Round;
+    private ulong StartRound() => ++Round;
 
-    private SharedFrame Message(
+    private SharedFrame CreateMessage(
         ulong round, LogCursor previous, ReadOnlySpan<LogEntry> entries, long bytes, PeerId? successor = null, bool beginsQuiescence = false)
     {
         var tail = new MessageTail(log.LineageToSend, settings.IsMajority ? round : null)
@@ -136,8 +136,8 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             Successor = successor,
             BeginsQuiescence = beginsQuiescence,
             IsResponseOptional = IsOnlyReplicating && !_isHeartbeatRequested,
-            Side = entries.IsEmpty ? tieBreak.Describe() : null,
+            Side = entries.IsEmpty ? tieBreak.DescribeLocalSide() : null,
         };
-        return RaftFrames.AppendEntries(term, settings.Self, previous, entries, bytes, log.Committed.Index, tail);
+        return RaftFrames.EncodeAppendEntries(term, settings.LocalId, previous, entries, bytes, log.Committed.Index, tail);
     }
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// leaving voter, and when the leaving member is released, that is, told that it may stop (docs/protocol/groups.md#leaving).
 /// </summary>
 internal sealed class VoteHandover(
-    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, Departure departure, VoterProgress progress)
+    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, DepartureTracker departure, VoterProgress progress)
 {
     // When the leader learned that voters want to leave, and the commit index at that time; null while no voter is leaving.
     private (TimeSpan At, ulong Committed)? _request;
@@ -19,10 +19,10 @@ internal sealed class VoteHandover(
     /// Records whether any voter wants to leave. Returns true if the request is new, in which case the leader must check that the standbys
     /// are alive.
     /// </summary>
-    public bool TryRecordRequest(ulong committed)
+    public bool TryRecordRequest(ulong commitIndex)
     {
         var isNew = _request is null;
-        _request = departure.IsAnyAnnounced && departure.Waiting.Exists(departure.HasVote) ? _request ?? (step.Now, committed) : null;
+        _request = departure.IsAnyAwaitingRelease && departure.MembersAwaitingRelease.Exists(departure.HasVote) ? _request ?? (step.Now, commitIndex) : null;
         return isNew && _request is not null;
     }
 
@@ -30,7 +30,7 @@ internal sealed class VoteHandover(
     /// Whether a standby has responded since the request to leave, and has all entries that were committed at the time of the request.
     /// </summary>
     public bool CanTakeOver(BondView bond, VoterSet voterSet) => _request is { } request && IsStandby(bond, voterSet)
-        && progress.RespondedAt(bond.Member) >= request.At && progress.IndexOf(bond.Member) >= request.Committed;
+        && progress.GetLastResponseTime(bond.Member) >= request.At && progress.GetMatchIndex(bond.Member) >= request.Committed;
 
     /// <summary>Whether a leaving member may stop now.</summary>
     /// <param name="member">The leaving member.</param>
@@ -39,28 +39,28 @@ internal sealed class VoteHandover(
     {
         if (configs.Current is not { } voterSet || !departure.HasVote(member))
             return true;
-        if (!isConfigCommitted || voterSet.Count > settings.TargetSizeOf(voterSet))
+        if (!isConfigCommitted || voterSet.Count > settings.GetTargetSize(voterSet))
             return false;
-        if (HasStandby(voterSet) || departure.Selection.NextToDrop(voterSet) is not null)
+        if (HasStandby(voterSet) || departure.Selection.FindVoterToDrop(voterSet) is not null)
             return false;
-        if (voterSet.Members.Count(other => other != member && CanBeCountedOn(other)) >= configs.Quorum)
+        if (voterSet.Members.Count(other => other != member && IsAvailableForQuorum(other)) >= configs.QuorumSize)
             return true;
 
         // Wait for each unresponsive voter to respond or disconnect. Until then it is unknown whether the voter set must be reduced.
         var isUndecided = departure.Selection.NeedsRelease(member)
-            && voterSet.Members.Any(other => departure.PhaseOf(other) == DeparturePhase.None && !CanBeCountedOn(other));
-        return !departure.HoldsQuorum && !isUndecided && !departure.Selection.ExpectsStandbyFor(member);
+            && voterSet.Members.Any(other => departure.GetPhase(other) == DeparturePhase.None && !IsAvailableForQuorum(other));
+        return !departure.ShouldPreserveQuorum && !isUndecided && !departure.Selection.ExpectsReplacement(member);
     }
 
     /// <summary>
     /// Whether voters may now be removed without replacement. That can block writes, so it is postponed while a standby exists or
     /// <c>QuorumHoldTime</c> applies, unless a leaving member's shutdown timeout is about to expire.
     /// </summary>
-    public bool MayReduce(VoterSet voterSet) => IsRequested ? departure.IsUrgent || !(departure.HoldsQuorum || HasStandby(voterSet)) : configs.IsReduced;
+    public bool MayReduce(VoterSet voterSet) => IsRequested ? departure.IsUrgent || !(departure.ShouldPreserveQuorum || HasStandby(voterSet)) : configs.IsReduced;
 
     // Require a recent response, because the connection to a crashed voter can stay open for several seconds.
-    private bool CanBeCountedOn(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final
-        && (member == settings.Member || progress.RespondedAt(member) >= _request?.At);
+    private bool IsAvailableForQuorum(GroupMember member) => departure.GetPhase(member) < DeparturePhase.Final
+        && (member == settings.Member || progress.GetLastResponseTime(member) >= _request?.At);
 
     // An unresponsive standby is still worth waiting for: it may only be paused, and releasing a voter cannot be undone.
     private bool HasStandby(VoterSet voterSet)
@@ -75,7 +75,7 @@ internal sealed class VoteHandover(
     }
 
     private bool IsStandby(BondView bond, VoterSet voterSet) => bond.IsStayingVoter && !voterSet.Contains(bond.Member)
-        && (voterSet.Count < settings.TargetSizeOf(voterSet)
+        && (voterSet.Count < settings.GetTargetSize(voterSet)
             ? departure.Selection.MayFillVacancy(bond, voterSet)
-            : departure.Waiting.Exists(member => voterSet.Contains(member) && departure.Selection.MayReplace(bond, member)));
+            : departure.MembersAwaitingRelease.Exists(member => voterSet.Contains(member) && departure.Selection.MayReplace(bond, member)));
 }

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// </remarks>
 internal sealed class VoterProgress(TimeSpan electedAt)
 {
-    private const int MaxTracked = 4096;
+    private const int MaxTrackedMembers = 4096;
 
     private readonly Dictionary<GroupMember, Entry> _entries = [];
 
@@ -22,7 +22,7 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     /// <summary>Records contact with a member in the leader's term.</summary>
     public void RecordContact(GroupMember member, TimeSpan now, ulong round)
     {
-        if (Track(member) is not { } entry)
+        if (GetOrAddEntry(member) is not { } entry)
             return;
         entry.LastContactAt = entry.LastResponseAt = now;
         entry.Round = Math.Max(entry.Round, round);
@@ -36,39 +36,39 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     /// </summary>
     public void ExtendContact(GroupMember member, TimeSpan until)
     {
-        if (Track(member) is { } entry)
+        if (GetOrAddEntry(member) is { } entry)
             entry.LastContactAt = entry.LastContactAt > until ? entry.LastContactAt : until;
     }
 
     public void Acknowledge(GroupMember member, ulong index)
     {
-        if (Track(member) is { } entry)
-            entry.Index = Math.Max(entry.Index, index);
+        if (GetOrAddEntry(member) is { } entry)
+            entry.MatchIndex = Math.Max(entry.MatchIndex, index);
     }
 
-    public ulong IndexOf(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.Index : 0;
+    public ulong GetMatchIndex(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.MatchIndex : 0;
 
-    public ulong RoundOf(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.Round : 0;
+    public ulong GetRound(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.Round : 0;
 
-    public TimeSpan? HeardAt(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.LastContactAt : null;
+    public TimeSpan? GetLastContactTime(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.LastContactAt : null;
 
-    /// <summary>When the member's last message arrived. Unlike <see cref="HeardAt"/>, it ignores connection-level heartbeats.</summary>
-    public TimeSpan? RespondedAt(GroupMember member) => _entries.GetValueOrDefault(member)?.LastResponseAt;
+    /// <summary>When the member's last message arrived. Unlike <see cref="GetLastContactTime"/>, it ignores connection-level heartbeats.</summary>
+    public TimeSpan? GetLastResponseTime(GroupMember member) => _entries.GetValueOrDefault(member)?.LastResponseAt;
 
     /// <summary>
     /// Whether <paramref name="member"/> has acknowledged a round that started after <paramref name="standby"/> connected. This proves that
     /// both were running at the same time.
     /// </summary>
-    public bool HasRespondedSince(GroupMember member, GroupMember standby) => RoundOf(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
+    public bool HasRespondedSince(GroupMember member, GroupMember standby) => GetRound(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
 
     /// <summary>Stops tracking a member that is disconnected and is not in the voter set.</summary>
     public void Remove(GroupMember member) => _entries.Remove(member);
 
-    private Entry? Track(GroupMember member)
+    private Entry? GetOrAddEntry(GroupMember member)
     {
         if (_entries.TryGetValue(member, out var entry))
             return entry;
-        if (_entries.Count >= MaxTracked)
+        if (_entries.Count >= MaxTrackedMembers)
             return null;
         _entries.Add(member, entry = new Entry());
         return entry;
@@ -76,7 +76,7 @@ internal sealed class VoterProgress(TimeSpan electedAt)
 
     private sealed class Entry
     {
-        public ulong Index;
+        public ulong MatchIndex;
         public ulong Round;
         public ulong? FirstRound;
         public TimeSpan? LastContactAt;

@@ -9,157 +9,157 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// the voter (docs/protocol/groups.md#replacing-voters).
 /// </summary>
 internal sealed class VoterReplacement(
-    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters absences, VoterProgress progress, Departure departure,
+    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters lostVoters, VoterProgress progress, DepartureTracker departure,
     VoteHandover handover)
 {
     private readonly VoterSelection _selection = departure.Selection;
-    private readonly SizeAgreement _agreement = new(settings, bonds);
+    private readonly VoterCountAgreement _agreement = new(settings, bonds);
 
-    private (GroupMember Member, VoterRemoval Reason)? _removal;
+    private (GroupMember Member, VoterRemoval Reason)? _lastProposedRemoval;
 
     // The commit indices at the last two heartbeats. A standby is caught up if it has reached the older index. Until two heartbeats have
     // been sent, it must reach the current commit index.
-    private ulong _commitAtTick = ulong.MaxValue;
-    private ulong _commitAtPreviousTick = ulong.MaxValue;
+    private ulong _commitAtLastHeartbeat = ulong.MaxValue;
+    private ulong _commitAtPreviousHeartbeat = ulong.MaxValue;
 
-    public void OnHeartbeat(ulong committed)
+    public void OnHeartbeat(ulong commitIndex)
     {
-        _commitAtPreviousTick = _commitAtTick;
-        _commitAtTick = committed;
+        _commitAtPreviousHeartbeat = _commitAtLastHeartbeat;
+        _commitAtLastHeartbeat = commitIndex;
     }
 
     /// <summary>The membership change that is due and can be committed, or null.</summary>
-    public ConfigEntry? Next(ulong committed)
+    public ConfigEntry? GetNextConfigChange(ulong commitIndex)
     {
         if (configs.Current is not { } voterSet)
             return null;
-        var size = settings.TargetSizeOf(voterSet);
-        if (ProposeResize(voterSet, size, committed) is { } resize)
+        var size = settings.GetTargetSize(voterSet);
+        if (ProposeResize(voterSet, size, commitIndex) is { } resize)
             return resize;
         if (voterSet.Count <= size && handover.MayReduce(voterSet) && ProposeReduction(voterSet, size) is { } reduction && CanCommit(reduction))
             return reduction;
         if (voterSet.Count < size)
-            return ProposeRebuild(voterSet, committed);
-        var change = voterSet.Count <= size ? ProposeAdd(voterSet, committed) : ProposeRemove(voterSet);
+            return ProposeRebuild(voterSet, commitIndex);
+        var change = voterSet.Count <= size ? ProposeAdd(voterSet, commitIndex) : ProposeRemove(voterSet);
         return change is not null && CanCommit(change) ? change : null;
     }
 
     /// <summary>Records that a voter's removal is committed. Returns the reason if this leader proposed it.</summary>
-    public VoterRemoval? Removed(GroupMember member)
+    public VoterRemoval? OnVoterRemoved(GroupMember member)
     {
         if (!IsPresent(member))
             progress.Remove(member);
-        return _removal is { } removal && removal.Member == member ? removal.Reason : null;
+        return _lastProposedRemoval is { } removal && removal.Member == member ? removal.Reason : null;
     }
 
     private bool IsPresent(GroupMember member) => member == settings.Member || bonds.HasVoter(member);
 
     // A resize entry changes only the target size and keeps the same voters. Later entries then add or remove one voter at a time.
-    private ConfigEntry? ProposeResize(VoterSet voterSet, int size, ulong committed)
+    private ConfigEntry? ProposeResize(VoterSet voterSet, int size, ulong commitIndex)
     {
-        var wanted = _agreement.Of(size);
+        var targetSize = _agreement.GetTargetCount(size);
 
         // A reduced voter set (one that lost voters without replacement) uses special quorum rules, which a resize entry turns off. Resize
         // such a set only if its ordinary quorum is a majority of the new size.
-        if (wanted == size || (configs.IsReduced && voterSet.Quorum <= wanted / 2) || !CanCommit(Resize(voterSet, wanted)))
+        if (targetSize == size || (configs.IsReduced && voterSet.QuorumSize <= targetSize / 2) || !CanCommit(CreateResizeEntry(voterSet, targetSize)))
             return null;
-        var available = 0;
+        var availableCount = 0;
         foreach (var member in voterSet.Members)
-            available += departure.PhaseOf(member) == DeparturePhase.None ? 1 : 0;
+            availableCount += departure.GetPhase(member) == DeparturePhase.None ? 1 : 0;
         foreach (var bond in bonds)
-            available += IsCandidate(bond, voterSet, committed) && _selection.MayEnlarge(bond, voterSet) ? 1 : 0;
-        return wanted < size || available >= wanted ? Resize(voterSet, wanted) : null;
+            availableCount += IsCandidate(bond, voterSet, commitIndex) && _selection.MayEnlarge(bond, voterSet) ? 1 : 0;
+        return targetSize < size || availableCount >= targetSize ? CreateResizeEntry(voterSet, targetSize) : null;
     }
 
-    private ConfigEntry Resize(VoterSet voterSet, int size) => new(ConfigChangeKind.Resize, settings.Member, new VoterSet(voterSet.Members, size));
+    private ConfigEntry CreateResizeEntry(VoterSet voterSet, int size) => new(ConfigChangeKind.Resize, settings.Member, new VoterSet(voterSet.Members, size));
 
     // A voter can be removed without replacement only if the configuration has an explicit target size. If it has none, propose that size
     // first.
     private ConfigEntry? ProposeReduction(VoterSet voterSet, int size)
     {
-        if (_selection.NextToDrop(voterSet) is not { } dropped)
+        if (_selection.FindVoterToDrop(voterSet) is not { } voterToDrop)
             return null;
-        _removal = (dropped, ReasonToDrop(dropped));
-        return voterSet.TargetSize is null ? Resize(voterSet, size) : new ConfigEntry(ConfigChangeKind.Remove, dropped, voterSet.Without(dropped));
+        _lastProposedRemoval = (voterToDrop, GetRemovalReason(voterToDrop));
+        return voterSet.TargetSize is null ? CreateResizeEntry(voterSet, size) : new ConfigEntry(ConfigChangeKind.Remove, voterToDrop, voterSet.Without(voterToDrop));
     }
 
     /// <summary>Adds a caught-up standby to a voter set that is below its target size after a recovery, a resize or a reduction.</summary>
-    private ConfigEntry? ProposeRebuild(VoterSet voterSet, ulong committed)
+    private ConfigEntry? ProposeRebuild(VoterSet voterSet, ulong commitIndex)
     {
-        BondView? chosen = null;
+        BondView? choice = null;
         foreach (var bond in bonds)
         {
-            if ((IsCandidate(bond, voterSet, committed) || handover.CanTakeOver(bond, voterSet)) && _selection.MayFillVacancy(bond, voterSet)
-                && CanCommit(Adding(bond)))
-                chosen = Better(chosen, bond, voterSet);
+            if ((IsCandidate(bond, voterSet, commitIndex) || handover.CanTakeOver(bond, voterSet)) && _selection.MayFillVacancy(bond, voterSet)
+                && CanCommit(CreateAddEntry(bond)))
+                choice = ChooseBetter(choice, bond, voterSet);
         }
 
-        return chosen is null ? null : Adding(chosen);
+        return choice is null ? null : CreateAddEntry(choice);
 
-        ConfigEntry Adding(BondView bond) => new(configs.IsReduced ? ConfigChangeKind.Add : ConfigChangeKind.Rebuild, bond.Member, voterSet.With(bond.Member));
+        ConfigEntry CreateAddEntry(BondView bond) => new(configs.IsReduced ? ConfigChangeKind.Add : ConfigChangeKind.Rebuild, bond.Member, voterSet.With(bond.Member));
     }
 
-    private ConfigEntry? ProposeAdd(VoterSet voterSet, ulong committed)
+    private ConfigEntry? ProposeAdd(VoterSet voterSet, ulong commitIndex)
     {
-        var chosen = ReplaceLost(voterSet, committed) ?? ReplaceLeaving(voterSet) ?? Rebalance(voterSet, committed);
-        return chosen is null || IsReserved(chosen, voterSet) ? null : new ConfigEntry(ConfigChangeKind.Add, chosen.Member, voterSet.With(chosen.Member));
+        var choice = FindStandbyForLostVoter(voterSet, commitIndex) ?? FindStandbyForLeavingVoter(voterSet) ?? FindStandbyForRebalance(voterSet, commitIndex);
+        return choice is null || IsReserved(choice, voterSet) ? null : new ConfigEntry(ConfigChangeKind.Add, choice.Member, voterSet.With(choice.Member));
     }
 
-    private BondView? ReplaceLost(VoterSet voterSet, ulong committed)
+    private BondView? FindStandbyForLostVoter(VoterSet voterSet, ulong commitIndex)
     {
-        BondView? chosen = null;
+        BondView? choice = null;
         foreach (var member in voterSet.Members)
         {
-            if (ReasonOf(member) is null)
+            if (GetLossReason(member) is null)
                 continue;
             foreach (var bond in bonds)
             {
-                if (!IsCandidate(bond, voterSet, committed) || !_selection.MayReplace(bond, member))
+                if (!IsCandidate(bond, voterSet, commitIndex) || !_selection.MayReplace(bond, member))
                     continue;
 
                 // Prefer the restarted node with the lost voter's peer id.
                 if (bond.Peer == member.PeerId)
                     return bond;
-                chosen = Better(chosen, bond, voterSet);
+                choice = ChooseBetter(choice, bond, voterSet);
             }
         }
 
-        return chosen;
+        return choice;
     }
 
-    private BondView? ReplaceLeaving(VoterSet voterSet)
+    private BondView? FindStandbyForLeavingVoter(VoterSet voterSet)
     {
         if (!handover.IsRequested)
             return null;
-        BondView? chosen = null;
+        BondView? choice = null;
         foreach (var bond in bonds)
         {
             if (handover.CanTakeOver(bond, voterSet))
-                chosen = Better(chosen, bond, voterSet);
+                choice = ChooseBetter(choice, bond, voterSet);
         }
 
-        return chosen;
+        return choice;
     }
 
     /// <summary>Finds a standby that improves a voter set whose members are all present and staying.</summary>
-    private BondView? Rebalance(VoterSet voterSet, ulong committed)
+    private BondView? FindStandbyForRebalance(VoterSet voterSet, ulong commitIndex)
     {
         if (bonds.Count < voterSet.Count)
             return null;
         foreach (var member in voterSet.Members)
         {
-            if (departure.PhaseOf(member) != DeparturePhase.None)
+            if (departure.GetPhase(member) != DeparturePhase.None)
                 return null;
         }
 
-        BondView? chosen = null;
+        BondView? choice = null;
         foreach (var bond in bonds)
         {
-            if (IsCandidate(bond, voterSet, committed) && IsResponsive(bond.Member) && _selection.Improves(bond, voterSet) && HaveAllResponded(voterSet.Members, bond))
-                chosen = Better(chosen, bond, voterSet);
+            if (IsCandidate(bond, voterSet, commitIndex) && IsResponsive(bond.Member) && _selection.WouldImprove(bond, voterSet) && HaveAllResponded(voterSet.Members, bond))
+                choice = ChooseBetter(choice, bond, voterSet);
         }
 
-        return chosen;
+        return choice;
     }
 
     // A crashed voter can still look connected, and the standby may be its only possible replacement. Before using the standby for anything
@@ -170,28 +170,28 @@ internal sealed class VoterReplacement(
     private bool IsReserved(BondView standby, VoterSet voterSet) => standby.IsDurable && !departure.IsUrgent && !voterSet.Members.All(_selection.HasDisk)
         && !HaveAllResponded(voterSet.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
 
-    private BondView Better(BondView? best, BondView next, VoterSet voterSet) =>
-        best is null || _selection.Rank(next.Member, voterSet).CompareTo(_selection.Rank(best.Member, voterSet)) < 0 ? next : best;
+    private BondView ChooseBetter(BondView? best, BondView next, VoterSet voterSet) =>
+        best is null || _selection.GetRank(next.Member, voterSet).CompareTo(_selection.GetRank(best.Member, voterSet)) < 0 ? next : best;
 
-    private bool IsCandidate(BondView bond, VoterSet voterSet, ulong committed)
+    private bool IsCandidate(BondView bond, VoterSet voterSet, ulong commitIndex)
     {
         if (!bond.IsVoter || voterSet.Contains(bond.Member) || bond.Departure != DeparturePhase.None)
             return false;
-        return progress.HeardAt(bond.Member) is not null
-            && progress.IndexOf(bond.Member) >= Math.Min(committed, _commitAtPreviousTick);
+        return progress.GetLastContactTime(bond.Member) is not null
+            && progress.GetMatchIndex(bond.Member) >= Math.Min(commitIndex, _commitAtPreviousHeartbeat);
     }
 
     private ConfigEntry? ProposeRemove(VoterSet voterSet)
     {
-        (GroupMember Member, VoterRemoval Reason)? chosen = null;
+        (GroupMember Member, VoterRemoval Reason)? choice = null;
         var isAnyAbsent = false;
-        var removable = _selection.Removable(voterSet);
-        foreach (var member in removable)
+        var removableVoters = _selection.GetRemovableVoters(voterSet);
+        foreach (var member in removableVoters)
         {
-            if (ReasonOf(member) is { } reason)
+            if (GetLossReason(member) is { } reason)
             {
-                if (chosen is not { } best || IsBefore(member, reason, best.Member, best.Reason))
-                    chosen = (member, reason);
+                if (choice is not { } best || IsRemovedBefore(member, reason, best.Member, best.Reason))
+                    choice = (member, reason);
             }
             else if (!IsPresent(member))
             {
@@ -200,88 +200,88 @@ internal sealed class VoterReplacement(
         }
 
         var isReplacing = configs.Last?.Change == ConfigChangeKind.Add;
-        if (chosen is null && isAnyAbsent && !isReplacing)
-            chosen = (removable.First(member => !IsPresent(member)), VoterRemoval.Absent);
-        chosen ??= NextLeaving(removable);
-        if (chosen is { } first && !_selection.HasDisk(first.Member))
-            chosen = NextMissingDurableVoter(removable) ?? chosen;
-        if (chosen is null && isAnyAbsent)
+        if (choice is null && isAnyAbsent && !isReplacing)
+            choice = (removableVoters.First(member => !IsPresent(member)), VoterRemoval.Absent);
+        choice ??= FindLeavingVoter(removableVoters);
+        if (choice is { } first && !_selection.HasDisk(first.Member))
+            choice = FindMissingDurableVoter(removableVoters) ?? choice;
+        if (choice is null && isAnyAbsent)
             return null;
-        var worst = removable.MaxBy(member => _selection.Rank(member, voterSet));
-        _removal = chosen ?? (isReplacing ? Displaced(worst, voterSet) : (worst, VoterRemoval.Surplus));
-        var removed = _removal.Value.Member;
-        return voterSet.Contains(removed) ? new ConfigEntry(ConfigChangeKind.Remove, removed, voterSet.Without(removed)) : null;
+        var worst = removableVoters.MaxBy(member => _selection.GetRank(member, voterSet));
+        _lastProposedRemoval = choice ?? (isReplacing ? ChooseVoterToDisplace(worst, voterSet) : (worst, VoterRemoval.Surplus));
+        var removedVoter = _lastProposedRemoval.Value.Member;
+        return voterSet.Contains(removedVoter) ? new ConfigEntry(ConfigChangeKind.Remove, removedVoter, voterSet.Without(removedVoter)) : null;
     }
 
     // A new voter with a disk should preferably replace an absent or leaving voter with a disk. Voters without a disk can be replaced by
     // any standby.
-    private (GroupMember, VoterRemoval)? NextMissingDurableVoter(GroupMember[] removable)
+    private (GroupMember, VoterRemoval)? FindMissingDurableVoter(GroupMember[] removableVoters)
     {
-        foreach (var member in removable)
+        foreach (var member in removableVoters)
         {
-            if (_selection.HasDisk(member) && departure.PhaseOf(member) != DeparturePhase.None)
-                return (member, ReasonToDrop(member));
+            if (_selection.HasDisk(member) && departure.GetPhase(member) != DeparturePhase.None)
+                return (member, GetRemovalReason(member));
         }
 
         return null;
     }
 
-    private VoterRemoval ReasonToDrop(GroupMember member) => ReasonOf(member)
-        ?? departure.PhaseOf(member) switch { null => VoterRemoval.Absent, DeparturePhase.None => VoterRemoval.Rebalanced, _ => VoterRemoval.Leaving };
+    private VoterRemoval GetRemovalReason(GroupMember member) => GetLossReason(member)
+        ?? departure.GetPhase(member) switch { null => VoterRemoval.Absent, DeparturePhase.None => VoterRemoval.Rebalanced, _ => VoterRemoval.Leaving };
 
     // Remove voters whose departure is final first, because they may stop at any moment. Remove the leader last, so that leadership changes
     // only once.
-    private (GroupMember, VoterRemoval)? NextLeaving(GroupMember[] removable)
+    private (GroupMember, VoterRemoval)? FindLeavingVoter(GroupMember[] removableVoters)
     {
-        GroupMember[] leaving = [.. removable.Where(member => departure.PhaseOf(member) > DeparturePhase.None)];
-        return leaving.Length == 0
+        GroupMember[] leavingVoters = [.. removableVoters.Where(member => departure.GetPhase(member) > DeparturePhase.None)];
+        return leavingVoters.Length == 0
             ? null
-            : (leaving.MinBy(m => (departure.PhaseOf(m) != DeparturePhase.Final, _selection.HasDisk(m), m == settings.Member)), VoterRemoval.Leaving);
+            : (leavingVoters.MinBy(m => (departure.GetPhase(m) != DeparturePhase.Final, _selection.HasDisk(m), m == settings.Member)), VoterRemoval.Leaving);
     }
 
     /// <summary>
     /// Chooses the voter to remove when one was added but none is missing. Removes the new voter again unless it ranks above the worst
     /// voter.
     /// </summary>
-    private (GroupMember, VoterRemoval) Displaced(GroupMember worst, VoterSet voterSet)
+    private (GroupMember, VoterRemoval) ChooseVoterToDisplace(GroupMember worst, VoterSet voterSet)
     {
-        var added = configs.Last?.Subject ?? default;
-        return _selection.Displaces(added, worst, voterSet) ? (worst, VoterRemoval.Rebalanced) : (added, VoterRemoval.Surplus);
+        var addedVoter = configs.Last?.Subject ?? default;
+        return _selection.IsBetterVoter(addedVoter, worst, voterSet) ? (worst, VoterRemoval.Rebalanced) : (addedVoter, VoterRemoval.Surplus);
     }
 
     // The removal order is: restarted (superseded) voters, departed voters, then the voter that has been absent longest. Ties go to the
     // smaller id.
-    private bool IsBefore(GroupMember one, VoterRemoval oneReason, GroupMember other, VoterRemoval otherReason)
+    private bool IsRemovedBefore(GroupMember member, VoterRemoval reason, GroupMember other, VoterRemoval otherReason)
     {
-        if (oneReason != otherReason)
-            return oneReason < otherReason;
-        return oneReason == VoterRemoval.Absent && AbsentSince(one) < AbsentSince(other);
+        if (reason != otherReason)
+            return reason < otherReason;
+        return reason == VoterRemoval.Absent && GetAbsenceStart(member) < GetAbsenceStart(other);
     }
 
     /// <summary>Why a voter counts as lost; null if it is present, or has not been absent for long enough.</summary>
-    private VoterRemoval? ReasonOf(GroupMember member)
+    private VoterRemoval? GetLossReason(GroupMember member)
     {
         if (IsPresent(member))
             return null;
-        if (bonds.Contains(member.PeerId) || member.PeerId == settings.Self)
+        if (bonds.Contains(member.PeerId) || member.PeerId == settings.LocalId)
             return VoterRemoval.Superseded;
-        if (absences.HasDeparted(member))
+        if (lostVoters.HasDeparted(member))
             return VoterRemoval.Departed;
         var isInfinite = settings.VoterReplacementDelay < TimeSpan.Zero;
-        return !isInfinite && step.Now - AbsentSince(member) >= settings.VoterReplacementDelay ? VoterRemoval.Absent : null;
+        return !isInfinite && step.Now - GetAbsenceStart(member) >= settings.VoterReplacementDelay ? VoterRemoval.Absent : null;
     }
 
-    private TimeSpan AbsentSince(GroupMember member) => absences.Since(member, progress.ElectedAt);
+    private TimeSpan GetAbsenceStart(GroupMember member) => lostVoters.GetAbsenceStart(member, progress.ElectedAt);
 
     // A change that cannot be committed would block the group permanently.
-    private bool CanCommit(ConfigEntry proposed)
+    private bool CanCommit(ConfigEntry proposal)
     {
-        var responsive = 0;
-        foreach (var member in proposed.VoterSet.Members)
-            responsive += IsResponsive(member) && departure.PhaseOf(member) != DeparturePhase.Final ? 1 : 0;
-        return responsive >= proposed.Quorum();
+        var responsiveCount = 0;
+        foreach (var member in proposal.VoterSet.Members)
+            responsiveCount += IsResponsive(member) && departure.GetPhase(member) != DeparturePhase.Final ? 1 : 0;
+        return responsiveCount >= proposal.GetQuorumSize();
     }
 
     private bool IsResponsive(GroupMember member) => member == settings.Member || (bonds.HasVoter(member)
-        && progress.HeardAt(member) is { } heard && step.Now - heard <= settings.ElectionTimeout);
+        && progress.GetLastContactTime(member) is { } lastContactAt && step.Now - lastContactAt <= settings.ElectionTimeout);
 }

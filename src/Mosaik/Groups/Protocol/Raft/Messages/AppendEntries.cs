@@ -12,7 +12,7 @@ internal readonly record struct AppendEntries(
     /// <summary>The index of the message's last entry. For a heartbeat, the index of <see cref="Previous"/>.</summary>
     public LogIndex EndIndex => new(Previous.Index.Value + (ulong)Entries.Count);
 
-    public static bool TryRead(ReadOnlyMemory<byte> message, bool isExtended, out AppendEntries value)
+    public static bool TryRead(ReadOnlyMemory<byte> message, bool supportsExtensions, out AppendEntries value)
     {
         value = default;
         var reader = new PostcardReader(message.Span);
@@ -20,12 +20,12 @@ internal readonly record struct AppendEntries(
             || !Term.TryRead(ref reader, out var term)
             || !reader.TryReadRaw(PeerId.Length, out var leader)
             || !LogCursor.TryRead(ref reader, out var previous)
-            || !EntryBlock.TryRead(ref reader, message, termFirst: true, out var entries)
+            || !EntryBlock.TryRead(ref reader, message, isTermFirst: true, out var entries)
             || !LogIndex.TryRead(ref reader, out var commit)
-            || !MessageTail.TryRead(ref reader, isExtended, out var tail))
+            || !MessageTail.TryRead(ref reader, supportsExtensions, out var tail))
             return false;
         value = new AppendEntries(term, PeerId.FromRawUnchecked(leader), previous, entries, commit, tail);
         return !term.IsZero && RaftWire.IsInRange(term) && RaftWire.IsInRange(previous) && RaftWire.IsInRange(commit)
-            && previous.Term <= term && entries.GreatestTerm <= term;
+            && previous.Term <= term && entries.MaxTerm <= term;
     }
 }

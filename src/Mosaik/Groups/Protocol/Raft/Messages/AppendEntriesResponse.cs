@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct AppendEntriesResponse(Term Term, LogIndex LastIndex, Vote Vote, MessageTail Tail)
 {
-    public static bool TryRead(ReadOnlySpan<byte> message, bool isExtended, out AppendEntriesResponse value)
+    public static bool TryRead(ReadOnlySpan<byte> message, bool supportsExtensions, out AppendEntriesResponse value)
     {
         value = default;
         var reader = new PostcardReader(message);
@@ -18,7 +18,7 @@ internal readonly record struct AppendEntriesResponse(Term Term, LogIndex LastIn
             || !Term.TryRead(ref reader, out var term)
             || !LogIndex.TryRead(ref reader, out var last)
             || !RaftWire.TryReadVote(ref reader, out var vote)
-            || !MessageTail.TryRead(ref reader, isExtended, out var tail))
+            || !MessageTail.TryRead(ref reader, supportsExtensions, out var tail))
             return false;
         value = new AppendEntriesResponse(term, last, vote, tail);
         return RaftWire.IsInRange(term) && RaftWire.IsInRange(last);

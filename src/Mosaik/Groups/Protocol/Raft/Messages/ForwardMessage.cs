@@ -23,7 +23,7 @@ internal abstract record ForwardMessage
     }
 
     /// <summary>Decodes a message, or returns null if it is malformed. Payloads are slices of the message.</summary>
-    public static ForwardMessage? Read(ReadOnlyMemory<byte> message, bool isExtended)
+    public static ForwardMessage? Read(ReadOnlyMemory<byte> message, bool supportsExtensions)
     {
         var reader = new PostcardReader(message.Span);
         if (!reader.TryReadByte(out _) || !reader.TryReadUInt32(out var variant))
@@ -36,7 +36,7 @@ internal abstract record ForwardMessage
             Kind.QueryResponse => new QueryResponse(reader.ReadUInt64(), reader.ReadSlice(message), reader.ReadIndex()),
             _ => null,
         };
-        if (value is null || !reader.IsValid() || !MessageTail.TryRead(ref reader, isExtended, out var tail))
+        if (value is null || !reader.IsValid() || !MessageTail.TryRead(ref reader, supportsExtensions, out var tail))
             return null;
         if (value is Command command)
             command.Term = tail.Term;
@@ -67,7 +67,7 @@ internal abstract record ForwardMessage
     }
 
     /// <summary>The indices at which the leader appended the commands.</summary>
-    internal sealed record CommandAck(ulong RequestId, LogRange Assigned) : ForwardMessage;
+    internal sealed record CommandAck(ulong RequestId, LogRange AssignedRange) : ForwardMessage;
 
     /// <summary>A query that the leader must answer (a strong query).</summary>
     internal sealed record Query(ReadOnlyMemory<byte> Bytes, ulong RequestId) : ForwardMessage;

@@ -86,22 +86,22 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     }
 
     /// <summary>Reads the TLVs from the remaining bytes of a message.</summary>
-    public static bool TryRead(scoped ref PostcardReader reader, bool isExtended, out MessageTail tail)
+    public static bool TryRead(scoped ref PostcardReader reader, bool supportsExtensions, out MessageTail tail)
     {
         tail = default;
-        if (!isExtended)
+        if (!supportsExtensions)
             return true;
-        ulong? previous = null;
-        ulong seen = 0;
+        ulong? previousType = null;
+        ulong seenTypes = 0;
         while (!reader.IsAtEnd)
         {
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value))
                 return false;
-            var repeated = type < 64 ? (seen & (1UL << (int)type)) != 0 : type == previous;
-            if (repeated || !tail.TryReadField(type, value, out tail))
+            var isDuplicate = type < 64 ? (seenTypes & (1UL << (int)type)) != 0 : type == previousType;
+            if (isDuplicate || !tail.TryReadField(type, value, out tail))
                 return reader.Fail(PostcardError.NotCanonical);
-            seen |= type < 64 ? 1UL << (int)type : 0;
-            previous = type;
+            seenTypes |= type < 64 ? 1UL << (int)type : 0;
+            previousType = type;
         }
 
         return true;

@@ -9,14 +9,14 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 /// <remarks>
 /// The destination is a bond (one specific connection) instead of a peer id, so that a delayed frame never reaches a restarted peer.
 /// </remarks>
-/// <param name="Bond">The destination bond's number. For a broadcast, the highest bond number at the time of sending.</param>
-/// <param name="IsForAll">Whether the frame is broadcast to all bonds whose number is at most <paramref name="Bond"/>.</param>
+/// <param name="BondNumber">The destination bond's number. For a broadcast, the highest bond number at the time of sending.</param>
+/// <param name="IsBroadcast">Whether the frame is broadcast to all bonds whose number is at most <paramref name="BondNumber"/>.</param>
 /// <param name="Frame">The frame, including its header.</param>
 /// <param name="Kind">Determines whether a congested bond may drop the frame.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct OutgoingFrame(long Bond, bool IsForAll, SharedFrame Frame, FrameKind Kind)
+internal readonly record struct OutgoingFrame(long BondNumber, bool IsBroadcast, SharedFrame Frame, FrameKind Kind)
 {
-    public bool IsFor(long bond) => IsForAll ? bond <= Bond : bond == Bond;
+    public bool IsAddressedTo(long bondNumber) => IsBroadcast ? bondNumber <= BondNumber : bondNumber == BondNumber;
 }
 
 /// <summary>Classifies a frame for the send queue.</summary>
@@ -44,5 +44,5 @@ internal static class FrameKinds
     /// Whether a bond with a long send queue may drop the frame. This requires a peer with the .NET extensions, because a Rust member
     /// terminates its group if it finds a gap in the leader's messages during a catch-up.
     /// </summary>
-    public static bool MayBeSkipped(this FrameKind kind, bool isExtended) => kind == FrameKind.Entries && isExtended;
+    public static bool MayBeSkipped(this FrameKind kind, bool supportsExtensions) => kind == FrameKind.Entries && supportsExtensions;
 }

@@ -18,15 +18,15 @@ internal sealed record PartitionSide(ulong Size, IReadOnlyList<LogCursor> TermHi
         var reader = new PostcardReader(value);
         if (!reader.TryReadUInt64(out var size))
             return null;
-        var ends = new List<LogCursor>();
+        var termEnds = new List<LogCursor>();
         while (!reader.IsAtEnd)
         {
-            if (ends.Count == MaxTerms || !LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsInRange(end))
+            if (termEnds.Count == MaxTerms || !LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsInRange(end))
                 return null;
-            ends.Add(end);
+            termEnds.Add(end);
         }
 
-        return ends.Count > 0 ? new PartitionSide(size, ends) : null;
+        return termEnds.Count > 0 ? new PartitionSide(size, termEnds) : null;
     }
 
     /// <summary>Writes the length and the value of the TLV.</summary>

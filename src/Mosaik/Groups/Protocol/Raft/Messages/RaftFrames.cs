@@ -9,19 +9,19 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 /// <summary>Serializes each Raft message once, into a frame that can be sent on any number of connections.</summary>
 internal static class RaftFrames
 {
-    private const int MaxVarint = 10;
-    private const int MaxSmall = 128 + MessageTail.MaxLength;
+    private const int MaxVarintBytes = 10;
+    private const int MaxFixedFieldBytes = 128 + MessageTail.MaxLength;
 
     /// <summary>
     /// Serializes the entries after <paramref name="previous"/>, whose lengths add up to <paramref name="entryBytes"/>. Without entries, the
     /// message is a heartbeat.
     /// </summary>
-    public static SharedFrame AppendEntries(
+    public static SharedFrame EncodeAppendEntries(
         Term term, PeerId leader, LogCursor previous, ReadOnlySpan<LogEntry> entries, long entryBytes, LogIndex commit,
         MessageTail tail)
     {
-        var frame = SharedFrame.Rent(checked((int)(MaxSmall + entryBytes + (entries.Length * 2L * MaxVarint))));
-        var writer = Begin(frame, RaftMessageKind.AppendEntries);
+        var frame = SharedFrame.Rent(checked((int)(MaxFixedFieldBytes + entryBytes + (entries.Length * 2L * MaxVarintBytes))));
+        var writer = BeginMessage(frame, RaftMessageKind.AppendEntries);
         term.Write(ref writer);
         writer.WriteRaw(leader.AsSpan());
         previous.Write(ref writer);
@@ -34,48 +34,48 @@ internal static class RaftFrames
 
         commit.Write(ref writer);
         tail.Write(ref writer);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame AppendEntriesResponse(Term term, LogIndex last, Vote vote, MessageTail tail)
+    public static SharedFrame EncodeAppendEntriesResponse(Term term, LogIndex last, Vote vote, MessageTail tail)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, RaftMessageKind.AppendEntriesResponse);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, RaftMessageKind.AppendEntriesResponse);
         term.Write(ref writer);
         last.Write(ref writer);
         writer.WriteByte((byte)vote);
         tail.Write(ref writer);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame RequestVote(
+    public static SharedFrame EncodeRequestVote(
         Term term, PeerId candidate, LogCursor last, bool isSuccessor = false, PartitionSide? side = null, UniqueId? lineage = null)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, RaftMessageKind.RequestVote);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, RaftMessageKind.RequestVote);
         term.Write(ref writer);
         writer.WriteRaw(candidate.AsSpan());
         last.Write(ref writer);
         new MessageTail(side is null ? null : lineage, null) { Successor = isSuccessor ? candidate : null, Side = side }.Write(ref writer);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame RequestVoteResponse(Term term, Vote vote)
+    public static SharedFrame EncodeRequestVoteResponse(Term term, Vote vote)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, RaftMessageKind.RequestVoteResponse);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, RaftMessageKind.RequestVoteResponse);
         term.Write(ref writer);
         writer.WriteByte((byte)vote);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame ForwardCommand(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong? requestId, Term? term = null)
+    public static SharedFrame EncodeForwardCommand(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong? requestId, Term? term = null)
     {
-        long size = MaxSmall;
+        long size = MaxFixedFieldBytes;
         foreach (var command in commands)
-            size += command.Length + MaxVarint;
+            size += command.Length + MaxVarintBytes;
         var frame = SharedFrame.Rent(checked((int)size));
-        var writer = Begin(frame, RaftMessageKind.Forward);
+        var writer = BeginMessage(frame, RaftMessageKind.Forward);
         writer.WriteVariant((uint)ForwardMessage.Kind.Command);
         writer.WriteCount(commands.Length);
         foreach (var command in commands)
@@ -84,11 +84,11 @@ internal static class RaftFrames
         if (requestId is { } id)
             writer.WriteUInt64(id);
         new MessageTail { Term = term }.Write(ref writer);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
     /// <summary>The encoded size of commands in a message, including their length prefixes.</summary>
-    public static long SizeOf(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
+    public static long GetEncodedSize(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
         const int BitsPerByte = 7;
         long size = 0;
@@ -97,81 +97,81 @@ internal static class RaftFrames
         return size;
     }
 
-    public static SharedFrame ForwardCommandAck(ulong requestId, LogRange assigned)
+    public static SharedFrame EncodeForwardCommandAck(ulong requestId, LogRange assignedRange)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, RaftMessageKind.Forward);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, RaftMessageKind.Forward);
         writer.WriteVariant((uint)ForwardMessage.Kind.CommandAck);
         writer.WriteUInt64(requestId);
-        assigned.Write(ref writer);
-        return Seal(frame, ref writer);
+        assignedRange.Write(ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame ForwardQuery(ReadOnlySpan<byte> query, ulong requestId)
+    public static SharedFrame EncodeForwardQuery(ReadOnlySpan<byte> query, ulong requestId)
     {
-        var frame = SharedFrame.Rent(checked(MaxSmall + query.Length));
-        var writer = Begin(frame, RaftMessageKind.Forward);
+        var frame = SharedFrame.Rent(checked(MaxFixedFieldBytes + query.Length));
+        var writer = BeginMessage(frame, RaftMessageKind.Forward);
         writer.WriteVariant((uint)ForwardMessage.Kind.Query);
         writer.WriteBytes(query);
         writer.WriteUInt64(requestId);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame ForwardQueryResponse(ulong requestId, ReadOnlySpan<byte> result, LogIndex position)
+    public static SharedFrame EncodeForwardQueryResponse(ulong requestId, ReadOnlySpan<byte> result, LogIndex position)
     {
-        var frame = SharedFrame.Rent(checked(MaxSmall + result.Length));
-        var writer = Begin(frame, RaftMessageKind.Forward);
+        var frame = SharedFrame.Rent(checked(MaxFixedFieldBytes + result.Length));
+        var writer = BeginMessage(frame, RaftMessageKind.Forward);
         writer.WriteVariant((uint)ForwardMessage.Kind.QueryResponse);
         writer.WriteUInt64(requestId);
         writer.WriteBytes(result);
         position.Write(ref writer);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame PreVote(RaftMessageKind kind, in PreVote request)
+    public static SharedFrame EncodePreVote(RaftMessageKind kind, in PreVote request)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, kind);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, kind);
         request.Term.Write(ref writer);
         request.Last.Write(ref writer);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame ActivateLevel(int level)
+    public static SharedFrame EncodeActivateLevel(int level)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, RaftMessageKind.ActivateLevel);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, RaftMessageKind.ActivateLevel);
         writer.WriteByte((byte)level);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame SealRequest(bool isSealed)
+    public static SharedFrame EncodeSealRequest(bool isSealed)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, RaftMessageKind.Seal);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, RaftMessageKind.Seal);
         writer.WriteByte(isSealed ? (byte)1 : (byte)0);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame Wake()
+    public static SharedFrame EncodeWake()
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, RaftMessageKind.Wake);
-        return Seal(frame, ref writer);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, RaftMessageKind.Wake);
+        return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame Leaving(LeavingStep step, bool isUrgent = false)
+    public static SharedFrame EncodeLeaving(LeavingStep step, bool isUrgent = false)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
-        var writer = Begin(frame, RaftMessageKind.Leaving);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, RaftMessageKind.Leaving);
         writer.WriteByte((byte)step);
         if (isUrgent)
             writer.WriteByte(1);
-        return Seal(frame, ref writer);
+        return EndMessage(frame, ref writer);
     }
 
     /// <summary>Starts writing a message. The frame must be large enough for the whole message.</summary>
-    public static PostcardWriter Begin(SharedFrame frame, RaftMessageKind kind)
+    public static PostcardWriter BeginMessage(SharedFrame frame, RaftMessageKind kind)
     {
         var writer = new PostcardWriter(frame.FreeSpan);
         writer.WriteByte(RaftWire.BondTag);
@@ -179,7 +179,7 @@ internal static class RaftFrames
         return writer;
     }
 
-    public static SharedFrame Seal(SharedFrame frame, ref PostcardWriter writer)
+    public static SharedFrame EndMessage(SharedFrame frame, ref PostcardWriter writer)
     {
         // A writer that outgrows the frame switches to another buffer, which means that the computed size was wrong.
         if (!writer.Written.Overlaps(frame.FreeSpan, out var offset) || offset != 0)

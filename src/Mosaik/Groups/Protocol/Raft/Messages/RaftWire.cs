@@ -16,16 +16,16 @@ internal static class RaftWire
     public const int Overhead = 256;
 
     /// <summary>The maximum size of a command. A single command of this size fits into any message, including its prefixes.</summary>
-    public const int MaxCommand = MaxPayload - (2 * Overhead);
+    public const int MaxCommandBytes = MaxPayload - (2 * Overhead);
 
     /// <summary>
     /// Terms and indices at or above this limit are rejected. Correct members never reach it, and adding two valid values cannot overflow.
     /// </summary>
-    public const ulong NumberLimit = 1UL << 62;
+    public const ulong TermAndIndexLimit = 1UL << 62;
 
     /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
     /// <param name="message">A Raft message, without the bond tag.</param>
-    /// <param name="retainsSyncMessages">The value of <see cref="Sync.ISyncScheme.KeepsMessages"/>.</param>
+    /// <param name="retainsSyncMessages">The value of <see cref="Sync.ISyncScheme.RetainsMessages"/>.</param>
     public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages) => message.Length > 0 && (RaftMessageKind)message[0] switch
     {
         RaftMessageKind.AppendEntries => HasEntries(message),
@@ -34,9 +34,9 @@ internal static class RaftWire
         _ => false,
     };
 
-    public static bool IsInRange(Term term) => term.Value < NumberLimit;
+    public static bool IsInRange(Term term) => term.Value < TermAndIndexLimit;
 
-    public static bool IsInRange(LogIndex index) => index.Value < NumberLimit;
+    public static bool IsInRange(LogIndex index) => index.Value < TermAndIndexLimit;
 
     // The term must be 0 if and only if the index is 0, which denotes an empty log.
     public static bool IsInRange(LogCursor cursor) =>
@@ -64,7 +64,7 @@ internal static class RaftWire
         LogCursor.TryRead(ref reader, out var cursor) && reader.Require(IsInRange(cursor)) ? cursor : default;
 
     /// <summary>Reads an index and checks its range. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.</summary>
-    public static LogIndex ReadIndex(this ref PostcardReader reader) => new(reader.ReadUInt64(NumberLimit - 1));
+    public static LogIndex ReadIndex(this ref PostcardReader reader) => new(reader.ReadUInt64(TermAndIndexLimit - 1));
 }
 
 /// <summary>The wire tags of the Raft messages.</summary>

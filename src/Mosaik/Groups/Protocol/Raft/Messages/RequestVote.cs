@@ -21,7 +21,7 @@ internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCurs
     /// <summary>The id of the bootstrap that started the candidate's log. Sent only together with <see cref="Side"/>.</summary>
     public UniqueId? Lineage { get; init; }
 
-    public static bool TryRead(ReadOnlySpan<byte> message, bool isExtended, out RequestVote value)
+    public static bool TryRead(ReadOnlySpan<byte> message, bool supportsExtensions, out RequestVote value)
     {
         value = default;
         var reader = new PostcardReader(message);
@@ -29,7 +29,7 @@ internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCurs
             || !Term.TryRead(ref reader, out var term)
             || !reader.TryReadRaw(PeerId.Length, out var candidate)
             || !LogCursor.TryRead(ref reader, out var last)
-            || !MessageTail.TryRead(ref reader, isExtended, out var tail))
+            || !MessageTail.TryRead(ref reader, supportsExtensions, out var tail))
             return false;
         value = new RequestVote(term, PeerId.FromRawUnchecked(candidate), last, tail.Successor is not null)
         {

@@ -7,14 +7,14 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RequestVoteResponse(Term Term, Vote Vote)
 {
-    public static bool TryRead(ReadOnlySpan<byte> message, bool isExtended, out RequestVoteResponse value)
+    public static bool TryRead(ReadOnlySpan<byte> message, bool supportsExtensions, out RequestVoteResponse value)
     {
         value = default;
         var reader = new PostcardReader(message);
         if (!reader.TryReadByte(out _)
             || !Term.TryRead(ref reader, out var term)
             || !RaftWire.TryReadVote(ref reader, out var vote)
-            || !MessageTail.TryRead(ref reader, isExtended, out _))
+            || !MessageTail.TryRead(ref reader, supportsExtensions, out _))
             return false;
         value = new RequestVoteResponse(term, vote);
         return RaftWire.IsInRange(term);

@@ -10,7 +10,7 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     private bool _usesLegacyRule;
 
     /// <summary>F, the size of the bootstrap quorum.</summary>
-    public int BootstrapQuorumSize => SizeFor(settings.Voters, settings.Members);
+    public int BootstrapQuorumSize => ComputeSize(settings.InitialVoterCount, settings.MaxBootstrapMembers);
 
     /// <summary>Whether, and under which conditions, the driver allows this node to bootstrap the group.</summary>
     public BootstrapPermit Permit { get; set; }
@@ -19,16 +19,16 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     public bool NeedsEveryVote => Permit == BootstrapPermit.Unanimous && !_usesLegacyRule;
 
     /// <summary>The maximum number of voters that may run during the bootstrap.</summary>
-    public int MaxBootstrapVoters => _usesLegacyRule ? settings.Voters : NeedsEveryVote ? int.MaxValue : (2 * BootstrapQuorumSize) - 1;
+    public int MaxBootstrapVoters => _usesLegacyRule ? settings.InitialVoterCount : NeedsEveryVote ? int.MaxValue : (2 * BootstrapQuorumSize) - 1;
 
     /// <summary>The maximum number of voters that may run after the bootstrap.</summary>
-    public int MaxVotersAfterBootstrap => _usesLegacyRule ? settings.Voters + (settings.Voters / 2) : int.MaxValue;
+    public int MaxVotersAfterBootstrap => _usesLegacyRule ? settings.InitialVoterCount + (settings.InitialVoterCount / 2) : int.MaxValue;
 
     /// <summary>Whether F voters are needed in addition to a quorum of the voter set.</summary>
     public bool IsActive => configs.Committed is null && !_usesLegacyRule;
 
     /// <summary>Computes F from the voter count and the configured maximum number of members, which is 0 if it is not set.</summary>
-    public static int SizeFor(int voters, int members) => Math.Max(voters, (members / 2) + 1);
+    public static int ComputeSize(int voterCount, int maxMembers) => Math.Max(voterCount, (maxMembers / 2) + 1);
 
     /// <summary>
     /// Falls back to the legacy rule when a voter from an earlier release connects. Under that rule, exactly the configured number of

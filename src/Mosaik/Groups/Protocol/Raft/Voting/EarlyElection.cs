@@ -21,14 +21,14 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     /// <summary>
     /// The handshake flags: New if this node has never seen a term, plus BootstrapsEarly if it is willing to start an early election.
     /// </summary>
-    public BondTraits Traits => _isDisabled || _hasHistory ? BondTraits.None : IsEager ? BondTraits.New | BondTraits.Eager : BondTraits.New;
+    public BondTraits Traits => _isDisabled || _hasHistory ? BondTraits.None : WantsEarlyElection ? BondTraits.New | BondTraits.BootstrapsEarly : BondTraits.New;
 
     /// <summary>Whether the state of this node and of all connected peers allows an early election.</summary>
     public bool IsPossible
     {
         get
         {
-            if (_isDisabled || _hasTried || !IsEager)
+            if (_isDisabled || _hasTried || !WantsEarlyElection)
                 return false;
             foreach (var bond in bonds)
             {
@@ -40,7 +40,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
         }
     }
 
-    private bool IsEager => settings.MayStartEarly && quorumPolicy.IsVoter && machine.Preference == LeadershipPreference.Normal
+    private bool WantsEarlyElection => settings.MayStartEarly && quorumPolicy.IsVoter && machine.Preference == LeadershipPreference.Normal
         && (settings.AllowBootstrap || _hasHistory);
 
     /// <summary>
@@ -50,12 +50,12 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     public void OnHistoryRestored() => _hasHistory = true;
 
     /// <summary>Schedules the early election if no further member is expected, and cancels it otherwise.</summary>
-    public void Plan(bool areAllBonded)
+    public void Schedule(bool areAllBonded)
     {
         if (!areAllBonded || !IsPossible)
             Deadline = TimeSpan.MaxValue;
         else if (Deadline == TimeSpan.MaxValue)
-            Deadline = step.Now + SettleDelay + (Rank() * settings.HeartbeatInterval);
+            Deadline = step.Now + SettleDelay + (GetRank() * settings.HeartbeatInterval);
     }
 
     /// <summary>Whether the early election is due now. Returns true at most once until the bonds change.</summary>
@@ -68,7 +68,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
         return isPossible;
     }
 
-    /// <summary>Cancels the scheduled election. <see cref="Plan"/> must be called again for the new set of bonds.</summary>
+    /// <summary>Cancels the scheduled election. <see cref="Schedule"/> must be called again for the new set of bonds.</summary>
     public void OnBondsChanged() => (Deadline, _hasTried) = (TimeSpan.MaxValue, false);
 
     /// <summary>Disables early elections, because the group has started.</summary>
@@ -76,11 +76,11 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
 
     // Members start their early elections in id order. Two simultaneous candidates would split the vote and then wait a whole election
     // timeout.
-    private int Rank()
+    private int GetRank()
     {
         var rank = 0;
         foreach (var bond in bonds)
-            rank += bond.IsEager && bond.Peer < settings.Self ? 1 : 0;
+            rank += bond.BootstrapsEarly && bond.Peer < settings.LocalId ? 1 : 0;
         return rank;
     }
 }

@@ -9,7 +9,7 @@ internal sealed class ElectionTimer(
     private const int OutsiderFactor = 3;
     private const int MaxOutsiderElections = 4;
     private const int MaxAbortedCatchUps = 4;
-    private const int CrashDivisor = 50;
+    private const int CrashTimeoutDivisor = 50;
     private static readonly TimeSpan MinShortenedRange = TimeSpan.FromMilliseconds(100);
 
     private TimeSpan _joinedAt;
@@ -33,9 +33,9 @@ internal sealed class ElectionTimer(
     public bool IsRecentlyJoined => step.Now < _joinedAt + settings.BootstrapDelay;
 
     /// <summary>Whether this node may start an election yet. Its first election must wait for the bootstrap delay.</summary>
-    public bool AllowsCandidacy => step.Now >= Earliest;
+    public bool AllowsCandidacy => step.Now >= EarliestCandidacyAt;
 
-    private TimeSpan Earliest => _hasCampaigned ? TimeSpan.MinValue : _joinedAt + (_firstTimeout * Factor);
+    private TimeSpan EarliestCandidacyAt => _hasCampaigned ? TimeSpan.MinValue : _joinedAt + (_firstTimeout * TimeoutFactor);
 
     private bool IsOutsider => quorumPolicy.IsOutsider(settings.Member);
 
@@ -43,13 +43,13 @@ internal sealed class ElectionTimer(
     private bool UsesShortTimeout => settings.ElectionTimeout < settings.FallbackElectionTimeout && bonds.AllSupportPreVote
         && (bonds.Count > 0 || (settings.IsMajority && _firstTimeout == TimeSpan.Zero)) && quorumPolicy is { IsVoter: true, IsCandidate: true };
 
-    private double Factor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
+    private double TimeoutFactor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
 
     /// <summary>Starts the timer when the node joins the group. A node that already knows the voter set skips the bootstrap delay.</summary>
     public void Start(bool knowsVoterSet = false)
     {
         _joinedAt = step.Now;
-        _firstTimeout = settings.BootstrapDelay + RandomTimeout();
+        _firstTimeout = settings.BootstrapDelay + GetRandomTimeout();
         if (knowsVoterSet)
             _firstTimeout = TimeSpan.Zero;
         Restart();
@@ -61,19 +61,19 @@ internal sealed class ElectionTimer(
         // An outsider that wins an election has to step down again. It therefore backs off exponentially, until even a voter with a low
         // leadership preference times out first.
         var backoff = IsOutsider ? 1 << _outsiderElections : _abortedCatchUps == 0 ? 1 : 2 << _abortedCatchUps;
-        Deadline = step.Now + (RandomTimeout() * Factor * backoff);
+        Deadline = step.Now + (GetRandomTimeout() * TimeoutFactor * backoff);
         if (IsLeaving)
             Deadline += settings.ElectionTimeoutJitter;
-        if (Deadline < Earliest)
-            Deadline = Earliest;
+        if (Deadline < EarliestCandidacyAt)
+            Deadline = EarliestCandidacyAt;
     }
 
-    /// <summary>Restarts the timer as if it had been restarted at the time <paramref name="at"/>.</summary>
-    public void RestartAt(TimeSpan at)
+    /// <summary>Restarts the timer as if it had been restarted at the time <paramref name="startTime"/>.</summary>
+    public void RestartFrom(TimeSpan startTime)
     {
         Restart();
-        var due = Deadline - (step.Now - at);
-        Deadline = due > Earliest ? due : Earliest;
+        var deadline = Deadline - (step.Now - startTime);
+        Deadline = deadline > EarliestCandidacyAt ? deadline : EarliestCandidacyAt;
     }
 
     /// <summary>
@@ -82,11 +82,11 @@ internal sealed class ElectionTimer(
     public void Shorten()
     {
         var max = settings.ElectionTimeoutJitter > MinShortenedRange ? settings.ElectionTimeoutJitter : MinShortenedRange;
-        var soon = step.Now + (RandomUpTo(max) * Factor);
-        if (soon < Earliest)
-            soon = Earliest;
-        if (soon < Deadline)
-            Deadline = soon;
+        var shortDeadline = step.Now + (GetRandomDelay(max) * TimeoutFactor);
+        if (shortDeadline < EarliestCandidacyAt)
+            shortDeadline = EarliestCandidacyAt;
+        if (shortDeadline < Deadline)
+            Deadline = shortDeadline;
     }
 
     /// <summary>
@@ -96,8 +96,8 @@ internal sealed class ElectionTimer(
     public void OnLeaderCrashed()
     {
         Restart();
-        Deadline = step.Now + ((Deadline - step.Now) / CrashDivisor);
-        Postpone(Earliest);
+        Deadline = step.Now + ((Deadline - step.Now) / CrashTimeoutDivisor);
+        Postpone(EarliestCandidacyAt);
     }
 
     public void Postpone(TimeSpan until) => Deadline = Deadline < until ? until : Deadline;
@@ -106,13 +106,13 @@ internal sealed class ElectionTimer(
     public void FireWhenAllowed()
     {
         // Only ever move the deadline earlier, because this method can be called repeatedly during the bootstrap delay.
-        var earliest = Earliest;
+        var earliest = EarliestCandidacyAt;
         if (earliest > step.Now && earliest < Deadline)
             Deadline = earliest;
     }
 
     /// <summary>Rearms a timer that fired too early, which can happen if the leadership preference changed after it was started.</summary>
-    public void WaitUntilAllowed() => Deadline = Earliest;
+    public void WaitUntilAllowed() => Deadline = EarliestCandidacyAt;
 
     public void Stop() => Deadline = TimeSpan.MaxValue;
 
@@ -123,7 +123,7 @@ internal sealed class ElectionTimer(
     public void OnOutsiderStepDown() => _outsiderElections = Math.Min(_outsiderElections + 1, MaxOutsiderElections);
 
     /// <summary>Resets the outsider backoff, because a member of the voter set has become the leader.</summary>
-    public void OnMemberLeads() => _outsiderElections = 0;
+    public void OnVoterElected() => _outsiderElections = 0;
 
     /// <summary>
     /// Increases the backoff after an aborted catch-up. An election by this lagging node would needlessly depose a leader that other
@@ -143,9 +143,9 @@ internal sealed class ElectionTimer(
     /// <summary>Resets the catch-up backoff, because the log matches the leader's log.</summary>
     public void OnCaughtUp() => _abortedCatchUps = 0;
 
-    private TimeSpan RandomUpTo(TimeSpan max) => TimeSpan.FromTicks((long)random.NextBelow((ulong)max.Ticks + 1));
+    private TimeSpan GetRandomDelay(TimeSpan max) => TimeSpan.FromTicks((long)random.NextBelow((ulong)max.Ticks + 1));
 
-    private TimeSpan RandomTimeout() => UsesShortTimeout
-        ? settings.ElectionTimeout + RandomUpTo(settings.ElectionTimeoutJitter / 4)
-        : settings.FallbackElectionTimeout + RandomUpTo(settings.ElectionTimeoutJitter);
+    private TimeSpan GetRandomTimeout() => UsesShortTimeout
+        ? settings.ElectionTimeout + GetRandomDelay(settings.ElectionTimeoutJitter / 4)
+        : settings.FallbackElectionTimeout + GetRandomDelay(settings.ElectionTimeoutJitter);
 }

@@ -10,11 +10,11 @@ internal sealed class LostVoters(RaftSettings settings, StepContext step, Config
 {
     private readonly Dictionary<GroupMember, Loss> _losses = [];
 
-    public void Record(GroupMember member, bool departed)
+    public void RecordDisconnect(GroupMember member, bool hasDeparted)
     {
         if (configs.Current?.Contains(member) == true)
-            _losses[member] = new Loss(step.Now, departed);
-        if (_losses.Count > 4 * ((configs.Current?.Count ?? settings.Voters) + 1))
+            _losses[member] = new Loss(step.Now, hasDeparted);
+        if (_losses.Count > 4 * ((configs.Current?.Count ?? settings.InitialVoterCount) + 1))
             RemoveNonVoters();
     }
 
@@ -24,8 +24,8 @@ internal sealed class LostVoters(RaftSettings settings, StepContext step, Config
     public bool HasDeparted(GroupMember member) => _losses.TryGetValue(member, out var loss) && loss.HasDeparted;
 
     /// <summary>When the voter's absence started, but no earlier than the leader's election.</summary>
-    public TimeSpan Since(GroupMember member, TimeSpan elected) =>
-        _losses.TryGetValue(member, out var loss) && loss.At > elected ? loss.At : elected;
+    public TimeSpan GetAbsenceStart(GroupMember member, TimeSpan electedAt) =>
+        _losses.TryGetValue(member, out var loss) && loss.DisconnectedAt > electedAt ? loss.DisconnectedAt : electedAt;
 
     private void RemoveNonVoters()
     {
@@ -34,5 +34,5 @@ internal sealed class LostVoters(RaftSettings settings, StepContext step, Config
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Loss(TimeSpan At, bool HasDeparted);
+    private readonly record struct Loss(TimeSpan DisconnectedAt, bool HasDeparted);
 }

@@ -9,31 +9,31 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// (docs/protocol/groups.md#quorums-and-votes).
 /// </summary>
 internal sealed class MajorityQuorumPolicy(
-    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, Departure departure)
+    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, DepartureTracker departure)
     : QuorumPolicy(machine)
 {
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(30);
 
-    private readonly LostVoters _absences = new(settings, step, configs);
-    private readonly BootstrapQuorum _rule = new(settings, configs);
+    private readonly LostVoters _lostVoters = new(settings, step, configs);
+    private readonly BootstrapQuorum _bootstrapRule = new(settings, configs);
     private bool _isVoter = settings.IsVoter;
     private Term _termToExceed;
-    private TimeSpan _nextTooManyVoters;
-    private TimeSpan _nextNoQuorum;
+    private TimeSpan _nextSurplusReportAt;
+    private TimeSpan _nextNoQuorumReportAt;
 
     public override bool IsVoter => _isVoter;
 
-    public override bool IsCounted => _isVoter;
+    public override bool CountsTowardQuorum => _isVoter;
 
     public override bool IsCommittedVoter => configs.Committed?.Contains(settings.Member) == true;
 
     /// <inheritdoc/>
     /// <remarks>The check uses the last committed voter set. A voter that has restarted without its state does not count as present.</remarks>
-    public override bool IsComplete
+    public override bool IsVoterSetComplete
     {
         get
         {
-            if (configs.Committed is not { } voterSet || voterSet.Count != settings.TargetSizeOf(voterSet))
+            if (configs.Committed is not { } voterSet || voterSet.Count != settings.GetTargetSize(voterSet))
                 return false;
             foreach (var member in voterSet.Members)
             {
@@ -50,40 +50,40 @@ internal sealed class MajorityQuorumPolicy(
     /// A replacement in progress is not settled: the voter set then has an extra member, so a single further failure can cause a loss of
     /// quorum.
     /// </remarks>
-    public override bool IsSettled => !_rule.IsActive
-        && (!_isVoter || configs.Committed is not { } voterSet || IsComplete || (IsCommittedVoter && voterSet.Count <= settings.TargetSizeOf(voterSet)));
+    public override bool IsSettled => !_bootstrapRule.IsActive
+        && (!_isVoter || configs.Committed is not { } voterSet || IsVoterSetComplete || (IsCommittedVoter && voterSet.Count <= settings.GetTargetSize(voterSet)));
 
     public override QuorumStatus QuorumStatus
     {
         get
         {
-            if (configs.Current is not { } voterSet || _rule.IsActive)
-                return new QuorumStatus(0, _rule.BootstrapQuorumSize, BondedVoters + (_isVoter ? 1 : 0), 0, settings.AllowBootstrap || configs.Current is not null);
-            var (present, withoutState) = (0, 0);
+            if (configs.Current is not { } voterSet || _bootstrapRule.IsActive)
+                return new QuorumStatus(0, _bootstrapRule.BootstrapQuorumSize, ConnectedVoterCount + (_isVoter ? 1 : 0), 0, settings.AllowBootstrap || configs.Current is not null);
+            var (presentCount, withoutState) = (0, 0);
             foreach (var member in voterSet.Members)
             {
                 if (IsPresent(member))
-                    present++;
-                else if ((member.PeerId == settings.Self ? settings.Member : bonds.Find(member.PeerId)?.Member ?? member) != member)
+                    presentCount++;
+                else if ((member.PeerId == settings.LocalId ? settings.Member : bonds.Find(member.PeerId)?.Member ?? member) != member)
                     withoutState++;
             }
 
-            return configs.Last is { } last && last.IsMinority() && present >= voterSet.Quorum
-                ? new QuorumStatus(settings.TargetSizeOf(voterSet), last.WriteQuorum(), present, 0) { AwaitsStandbys = true }
-                : new QuorumStatus(voterSet.Count, configs.Quorum, present, withoutState);
+            return configs.Last is { } last && last.IsBelowMajority() && presentCount >= voterSet.QuorumSize
+                ? new QuorumStatus(settings.GetTargetSize(voterSet), last.GetWriteQuorumSize(), presentCount, 0) { AwaitsStandbys = true }
+                : new QuorumStatus(voterSet.Count, configs.QuorumSize, presentCount, withoutState);
         }
     }
 
-    public BootstrapQuorum Rule => _rule;
+    public BootstrapQuorum BootstrapRule => _bootstrapRule;
 
     /// <summary>The graceful departures of this node and its peers.</summary>
-    public Departure Departure => departure;
+    public DepartureTracker Departure => departure;
 
     public override bool HasLeaderStickiness => true;
 
     protected override bool LeadsAsLastResort => true;
 
-    private int BondedVoters
+    private int ConnectedVoterCount
     {
         get
         {
@@ -96,7 +96,7 @@ internal sealed class MajorityQuorumPolicy(
 
     public override void BecomeVoter() => _isVoter = true;
 
-    public override Term NextTerm(Term current) => _termToExceed > current ? _termToExceed.Next : current.Next;
+    public override Term GetNextTerm(Term current) => _termToExceed > current ? _termToExceed.Next : current.Next;
 
     /// <inheritdoc/>
     /// <remarks>A node with an empty log may campaign only as <see cref="BootstrapQuorum"/> allows. Any node with a voter set may campaign.</remarks>
@@ -104,37 +104,37 @@ internal sealed class MajorityQuorumPolicy(
     {
         if (!last.Index.IsZero)
             return configs.Current is not null;
-        if (_rule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse)
+        if (_bootstrapRule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse)
             return false;
-        var voters = BondedVoters + 1;
-        if (voters > _rule.MaxBootstrapVoters)
-            ReportTooManyVoters(voters, _rule.MaxBootstrapVoters);
-        return settings.AllowBootstrap && voters >= _rule.BootstrapQuorumSize && voters <= _rule.MaxBootstrapVoters && !HasVoterWithLog();
+        var voters = ConnectedVoterCount + 1;
+        if (voters > _bootstrapRule.MaxBootstrapVoters)
+            ReportTooManyVoters(voters, _bootstrapRule.MaxBootstrapVoters);
+        return settings.AllowBootstrap && voters >= _bootstrapRule.BootstrapQuorumSize && voters <= _bootstrapRule.MaxBootstrapVoters && !HasVoterWithLog();
     }
 
-    public override bool WithholdsVote(LogCursor last) => last.Index.IsZero && (!settings.AllowBootstrap || _rule.Permit == BootstrapPermit.Refuse);
+    public override bool ShouldWithholdVote(LogCursor last) => last.Index.IsZero && (!settings.AllowBootstrap || _bootstrapRule.Permit == BootstrapPermit.Refuse);
 
-    public override void Permit(BootstrapPermit permit) => _rule.Permit = permit;
+    public override void SetBootstrapPermit(BootstrapPermit permit) => _bootstrapRule.Permit = permit;
 
     public override bool IsOutsider(GroupMember member) => configs.Current is { } voterSet && !voterSet.Contains(member);
 
-    public override void Preempt(Term requestedTerm)
+    public override void SetTermToExceed(Term requestedTerm)
     {
         if (requestedTerm > _termToExceed)
             _termToExceed = requestedTerm;
     }
 
-    public override Vote DecideVote(bool isEqual, bool isRecentlyJoined) => Vote.Granted;
+    public override Vote DecideVote(bool areLogsEqual, bool isRecentlyJoined) => Vote.Granted;
 
     public override bool IsElected(Election election)
     {
-        if (_rule.IsActive && election.Granted.Count < _rule.BootstrapQuorumSize)
+        if (_bootstrapRule.IsActive && election.Supporters.Count < _bootstrapRule.BootstrapQuorumSize)
             return false;
         if (configs.Current is { } voterSet)
-            return voterSet.Members.Count(election.IsGranted) >= configs.Quorum;
-        if (_rule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse || (_rule.NeedsEveryVote && !HasEveryVote(election)))
+            return voterSet.Members.Count(election.HasGranted) >= configs.QuorumSize;
+        if (_bootstrapRule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse || (_bootstrapRule.NeedsEveryVote && !HasEveryVote(election)))
             return false;
-        return election.Granted.Count >= settings.Voters;
+        return election.Supporters.Count >= settings.InitialVoterCount;
     }
 
     /// <inheritdoc/>
@@ -142,47 +142,47 @@ internal sealed class MajorityQuorumPolicy(
     /// A new leader first appends the bootstrap entry or a no-op, because Raft commits older entries only together with an entry of the
     /// current term.
     /// </remarks>
-    public override ProgressTracker Elect(Election election, LogCursor last)
+    public override ProgressTracker CreateProgressTracker(Election election, LogCursor last)
     {
         var firstEntry = configs.Current is null
-            ? new ConfigEntry(ConfigChangeKind.Bootstrap, default, departure.Selection.ChooseFirst(election.Granted)).Encode()
+            ? new ConfigEntry(ConfigChangeKind.Bootstrap, default, departure.Selection.ChooseInitialVoters(election.Supporters)).Encode()
             : ConfigEntry.NoOp;
-        return new MajorityProgressTracker(settings, step, bonds, configs, this, _absences, firstEntry);
+        return new MajorityProgressTracker(settings, step, bonds, configs, this, _lostVoters, firstEntry);
     }
 
     public override void ReportMissingQuorum()
     {
-        if (configs.Current is null && !settings.AllowBootstrap && step.Now >= _nextNoQuorum)
+        if (configs.Current is null && !settings.AllowBootstrap && step.Now >= _nextNoQuorumReportAt)
         {
-            _nextNoQuorum = step.Now + ReportInterval;
-            step.Raise(new RaftEvent.WaitsForData());
+            _nextNoQuorumReportAt = step.Now + ReportInterval;
+            step.RaiseEvent(new RaftEvent.WaitsForData());
         }
 
-        if (configs.Last is not { } last || step.Now < _nextNoQuorum)
+        if (configs.Last is not { } last || step.Now < _nextNoQuorumReportAt)
             return;
-        var (present, needed) = (last.VoterSet.Members.Count(IsPresent), last.WriteQuorum());
-        if (present >= needed)
+        var (presentCount, quorumSize) = (last.VoterSet.Members.Count(IsPresent), last.GetWriteQuorumSize());
+        if (presentCount >= quorumSize)
             return;
-        _nextNoQuorum = step.Now + ReportInterval;
-        step.Raise(new RaftEvent.NoQuorum(present, needed));
+        _nextNoQuorumReportAt = step.Now + ReportInterval;
+        step.RaiseEvent(new RaftEvent.NoQuorum(presentCount, quorumSize));
     }
 
     /// <summary>Raises an event if more voters are running than are allowed after the bootstrap.</summary>
     public void ReportSurplus()
     {
-        var voters = BondedVoters + (_isVoter ? 1 : 0);
-        var limit = _rule.MaxVotersAfterBootstrap;
+        var voters = ConnectedVoterCount + (_isVoter ? 1 : 0);
+        var limit = _bootstrapRule.MaxVotersAfterBootstrap;
         if (voters > limit)
             ReportTooManyVoters(voters, limit);
     }
 
     public override void OnBondUp(BondView bond)
     {
-        _rule.OnBondUp(bond);
-        _absences.Remove(bond.Member);
+        _bootstrapRule.OnBondUp(bond);
+        _lostVoters.Remove(bond.Member);
     }
 
-    public override void OnBondDown(GroupMember member, bool departed) => _absences.Record(member, departed);
+    public override void OnBondDown(GroupMember member, bool hasDeparted) => _lostVoters.RecordDisconnect(member, hasDeparted);
 
     private bool IsPresent(GroupMember member) => member == settings.Member ? _isVoter : bonds.HasVoter(member);
 
@@ -190,7 +190,7 @@ internal sealed class MajorityQuorumPolicy(
     {
         foreach (var bond in bonds)
         {
-            if (bond.IsVoter && !election.IsGranted(bond.Member))
+            if (bond.IsVoter && !election.HasGranted(bond.Member))
                 return false;
         }
 
@@ -210,11 +210,11 @@ internal sealed class MajorityQuorumPolicy(
         return false;
     }
 
-    private void ReportTooManyVoters(int seen, int limit)
+    private void ReportTooManyVoters(int count, int limit)
     {
-        if (step.Now < _nextTooManyVoters)
+        if (step.Now < _nextSurplusReportAt)
             return;
-        _nextTooManyVoters = step.Now + ReportInterval;
-        step.Raise(new RaftEvent.TooManyVoters(seen, limit));
+        _nextSurplusReportAt = step.Now + ReportInterval;
+        step.RaiseEvent(new RaftEvent.TooManyVoters(count, limit));
     }
 }

@@ -9,24 +9,24 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <see cref="AvailableQuorumPolicy"/> counts the connected members, and <see cref="MajorityQuorumPolicy"/> counts the members of a fixed
 /// voter set.
 /// </summary>
-/// <remarks><see cref="Elect"/> creates the <see cref="ProgressTracker"/> with which a leader applies the same rules.</remarks>
+/// <remarks><see cref="CreateProgressTracker"/> creates the <see cref="ProgressTracker"/> with which a leader applies the same rules.</remarks>
 internal abstract class QuorumPolicy(IRaftMachine machine)
 {
     // The number of candidates and leaders rejected for an outdated log since this node last accepted a leader.
-    private int _shorterLogs;
-    private bool _standsIn;
+    private int _outdatedLogCount;
+    private bool _isLastResortCandidate;
 
     /// <summary>Whether this node votes and may lead.</summary>
     public abstract bool IsVoter { get; }
 
     /// <summary>Whether this node's acknowledgements count toward the leader's quorum.</summary>
-    public abstract bool IsCounted { get; }
+    public abstract bool CountsTowardQuorum { get; }
 
     /// <summary>Whether this node is a voter in the last committed configuration.</summary>
     public virtual bool IsCommittedVoter => true;
 
     /// <summary>Whether the voter set has its target size and all voters are present.</summary>
-    public virtual bool IsComplete => true;
+    public virtual bool IsVoterSetComplete => true;
 
     /// <summary>
     /// Whether this node's membership is stable: it is already in the voter set, or it is not needed to replace a missing voter.
@@ -45,10 +45,10 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// Whether this node abstains instead of rejecting a candidate with an outdated log. A node that never leads does so from the second
     /// such candidate onward, so that it does not block elections.
     /// </summary>
-    public bool AbstainsForShorterLogs => NeverLeads && _shorterLogs > 1;
+    public bool AbstainsForOutdatedLogs => NeverLeads && _outdatedLogCount > 1;
 
     /// <summary>Whether this node takes part in elections as a candidate, either by preference or as a last resort.</summary>
-    public bool IsCandidate => _standsIn || !Preference.IsObserver;
+    public bool IsCandidate => _isLastResortCandidate || !Preference.IsObserver;
 
     protected LeadershipPreference Preference => machine.Preference;
 
@@ -56,7 +56,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// Whether an observer (a member that prefers not to lead) becomes the leader if no other member can. Always true in Majority mode,
     /// because the observer may hold the only remaining copy of a committed entry.
     /// </summary>
-    protected virtual bool LeadsAsLastResort => Preference.StandsIn;
+    protected virtual bool LeadsAsLastResort => Preference.IsLastResort;
 
     /// <summary>In Majority mode, promotes this learner, which has never voted, to a voter.</summary>
     public virtual void BecomeVoter()
@@ -64,15 +64,15 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
         // Without learners, every member is a voter already.
     }
 
-    public void OnLeaderAccepted() => (_standsIn, _shorterLogs) = (false, 0);
+    public void OnLeaderAccepted() => (_isLastResortCandidate, _outdatedLogCount) = (false, 0);
 
     /// <summary>
     /// Records that a candidate or leader was rejected for its outdated log. An observer campaigns only after the second rejection, so that
     /// other members can win first.
     /// </summary>
-    public void OnShorterLog() => _standsIn |= ++_shorterLogs > 1 && LeadsAsLastResort;
+    public void OnOutdatedLogRejected() => _isLastResortCandidate |= ++_outdatedLogCount > 1 && LeadsAsLastResort;
 
-    public abstract Term NextTerm(Term current);
+    public abstract Term GetNextTerm(Term current);
 
     /// <summary>Whether this node may campaign now, given the connected members and its last log entry.</summary>
     public abstract bool MayRequestVotes(LogCursor last);
@@ -81,10 +81,10 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// Whether to deny a vote even though the candidate's log is up to date, because the group must not start yet. <paramref name="last"/>
     /// is the candidate's last entry.
     /// </summary>
-    public abstract bool WithholdsVote(LogCursor last);
+    public abstract bool ShouldWithholdVote(LogCursor last);
 
-    /// <inheritdoc cref="RaftCore.Permit"/>
-    public virtual void Permit(BootstrapPermit permit)
+    /// <inheritdoc cref="RaftCore.SetBootstrapPermit"/>
+    public virtual void SetBootstrapPermit(BootstrapPermit permit)
     {
         // Without a fixed quorum, every member may bootstrap the group.
     }
@@ -93,21 +93,21 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public virtual bool IsOutsider(GroupMember member) => false;
 
     /// <summary>Records the term of a candidate that cannot win, so that this node's next candidacy uses a higher term.</summary>
-    public virtual void Preempt(Term requestedTerm)
+    public virtual void SetTermToExceed(Term requestedTerm)
     {
         // Not needed in Available mode, where candidates use randomized term numbers and do not compete for the same term.
     }
 
     /// <summary>Decides the vote for a candidate whose log is up to date, if this node has voted for no other candidate in the term.</summary>
-    /// <param name="isEqual">Whether both logs end with the same entry.</param>
+    /// <param name="areLogsEqual">Whether both logs end with the same entry.</param>
     /// <param name="isRecentlyJoined">Whether this node joined less than the bootstrap delay ago.</param>
-    public abstract Vote DecideVote(bool isEqual, bool isRecentlyJoined);
+    public abstract Vote DecideVote(bool areLogsEqual, bool isRecentlyJoined);
 
     /// <summary>Whether the granted votes form a quorum.</summary>
     public abstract bool IsElected(Election election);
 
     /// <summary>Creates the progress tracker for this node as the new leader, from its election and the last entry of its log.</summary>
-    public abstract ProgressTracker Elect(Election election, LogCursor last);
+    public abstract ProgressTracker CreateProgressTracker(Election election, LogCursor last);
 
     /// <summary>Raises an event if too few voters are present to elect a leader.</summary>
     public virtual void ReportMissingQuorum()
@@ -120,7 +120,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
         // Only a fixed voter set tracks absences.
     }
 
-    public virtual void OnBondDown(GroupMember member, bool departed)
+    public virtual void OnBondDown(GroupMember member, bool hasDeparted)
     {
         // Only a fixed voter set tracks absences.
     }

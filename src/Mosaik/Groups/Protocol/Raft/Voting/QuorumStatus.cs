@@ -3,13 +3,13 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>In Majority mode, how many voters are present, and how many a quorum needs. All counts are zero in Available mode.</summary>
-/// <param name="Members">The size of the current voter set; 0 until the bootstrap is known to be committed.</param>
-/// <param name="Needed">The quorum size, or the size of the bootstrap quorum while VoterCount is 0.</param>
-/// <param name="Present">The number of voters that are present, including this node if it is a voter.</param>
-/// <param name="WithoutState">The number of voters whose node has restarted without its state.</param>
+/// <param name="VoterCount">The size of the current voter set; 0 until the bootstrap is known to be committed.</param>
+/// <param name="QuorumSize">The quorum size, or the size of the bootstrap quorum while VoterCount is 0.</param>
+/// <param name="PresentCount">The number of voters that are present, including this node if it is a voter.</param>
+/// <param name="LostStateCount">The number of voters whose node has restarted without its state.</param>
 /// <param name="AllowBootstrap">Whether this node would take part in a bootstrap.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct QuorumStatus(int Members, int Needed, int Present, int WithoutState, bool AllowBootstrap = true)
+internal readonly record struct QuorumStatus(int VoterCount, int QuorumSize, int PresentCount, int LostStateCount, bool AllowBootstrap = true)
 {
     /// <summary>
     /// Whether the voter set has shrunk below a majority of its target size, and is waiting for new members. The counts then refer to the
@@ -18,8 +18,8 @@ internal readonly record struct QuorumStatus(int Members, int Needed, int Presen
     public bool AwaitsStandbys { get; init; }
 
     /// <summary>Whether the group is bootstrapping, so that the counts refer to the bootstrap quorum.</summary>
-    public bool IsBootstrapping => Members == 0 && Needed > 0;
+    public bool IsBootstrapping => VoterCount == 0 && QuorumSize > 0;
 
     /// <summary>Whether too few voters are present to elect a leader or to commit.</summary>
-    public bool LacksQuorum => Present < Needed;
+    public bool LacksQuorum => PresentCount < QuorumSize;
 }

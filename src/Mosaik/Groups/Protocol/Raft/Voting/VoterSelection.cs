@@ -7,9 +7,9 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// member that can become a voter (docs/protocol/groups.md#choosing-voters). A member without a disk never replaces a voter with a disk,
 /// because the group could then lose its ability to restart.
 /// </summary>
-internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, ConfigLog configs, KnownMembers known, Departure departure)
+internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, ConfigLog configs, KnownMembers knownMembers, DepartureTracker departure)
 {
-    private readonly Zones _zones = new(settings, bonds);
+    private readonly ZoneCounter _zones = new(settings, bonds);
 
     /// <summary>Whether a current voter is known to have a disk.</summary>
     public bool UsesDisks
@@ -18,7 +18,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         {
             foreach (var member in configs.Current?.Members ?? [])
             {
-                if (known.HasDisk(member) == true)
+                if (knownMembers.HasDisk(member) == true)
                     return true;
             }
 
@@ -26,10 +26,10 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         }
     }
 
-    private bool QuorumNeedsDisklessVoters => configs.Current?.Members.Count(HasDisk) < configs.Quorum;
+    private bool QuorumNeedsDisklessVoters => configs.Current?.Members.Count(HasDisk) < configs.QuorumSize;
 
     /// <summary>Whether a member has a disk. If that is unknown, a disk is assumed when any other voter has a disk.</summary>
-    public bool HasDisk(GroupMember member) => known.HasDisk(member) ?? UsesDisks;
+    public bool HasDisk(GroupMember member) => knownMembers.HasDisk(member) ?? UsesDisks;
 
     public bool MayReplace(BondView standby, GroupMember voter) => standby.IsDurable || !HasDisk(voter);
 
@@ -43,38 +43,38 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     public bool MayFillVacancy(BondView standby, VoterSet voterSet)
     {
         // While a voter with a disk is leaving, the set is deliberately reduced to voters with disks. Adding this standby would undo that.
-        if (configs.IsReduced && !standby.IsDurable && voterSet.Members.Any(member => HasDisk(member) && departure.PhaseOf(member) > DeparturePhase.None))
+        if (configs.IsReduced && !standby.IsDurable && voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) > DeparturePhase.None))
             return false;
-        var (reachable, isDiskAvailable) = (voterSet.Count, false);
+        var (achievableSize, isDiskAvailable) = (voterSet.Count, false);
         foreach (var bond in bonds)
         {
             if (bond.IsStayingVoter && !voterSet.Contains(bond.Member))
-                (reachable, isDiskAvailable) = (reachable + 1, isDiskAvailable || bond.IsDurable);
+                (achievableSize, isDiskAvailable) = (achievableSize + 1, isDiskAvailable || bond.IsDurable);
         }
 
         // Earlier releases do not know the stricter quorum of a reduced set, and commit with a simple majority. Add such a standby only if
         // there are enough standbys to grow the set until a simple majority equals the stricter quorum.
         return configs.IsReduced
-            ? standby.SupportsReduction || reachable / 2 >= settings.TargetSizeOf(voterSet) / 2
+            ? standby.SupportsReduction || achievableSize / 2 >= settings.GetTargetSize(voterSet) / 2
             : standby.IsDurable || !isDiskAvailable;
     }
 
     /// <summary>Whether a standby that could replace the voter has disconnected recently and may return.</summary>
-    public bool ExpectsStandbyFor(GroupMember voter) => known.ExpectsStandby(HasDisk(voter));
+    public bool ExpectsReplacement(GroupMember voter) => knownMembers.ExpectsStandby(HasDisk(voter));
 
     /// <summary>
     /// Returns a member's sort key. The member with the lowest key is added first and removed last. Being the leader matters more than zone
     /// balance: removing the leader causes an election, and an overrepresented zone always has another voter that can be removed.
     /// </summary>
-    public (bool IsLeaving, bool LacksDisk, bool IsFollower, int ZonePeerCount, GroupMember Member) Rank(GroupMember member, VoterSet voterSet) =>
-        (departure.PhaseOf(member) > DeparturePhase.None, !HasDisk(member), member != settings.Member, Crowding(member, voterSet), member);
+    public (bool IsLeaving, bool LacksDisk, bool IsFollower, int ZonePeerCount, GroupMember Member) GetRank(GroupMember member, VoterSet voterSet) =>
+        (departure.GetPhase(member) > DeparturePhase.None, !HasDisk(member), member != settings.Member, CountZonePeers(member, voterSet), member);
 
     /// <summary>Chooses the first voter set, which need not contain the leader.</summary>
-    public VoterSet ChooseFirst(IReadOnlyCollection<GroupMember> candidates)
+    public VoterSet ChooseInitialVoters(IReadOnlyCollection<GroupMember> candidates)
     {
         var voterSet = new VoterSet([]);
-        while (voterSet.Count < settings.Voters)
-            voterSet = voterSet.With(candidates.Where(member => !voterSet.Contains(member)).MinBy(member => Rank(member, voterSet)));
+        while (voterSet.Count < settings.InitialVoterCount)
+            voterSet = voterSet.With(candidates.Where(member => !voterSet.Contains(member)).MinBy(member => GetRank(member, voterSet)));
         return voterSet;
     }
 
@@ -82,7 +82,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// Whether swapping a voter for this standby would improve the set: the standby has a disk and the voter does not, or the standby's
     /// zone has at least two fewer voters than another zone. Every swap is a strict improvement, so swapping cannot loop.
     /// </summary>
-    public bool Improves(BondView standby, VoterSet voterSet)
+    public bool WouldImprove(BondView standby, VoterSet voterSet)
     {
         foreach (var member in voterSet.Members)
         {
@@ -90,22 +90,22 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
                 return standby.IsDurable;
         }
 
-        return _zones.AreSeveral && _zones.OtherVotersInZone(standby.Member, voterSet) < _zones.MaxOtherVotersInZone(voterSet);
+        return _zones.HasMultipleZones && _zones.CountOtherVotersInZone(standby.Member, voterSet) < _zones.GetMaxOtherVotersInZone(voterSet);
     }
 
     /// <summary>Whether a member that was just added is a better voter than another member of the enlarged set.</summary>
-    public bool Displaces(GroupMember added, GroupMember voter, VoterSet voterSet) =>
-        HasDisk(added) == HasDisk(voter) ? Crowding(voter, voterSet) > Crowding(added, voterSet) : HasDisk(added);
+    public bool IsBetterVoter(GroupMember addedVoter, GroupMember voter, VoterSet voterSet) =>
+        HasDisk(addedVoter) == HasDisk(voter) ? CountZonePeers(voter, voterSet) > CountZonePeers(addedVoter, voterSet) : HasDisk(addedVoter);
 
     /// <summary>
     /// Returns the members that may be removed from an oversized voter set. A voter with a disk may be removed only if a voter with a disk
     /// was just added, or if all voters have disks.
     /// </summary>
-    public GroupMember[] Removable(VoterSet voterSet)
+    public GroupMember[] GetRemovableVoters(VoterSet voterSet)
     {
-        GroupMember[] diskless = [.. voterSet.Members.Where(member => !HasDisk(member))];
+        GroupMember[] disklessVoters = [.. voterSet.Members.Where(member => !HasDisk(member))];
         var hasGainedDisk = configs.Last is { Change: ConfigChangeKind.Add } last && HasDisk(last.Subject);
-        return hasGainedDisk || diskless.Length == 0 ? [.. voterSet.Members] : diskless;
+        return hasGainedDisk || disklessVoters.Length == 0 ? [.. voterSet.Members] : disklessVoters;
     }
 
     /// <summary>
@@ -118,10 +118,10 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// Returns the next voter to remove without a replacement, or null. An ordinary rolling update of three or more voters needs no such
     /// removal.
     /// </summary>
-    public GroupMember? NextToDrop(VoterSet voterSet)
+    public GroupMember? FindVoterToDrop(VoterSet voterSet)
     {
-        var droppable = Droppable(voterSet);
-        if (droppable.Length == 0 || droppable.Length == voterSet.Count)
+        var candidates = GetDroppableVoters(voterSet);
+        if (candidates.Length == 0 || candidates.Length == voterSet.Count)
             return null;
         foreach (var bond in bonds)
         {
@@ -129,29 +129,29 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
                 return null; // this member runs a release that cannot read entries with a target size
         }
 
-        return voterSet.Members.Except(droppable).All(CanLeadReducedSet)
-            ? droppable.MinBy(member => (IsAvailable(member), IsStaying(member), HasDisk(member), member == settings.Member))
+        return voterSet.Members.Except(candidates).All(CanLeadReducedSet)
+            ? candidates.MinBy(member => (IsAvailable(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
     }
 
     // A stopped voter without a disk is lost permanently, and it cannot be replaced once there is no quorum. The set is therefore reduced
     // in advance, until either the staying voters or the voters with disks form a quorum. Absent voters with disks are removed too, because
     // the set passes through a size at which the quorum requires every voter.
-    private GroupMember[] Droppable(VoterSet voterSet)
+    private GroupMember[] GetDroppableVoters(VoterSet voterSet)
     {
-        if (!QuorumNeedsDisklessVoters || voterSet.Members.Count(IsStaying) >= configs.Quorum)
+        if (!QuorumNeedsDisklessVoters || voterSet.Members.Count(IsStaying) >= configs.QuorumSize)
             return configs.IsReduced ? [.. voterSet.Members.Where(member => !HasDisk(member) && !IsStaying(member))] : [];
-        var keepsOnlyDisks = voterSet.Members.Any(member => HasDisk(member) && departure.PhaseOf(member) == DeparturePhase.Announced);
+        var keepsOnlyDisks = voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) == DeparturePhase.Announced);
         return [.. voterSet.Members.Where(member => HasDisk(member) ? !IsAvailable(member) : keepsOnlyDisks || !IsStaying(member))];
     }
 
-    private bool IsStaying(GroupMember member) => departure.PhaseOf(member) == DeparturePhase.None;
+    private bool IsStaying(GroupMember member) => departure.GetPhase(member) == DeparturePhase.None;
 
-    private bool IsAvailable(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final;
+    private bool IsAvailable(GroupMember member) => departure.GetPhase(member) < DeparturePhase.Final;
 
     // A leader from an earlier release does not know the reduced set's quorum rules, and would acknowledge writes that too few voters have
     // stored.
     private bool CanLeadReducedSet(GroupMember member) => IsAvailable(member) && bonds.Find(member) is not { SupportsReduction: false };
 
-    private int Crowding(GroupMember member, VoterSet voterSet) => _zones.OtherVotersInZone(member, voterSet, countsSelf: departure.Phase == DeparturePhase.None);
+    private int CountZonePeers(GroupMember member, VoterSet voterSet) => _zones.CountOtherVotersInZone(member, voterSet, countsSelf: departure.Phase == DeparturePhase.None);
 }

@@ -3,14 +3,14 @@ namespace Mosaik.Groups.Protocol.Sync.Fetching;
 /// <summary>The adaptive request window, batch size and backoff for one peer from which data is fetched.</summary>
 internal sealed class FetchSource(FetchLimits limits)
 {
-    private const int FirstBatch = 8;
+    private const int InitialBatchSize = 8;
     private const int SmallResponseBytes = 64 * 1024;
     private const int LargeResponseBytes = 512 * 1024;
     private const int MaxFailures = 3;
     private const int MaxDoublings = 16;
     private static readonly TimeSpan FastResponseTime = TimeSpan.FromMilliseconds(500);
 
-    private int _failures;
+    private int _failureCount;
 
     /// <summary>The minimum window size. It is enough to keep the peer busy on a low-latency link.</summary>
     public int MinWindow { get; } = Math.Min(2, limits.MaxWindow);
@@ -19,38 +19,38 @@ internal sealed class FetchSource(FetchLimits limits)
     public int Window { get; private set; } = Math.Min(2, limits.MaxWindow);
 
     /// <summary>The number of items per request. It grows while responses are small or arrive well within the timeout.</summary>
-    public int Batch { get; private set; } = Math.Min(FirstBatch, limits.MaxBatch);
+    public int BatchSize { get; private set; } = Math.Min(InitialBatchSize, limits.MaxBatch);
 
     public TimeSpan RespondedAt { get; private set; } = TimeSpan.MinValue;
 
     public TimeSpan BackoffUntil { get; private set; }
 
     /// <summary>Whether the source has timed out so often that it should be replaced.</summary>
-    public bool IsUnresponsive => _failures >= MaxFailures;
+    public bool IsUnresponsive => _failureCount >= MaxFailures;
 
     /// <summary>
-    /// Adjusts the window and the batch size after a response that contained <paramref name="count"/> of the <paramref name="requested"/>
+    /// Adjusts the window and the batch size after a response that contained <paramref name="count"/> of the <paramref name="requestedCount"/>
     /// items.
     /// </summary>
-    public void Succeed(int requested, int count, int bytes, TimeSpan elapsed, TimeSpan now)
+    public void OnResponse(int requestedCount, int count, int bytes, TimeSpan elapsed, TimeSpan now)
     {
-        _failures = 0;
+        _failureCount = 0;
         (RespondedAt, BackoffUntil) = (now, TimeSpan.Zero);
         Window = elapsed <= FastResponseTime ? Math.Min(Window + 1, limits.MaxWindow) : Math.Max(Window - 1, MinWindow);
         if (elapsed > limits.Timeout / 2 && bytes > SmallResponseBytes)
-            Batch = Math.Max(1, count / 2);
-        else if (count < requested)
-            Batch = count; // the peer could not fit more items into one response
+            BatchSize = Math.Max(1, count / 2);
+        else if (count < requestedCount)
+            BatchSize = count; // the peer could not fit more items into one response
         else if (bytes <= SmallResponseBytes || (elapsed <= limits.Timeout / 4 && bytes < LargeResponseBytes))
-            Batch = (int)Math.Min(Math.Max(Batch, count * 2L), limits.MaxBatch);
+            BatchSize = (int)Math.Min(Math.Max(BatchSize, count * 2L), limits.MaxBatch);
     }
 
     /// <summary>Handles a timeout with exponential backoff.</summary>
-    public void Fail(TimeSpan now)
+    public void OnTimeout(TimeSpan now)
     {
-        var backoff = limits.Timeout * (1 << Math.Min(_failures++, MaxDoublings));
+        var backoff = limits.Timeout * (1 << Math.Min(_failureCount++, MaxDoublings));
         BackoffUntil = now + (backoff < limits.MaxBackoff ? backoff : limits.MaxBackoff);
         Window = MinWindow;
-        Batch = Math.Max(1, Batch / 2);
+        BatchSize = Math.Max(1, BatchSize / 2);
     }
 }

@@ -17,7 +17,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     private readonly List<RequestedRange<TContent>> _ranges = [];
 
     /// <summary>The first position that has not been consumed.</summary>
-    public ulong Next { get; private set; }
+    public ulong NextPosition { get; private set; }
 
     /// <summary>The exclusive end, which may move during the fetch.</summary>
     public ulong End { get; set; }
@@ -25,28 +25,28 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     /// <summary>The number of ranges that are in flight, or have arrived out of order and are buffered.</summary>
     public int Count => _ranges.Count;
 
-    public int InFlightCount => _ranges.Count(static p => !p.HasArrived);
+    public int InFlightCount => _ranges.Count(static r => !r.HasArrived);
 
     /// <summary>Restarts the fetch, and keeps the statistics of the sources.</summary>
-    public void Begin(ulong next, ulong end)
+    public void Restart(ulong next, ulong end)
     {
         _ranges.Clear();
-        (Next, End) = (next, end);
+        (NextPosition, End) = (next, end);
     }
 
-    public FetchSource SourceOf(PeerId peer)
+    public FetchSource GetOrAddSource(PeerId peer)
     {
         if (!_sources.TryGetValue(peer, out var source))
             _sources.Add(peer, source = new FetchSource(limits));
         return source;
     }
 
-    public int InFlightTo(PeerId peer) => _ranges.Count(p => p.Source == peer && !p.HasArrived);
+    public int CountInFlight(PeerId peer) => _ranges.Count(r => r.Source == peer && !r.HasArrived);
 
     /// <summary>Finds the first range that has not been requested.</summary>
     public bool TryFindGap(out ulong start, out ulong end)
     {
-        (start, end) = (Next, End);
+        (start, end) = (NextPosition, End);
         foreach (var range in _ranges)
         {
             if (range.Start > start)
@@ -63,23 +63,23 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
 
     public void AddRequest(PeerId source, ulong start, ulong end, TimeSpan now)
     {
-        _ = SourceOf(source);
-        _ranges.Insert(_ranges.FindLastIndex(p => p.Start < start) + 1, new RequestedRange<TContent>(source, start, end, now));
+        _ = GetOrAddSource(source);
+        _ranges.Insert(_ranges.FindLastIndex(r => r.Start < start) + 1, new RequestedRange<TContent>(source, start, end, now));
         CheckInvariants();
     }
 
     /// <summary>Finds the request for a response. Returns null for a late or unsolicited response.</summary>
     public RequestedRange<TContent>? FindInFlight(PeerId source, Func<RequestedRange<TContent>, bool> isMatch) =>
-        _ranges.Find(p => p.Source == source && !p.HasArrived && isMatch(p));
+        _ranges.Find(r => r.Source == source && !r.HasArrived && isMatch(r));
 
     /// <summary>Drops a request, so that its range is a gap again.</summary>
     public void Drop(RequestedRange<TContent> range) => _ranges.Remove(range);
 
     /// <summary>Drops the requests in flight to a member, and returns their number.</summary>
-    public int DropInFlight(PeerId source) => _ranges.RemoveAll(p => p.Source == source && !p.HasArrived);
+    public int DropInFlight(PeerId source) => _ranges.RemoveAll(r => r.Source == source && !r.HasArrived);
 
     public void DropTimedOut(PeerId source, TimeSpan now) =>
-        _ranges.RemoveAll(p => p.Source == source && !p.HasArrived && DueAt(p) <= now);
+        _ranges.RemoveAll(r => r.Source == source && !r.HasArrived && GetDeadline(r) <= now);
 
     /// <summary>Drops a member's requests and statistics.</summary>
     public void RemoveSource(PeerId source)
@@ -89,9 +89,9 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     }
 
     /// <summary>Takes the next range if it has arrived. The caller reports with <see cref="Advance"/> how much it has consumed.</summary>
-    public bool TryTake([NotNullWhen(true)] out RequestedRange<TContent>? range)
+    public bool TryDequeue([NotNullWhen(true)] out RequestedRange<TContent>? range)
     {
-        range = _ranges is [{ HasArrived: true } first, ..] && first.Start == Next ? first : null;
+        range = _ranges is [{ HasArrived: true } first, ..] && first.Start == NextPosition ? first : null;
         if (range is not null)
             _ranges.Remove(range);
         return range is not null;
@@ -99,16 +99,16 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
 
     public void Advance(ulong next)
     {
-        Next = next;
+        NextPosition = next;
         CheckInvariants();
     }
 
     /// <summary>The members with a request that has timed out, ordered by id.</summary>
-    public PeerId[] TimedOutSources(TimeSpan now) =>
-        [.. _sources.Keys.Where(s => _ranges.Exists(p => p.Source == s && !p.HasArrived && DueAt(p) <= now))];
+    public PeerId[] GetTimedOutSources(TimeSpan now) =>
+        [.. _sources.Keys.Where(s => _ranges.Exists(r => r.Source == s && !r.HasArrived && GetDeadline(r) <= now))];
 
     /// <summary>The earliest time at which a request times out or a backoff expires.</summary>
-    public TimeSpan NextDeadline(TimeSpan now)
+    public TimeSpan GetNextDeadline(TimeSpan now)
     {
         var next = TimeSpan.MaxValue;
         foreach (var source in _sources.Values)
@@ -119,8 +119,8 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
 
         foreach (var range in _ranges)
         {
-            if (!range.HasArrived && DueAt(range) is var due && due < next)
-                next = due;
+            if (!range.HasArrived && GetDeadline(range) is var deadline && deadline < next)
+                next = deadline;
         }
 
         return next;
@@ -130,17 +130,17 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     /// Returns when a request times out. A member responds in order, so the timeout runs from the latest of three times: the request, the
     /// member's last response, and the end of its backoff.
     /// </summary>
-    private TimeSpan DueAt(RequestedRange<TContent> range)
+    private TimeSpan GetDeadline(RequestedRange<TContent> range)
     {
-        var source = SourceOf(range.Source);
-        var since = range.RequestedAt > source.RespondedAt ? range.RequestedAt : source.RespondedAt;
-        return (since > source.BackoffUntil ? since : source.BackoffUntil) + limits.Timeout;
+        var source = GetOrAddSource(range.Source);
+        var startedAt = range.RequestedAt > source.RespondedAt ? range.RequestedAt : source.RespondedAt;
+        return (startedAt > source.BackoffUntil ? startedAt : source.BackoffUntil) + limits.Timeout;
     }
 
     [Conditional("CHECKED")]
     private void CheckInvariants()
     {
-        Invariant.Holds(_ranges.Count == 0 || _ranges[0].Start >= Next);
+        Invariant.Holds(_ranges.Count == 0 || _ranges[0].Start >= NextPosition);
         for (var i = 1; i < _ranges.Count; i++)
             Invariant.Holds(_ranges[i - 1].End <= _ranges[i].Start);
     }

@@ -22,7 +22,7 @@ internal sealed class RequestedRange<TContent>(PeerId source, ulong start, ulong
 
     public TContent? Content { get; private set; }
 
-    public void Arrive(TContent content, ulong end)
+    public void Complete(TContent content, ulong end)
     {
         (Content, End) = (content, end);
         HasArrived = true;

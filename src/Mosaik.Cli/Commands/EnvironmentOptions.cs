@@ -1,0 +1,164 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Text.RegularExpressions;
+using Mosaik.Cli.Backups;
+using Mosaik.Cli.Cluster;
+using Mosaik.Cli.Collections;
+using Mosaik.Hosting.Settings;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Commands;
+
+/// <summary>
+/// Reads options from environment variables. Every command accepts its secrets this way, and <c>mosaik bootstrap</c> accepts all of its
+/// options, for use in containers and services. Each variable is converted to command-line arguments unless the option is already present,
+/// so both sources get the same validation.
+/// </summary>
+internal static partial class EnvironmentOptions
+{
+    private const string Prefix = "MOSAIK_BOOTSTRAP_";
+
+    private static readonly Variable[] BootstrapVariables =
+    [
+        .. BindSecret(Prefix + "SECRET", NodeOptions.Secret),
+        .. BindSecret(Prefix + "KEY", NodeOptions.NetworkKeyOption),
+        .. BindSecret(Prefix + "PREVIOUS_KEY", NodeOptions.PreviousKey),
+        BindValue("NETWORK_ID", BootstrapCommand.Network),
+        BindValue("PEERS", BootstrapCommand.Peers),
+        BindValue("TAGS", BootstrapCommand.Tags),
+        BindValue("LISTEN", NodeOptions.Listen),
+        BindValue("NODE_NAME", NodeOptions.Name),
+        BindValue("DATA", NodeOptions.DataDirectory),
+        BindValue("PURGE_AFTER", NodeOptions.PurgeAfter),
+        BindValue("ANNOUNCE_INTERVAL", NodeOptions.AnnounceInterval),
+        BindSwitch("MDNS", NodeOptions.Mdns),
+        BindValue("DHT", NodeOptions.Dht),
+        BindValue("DHT_SCHEME", NodeOptions.Scheme),
+        BindValue("RELAY", NodeOptions.Relays),
+        .. BindSecret(Prefix + "RELAY_TOKEN", NodeOptions.RelayToken),
+        BindSwitch("RELAY_ONLY", NodeOptions.RelayOnly),
+        BindSwitch("NO_PORT_MAPPING", NodeOptions.NoPortMapping),
+        BindSwitch("NO_PORT_GUESSING", NodeOptions.NoPortGuessing),
+        BindSwitch("NO_RELAY", BootstrapCommand.NoRelay),
+        BindSwitch("QUIET", Verbosity.Quiet) with { OverriddenBy = Verbosity.Verbose },
+        new(Prefix + "LOGGING", Verbosity.Verbose, ToVerbosityArguments) { OverriddenBy = Verbosity.Quiet },
+    ];
+
+    private static readonly Variable[] CommonVariables =
+    [
+        .. ((SecretOption[])[
+            NodeOptions.Secret, NodeOptions.NetworkKeyOption, NodeOptions.PreviousKey, NodeOptions.RelayToken, RelayCommand.Token, CollectionCommands.Secret,
+            ClusterCommands.Key, BackupCommands.Key, BackupCommands.PreviousKey,
+        ]).SelectMany(static secret => BindSecret(secret.VariableName, secret)),
+    ];
+
+    /// <summary>Returns the command line, extended with the options from the environment.</summary>
+    /// <param name="parseResult">The parsed original command line.</param>
+    /// <param name="commandPath">The names of the command and its subcommands.</param>
+    /// <param name="args">The original arguments.</param>
+    /// <param name="variables">The environment.</param>
+    /// <param name="parse">Parses the extended arguments.</param>
+    /// <exception cref="UsageException">A variable is unknown or invalid.</exception>
+    public static ParseResult Apply(
+        ParseResult parseResult, string[] commandPath, string[] args, IReadOnlyDictionary<string, string> variables, Func<string[], ParseResult> parse)
+    {
+        // Insert the new arguments directly after the command name. If they were appended after an option whose value is missing, the
+        // parser would treat a secret as that option's value and print the secret in its error message.
+        var insertIndex = commandPath.Aggregate(0, (index, word) => Array.IndexOf(args, word, index) + 1);
+        if (DevelopmentNodes.GetArguments(parseResult, ".") is [_, ..] developmentArguments)
+            parseResult = parse(args = [.. args[..insertIndex], .. developmentArguments, .. args[insertIndex..]]);
+        var isBootstrap = commandPath is [BootstrapCommand.Name];
+        if (isBootstrap)
+            RejectUnknown(variables);
+        var additions = new List<(Variable From, string[] Words)>();
+        foreach (var table in isBootstrap ? [BootstrapVariables, CommonVariables] : (Variable[][])[CommonVariables]) // in order of precedence
+        {
+            var previousCount = additions.Count;
+            foreach (var variable in table.Where(v => parseResult.CommandResult.Command.Options.Contains(v.Option)))
+            {
+                if (variables.GetValueOrDefault(variable.Name) is { Length: > 0 } text && !IsSpecified(parseResult, variable.Option) && !IsSpecified(parseResult, variable.OverriddenBy))
+                    additions.Add((variable, ConvertToArguments(variable, text)));
+            }
+
+            if (additions.Count > previousCount)
+                parseResult = parse([.. args[..insertIndex], .. additions.SelectMany(static a => a.Words), .. args[insertIndex..]]);
+        }
+
+        if (parseResult is { UnmatchedTokens: [], Errors: [var error, ..] } && FindOption(error.SymbolResult) is { } option
+            && additions.Find(a => a.From.Option == option).From is { } source)
+        {
+            throw new UsageException($"{source.Name} is invalid: {UsageException.FormatFirstError(parseResult)}");
+        }
+
+        return parseResult;
+    }
+
+    private static string[] ConvertToArguments(Variable variable, string text)
+    {
+        try
+        {
+            return text.Contains('\uFFFD', StringComparison.Ordinal)
+                ? throw new FormatException("the value is not valid UTF-8")
+                : variable.ToArguments(text);
+        }
+        catch (FormatException error)
+        {
+            throw new UsageException($"{variable.Name}: {error.Message}");
+        }
+    }
+
+    /// <summary>Rejects unknown variables, because a misspelled name would silently isolate the node or change its identity.</summary>
+    private static void RejectUnknown(IReadOnlyDictionary<string, string> variables)
+    {
+        foreach (var (name, text) in variables.OrderBy(static v => v.Key, StringComparer.Ordinal))
+        {
+            if (name.StartsWith(Prefix, StringComparison.Ordinal) && text.Length > 0 && !Array.Exists(BootstrapVariables, v => v.Name == name)
+                && !ServiceLink().IsMatch($"{name}={text}"))
+            {
+                var knownNames = string.Join(", ", BootstrapVariables.Select(static v => v.Name[Prefix.Length..]));
+                throw new UsageException(
+                    $"{name} is not a known variable; {Prefix} must be followed by one of {knownNames}");
+            }
+        }
+    }
+
+    /// <summary>
+    /// Matches the variables that Kubernetes sets in every container for a Service whose name starts with <c>mosaik-bootstrap</c>.
+    /// </summary>
+    [GeneratedRegex(@"^\w*_(SERVICE_(HOST|PORT\w*)=|PORT=\w+://|PORT_\d+_\w+=)", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 10_000)]
+    private static partial Regex ServiceLink();
+
+    private static bool IsSpecified(ParseResult parseResult, Option? option) => option is not null && parseResult.GetResult(option) is { Implicit: false };
+
+    private static Option? FindOption(SymbolResult? result) => result is null ? null : (result as OptionResult)?.Option ?? FindOption(result.Parent);
+
+    /// <summary>Passes the variable as a single <c>--name=value</c> argument, because the value may look like an option.</summary>
+    private static Variable BindOption(string name, Option option) => new(name, option, text => SettingText.Trim(text) is { Length: > 0 } value
+        ? [$"{option.Name}={value}"]
+        : throw new FormatException("the value contains only white space"));
+
+    private static Variable BindValue(string name, Option option) => BindOption(Prefix + name, option);
+
+    private static Variable[] BindSecret(string name, SecretOption secret) =>
+        [BindOption(name, secret.ValueOption) with { OverriddenBy = secret.FileOption }, BindOption(name + "_FILE", secret.FileOption) with { OverriddenBy = secret.ValueOption }];
+
+    private static Variable BindSwitch(string name, Option option) => new(Prefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
+
+    private static string[] ToVerbosityArguments(string text) => SettingText.Trim(text).ToLowerInvariant() switch
+    {
+        "info" => [],
+        "debug" => ["-v"],
+        "trace" => ["-v", "-v"],
+        _ => throw new FormatException($"the value must be info, debug or trace, not '{text}'"),
+    };
+
+    /// <summary>An environment variable that sets an option.</summary>
+    /// <param name="Name">The name of the variable.</param>
+    /// <param name="Option">The option.</param>
+    /// <param name="ToArguments">Converts the value to command-line arguments, or throws <see cref="FormatException"/>.</param>
+    private sealed record Variable(string Name, Option Option, Func<string, string[]> ToArguments)
+    {
+        /// <summary>Another option that controls the same setting. If that option is present, this variable is ignored.</summary>
+        public Option? OverriddenBy { get; init; }
+    }
+}

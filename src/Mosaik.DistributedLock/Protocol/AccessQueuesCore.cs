@@ -1,0 +1,95 @@
+namespace Mosaik.DistributedLock.Protocol;
+
+/// <summary>
+/// Indexes the access requests (for semaphores and reader-writer locks) in the lock table, and decides when a local request is admitted,
+/// that is, acquires its resource.
+/// </summary>
+/// <remarks>
+/// Admission depends only on the requests ahead in the queue, and that set can only shrink. The decision is therefore safe even if the
+/// local table is stale. The size of the index is bounded by the table's capacity.
+/// </remarks>
+internal sealed class AccessQueuesCore
+{
+    private readonly Dictionary<string, ResourceQueue> _queues = new(StringComparer.Ordinal);
+    private readonly Dictionary<(ulong Session, ulong Request), (string Resource, long Token)> _positions = [];
+
+    /// <summary>Adds a request that the table has granted. Ignores duplicates and ordinary exclusive locks.</summary>
+    public void Add(ulong session, ulong request, string name, long token)
+    {
+        if (AccessRequest.Parse(name) is not { } access || !_positions.TryAdd((session, request), (access.Resource, token)))
+            return;
+        if (!_queues.TryGetValue(access.Resource, out var queue))
+            _queues.Add(access.Resource, queue = new ResourceQueue());
+        queue.AllTokens.Add(token);
+        if (access.Kind != AccessKind.Read)
+            queue.NonReaderTokens.Add(token);
+    }
+
+    /// <summary>Whether the indexed request with the given fencing token has acquired its resource.</summary>
+    public bool IsAdmitted(AccessRequest access, long token)
+    {
+        var queue = _queues[access.Resource];
+        return access.Kind switch
+        {
+            AccessKind.Permit => queue.AllTokens.Count <= access.MaxPermits || (token != queue.AllTokens.Max && token <= queue.AllTokens.ElementAt(access.MaxPermits - 1)),
+            AccessKind.Read => queue.NonReaderTokens.Count == 0 || queue.NonReaderTokens.Min > token,
+            _ => queue.AllTokens.Min == token,
+        };
+    }
+
+    /// <summary>
+    /// Returns whether a new request would be admitted immediately, given the indexed requests and the requests already planned for the
+    /// current command batch. If so, increments the per-resource counts in <paramref name="plannedCounts"/>.
+    /// </summary>
+    public bool TryReserve(AccessRequest access, Dictionary<string, (int Total, int NonReaders)> plannedCounts)
+    {
+        if (!plannedCounts.TryGetValue(access.Resource, out var countsAhead) && _queues.TryGetValue(access.Resource, out var queue))
+            countsAhead = (queue.AllTokens.Count, queue.NonReaderTokens.Count);
+        var isReader = access.Kind == AccessKind.Read;
+        if (isReader ? countsAhead.NonReaders > 0 : countsAhead.Total >= Math.Max(1, access.MaxPermits))
+            return false;
+        plannedCounts[access.Resource] = (countsAhead.Total + 1, countsAhead.NonReaders + (isReader ? 0 : 1));
+        return true;
+    }
+
+    /// <summary>Registers a local request as waiting. <see cref="Remove"/> returns its claim once it is admitted.</summary>
+    public void AddWaiter(AccessRequest access, Claim claim) => _queues[access.Resource].Waiters[claim.FencingToken] = (access, claim);
+
+    /// <summary>Removes a request that has left the table, and returns the waiting claims that are now admitted.</summary>
+    public IReadOnlyList<Claim> Remove(ulong session, ulong request)
+    {
+        if (!_positions.Remove((session, request), out var position))
+            return [];
+        var queue = _queues[position.Resource];
+        queue.AllTokens.Remove(position.Token);
+        queue.NonReaderTokens.Remove(position.Token);
+        queue.Waiters.Remove(position.Token);
+        if (queue.AllTokens.Count == 0)
+            _queues.Remove(position.Resource);
+        var admittedWaiters = queue.Waiters.TakeWhile(waiter => IsAdmitted(waiter.Value.Access, waiter.Key)).ToList();
+        admittedWaiters.ForEach(waiter => queue.Waiters.Remove(waiter.Key));
+        return admittedWaiters.ConvertAll(static waiter => waiter.Value.Claim);
+    }
+
+    public void Clear()
+    {
+        _queues.Clear();
+        _positions.Clear();
+    }
+
+    public void Load(LockTableCore table)
+    {
+        foreach (var request in table.Sessions.SelectMany(session => table.GetRequests(session.Id)).Where(static request => request.Token > 0))
+            Add(request.Session, request.Number, request.Name, request.Token);
+    }
+
+    /// <summary>The fencing tokens of the requests for one resource. Non-readers are writers and semaphore requests.</summary>
+    private sealed class ResourceQueue
+    {
+        public SortedSet<long> AllTokens { get; } = [];
+
+        public SortedSet<long> NonReaderTokens { get; } = [];
+
+        public SortedDictionary<long, (AccessRequest Access, Claim Claim)> Waiters { get; } = [];
+    }
+}

@@ -1,0 +1,41 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using Mosaik.Primitives;
+
+namespace Mosaik.DistributedLock.Protocol;
+
+/// <summary>The kind of access requested. The character is part of the request's name in the lock table.</summary>
+internal enum AccessKind
+{
+    Permit = 's',
+    Read = 'r',
+    Write = 'w',
+}
+
+/// <summary>A request for a semaphore or a reader-writer lock.</summary>
+/// <remarks>
+/// The replicated lock table supports only exclusive locks. An access request is therefore stored as an exclusive lock with a unique name.
+/// The table grants that lock immediately, and the fencing token determines the request's position in the queue for the resource. Older
+/// nodes replicate, snapshot and expire the request like any other lock. An application's lock name in the table never starts with
+/// <see cref="Prefix"/>, because the prefix is a surrogate pair and all versions hash names that contain surrogates.
+/// </remarks>
+/// <param name="Kind">The kind of access.</param>
+/// <param name="Resource">Identifies the semaphore or the reader-writer lock.</param>
+/// <param name="MaxPermits">The semaphore's maximum count. It is not replicated: each caller enforces its own value.</param>
+internal sealed record AccessRequest(AccessKind Kind, string Resource, int MaxPermits = 0)
+{
+    private const string Prefix = "\U0001F3AB";
+    private const int ResourceLength = 2 * UniqueId.Length;
+
+    /// <summary>A semaphore and a reader-writer lock with the same name are different resources.</summary>
+    public static AccessRequest Create(AccessKind kind, string name, int permits = 0) =>
+        new(kind, UniqueId.Hash(MemoryMarshal.AsBytes(((kind == AccessKind.Permit ? 's' : 'l') + name).AsSpan())).ToString(null, null), permits);
+
+    /// <summary>Parses a lock name from the table. Returns null if the name belongs to an ordinary exclusive lock.</summary>
+    public static AccessRequest? Parse(string name) => name.Length > Prefix.Length + ResourceLength && name.StartsWith(Prefix, StringComparison.Ordinal)
+        ? new AccessRequest((AccessKind)name[Prefix.Length], name.Substring(Prefix.Length + 1, ResourceLength))
+        : null;
+
+    /// <summary>Returns the unique lock name under which the table stores this request.</summary>
+    public string GetLockName(ulong session, ulong request) => string.Create(CultureInfo.InvariantCulture, $"{Prefix}{(char)Kind}{Resource}{session:x16}{request:x}");
+}

@@ -1,0 +1,69 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Mosaik.Collections;
+using Mosaik.Networking;
+
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>
+/// The health checks of a node. They report <see cref="Network.CheckReadiness()"/>, plus the state of live settings and of the relay.
+/// </summary>
+internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Network, (HealthStatus Status, IEnumerable<string> Reasons)> check) : IHealthCheck
+{
+    /// <summary>Creates the liveness check, which fails when the process needs to be restarted.</summary>
+    public static HealthCheckRegistration CreateLivenessCheck(NodeRegistration registration) => CreateRegistration(registration.HealthCheckName, "live", registration.ServiceKey, static (_, network) =>
+    {
+        var result = network.CheckReadiness();
+        return (result.NeedsRestart ? HealthStatus.Unhealthy : HealthStatus.Healthy, result.RestartReasons);
+    });
+
+    /// <summary>Creates the readiness check, which fails while the replica must not receive requests.</summary>
+    public static HealthCheckRegistration CreateReadinessCheck(NodeRegistration registration) => CreateRegistration(registration.HealthCheckName + "-ready", "ready", registration.ServiceKey, (starter, network) =>
+    {
+        var result = network.CheckReadiness();
+        string[] pendingReasons = registration.Key is not null ? [] :
+            [.. LiveSettings.FindAll(starter.Services).Where(static s => s.IsPending()).Select(static s => $"The live settings \"{s.Name}\" have not been applied yet.")];
+
+        // A disconnected relay is reported but does not fail the check, because replicas may still reach each other directly.
+        var lacksRelay = starter.Options?.Relay != RelayMode.Disabled && !network.Local.Address.Relays.Any();
+        return (pendingReasons.Length == 0 ? GetHealthStatus(network, result) : HealthStatus.Unhealthy, [.. result.Reasons, .. pendingReasons, .. lacksRelay ? ["No relay is connected."] : (string[])[]]);
+    });
+
+    /// <summary>
+    /// Creates an additional readiness check for a single component (such as a collection) of the default node. The <see cref="CreateReadinessCheck"/>
+    /// check also covers that component.
+    /// </summary>
+    public static HealthCheckRegistration CreateComponentCheck(string checkName, string kind, string name) => CreateRegistration(checkName, "ready", MosaikBuilder.RootSection, (_, network) =>
+    {
+        var result = network.CheckReadiness(component => component.Kind == kind && component.Name == name);
+        return (GetHealthStatus(network, result), result.Reasons);
+    });
+
+    /// <summary>Whether the collection cannot elect a leader yet because too few replicas have opened it.</summary>
+    public static bool IsAwaitingReplicas(CollectionReader collection) => collection.IsAwaitingReplicas;
+
+    /// <inheritdoc/>
+    public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    {
+        var network = await starter.StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        var (status, reasons) = check(starter, network);
+        var data = new Dictionary<string, object>(StringComparer.Ordinal)
+        {
+            ["node"] = network.Local.Id.ToString(null, null),
+            ["peers"] = network.Discovery.Catalog.PeersCount,
+        };
+        var description = string.Join(' ', reasons) is { Length: > 0 } text ? text : null;
+        return new HealthCheckResult(status == HealthStatus.Unhealthy ? context.Registration.FailureStatus : status, description, data: data);
+    }
+
+    /// <summary>
+    /// Keeps a replica of <c>AddMosaikCluster</c> in service during an outage that all replicas share. Removing every replica from the load
+    /// balancer would also stop local reads and the requests that do not use Mosaik.
+    /// </summary>
+    private static HealthStatus GetHealthStatus(Network network, NodeReadiness readiness) => readiness.IsReady ? HealthStatus.Healthy
+        : readiness.IsOutageShared && network.Groups.Context.Policy.IsStrict ? HealthStatus.Degraded
+        : HealthStatus.Unhealthy;
+
+    private static HealthCheckRegistration CreateRegistration(string name, string tag, string serviceKey, Func<NodeStarter, Network, (HealthStatus, IEnumerable<string>)> check) =>
+        new(name, provider => new NodeHealthCheck(provider.GetRequiredKeyedService<NodeStarter>(serviceKey), check), null, [tag, "mosaik"]);
+}

@@ -1,0 +1,102 @@
+namespace Mosaik.Quic.Scheduling;
+
+/// <summary>Decides when an endpoint sends pending data, and on which thread.</summary>
+/// <remarks>
+/// <para>An endpoint has no send thread. Instead, any thread that holds the endpoint's lock may run a <em>turn</em>: one pass of the event
+/// loop, which sends all pending data. Running a turn inline is usually faster than waking another thread, but one turn per write would
+/// cost one system call per write. Isolated small writes are therefore sent inline, and all other writes are batched in a scheduled
+/// turn.</para> <para>A <em>pending reader</em> is an application read that has completed but whose continuation has not run yet. This
+/// class has no clock or threads of its own. See docs/internals/architecture.md#send-scheduling.</para>
+/// </remarks>
+internal sealed class SendSchedulingPolicy
+{
+    /// <summary>The largest write that the writing thread may send inline.</summary>
+    private const int MaxInlineBytes = 4 * 1024;
+
+    /// <summary>Writes closer together than this are batched. Encrypting and sending one packet takes about this long.</summary>
+    private static readonly TimeSpan MinIdleGap = TimeSpan.FromMicroseconds(5);
+
+    /// <summary>
+    /// The maximum number of back-to-back writes that are sent inline. Without this limit, a system call that takes longer than
+    /// <see cref="MinIdleGap"/> would look like idle time between writes, and every write would be sent in its own packet.
+    /// </summary>
+    private const int MaxConsecutiveWrites = 8;
+
+    /// <summary>
+    /// The number of pending readers at which writes are batched. Most readers write a response, so the responses are held back and sent
+    /// together with the last reader's write.
+    /// </summary>
+    private const int BatchingThreshold = 4;
+
+    /// <summary>
+    /// Batching stops this long after the most recent read completed, so that responses are not delayed by readers that are still waiting
+    /// for a thread.
+    /// </summary>
+    private static readonly TimeSpan BatchingTimeout = TimeSpan.FromMilliseconds(5);
+
+    /// <summary>The delay before a batch is retried on a blocked socket.</summary>
+    public static readonly TimeSpan SendRetryDelay = TimeSpan.FromMilliseconds(1);
+
+    /// <summary>
+    /// The number of times that a writer retries acquiring the lock. All attempts together take less time than waking the writer later
+    /// would.
+    /// </summary>
+    public const int SpinAttempts = 20;
+
+    /// <summary>The spin iterations between retries, about 37 ns each on any CPU.</summary>
+    public const int SpinIterations = 10;
+
+    private TimeSpan _lastWriteStartedAt = -MinIdleGap;
+    private long _lastWriteEndTicks = -MinIdleGap.Ticks - 1;
+    private int _consecutiveWrites;
+    private TimeSpan _lastReaderNotifiedAt;
+    private bool _isBatching;
+
+    /// <summary>Whether a writer should spin briefly for the lock instead of queuing its write.</summary>
+    /// <param name="length">The bytes to be written.</param>
+    public static bool ShouldSpinToWrite(int length) => length <= MaxInlineBytes;
+
+    /// <summary>Whether a scheduled turn is queued after the pending readers instead of before them.</summary>
+    /// <param name="pendingReaders">The number of pending readers.</param>
+    public static bool ShouldQueueAfterReaders(int pendingReaders) => pendingReaders >= BatchingThreshold;
+
+    public void OnReaderNotified(TimeSpan now) => _lastReaderNotifiedAt = now;
+
+    /// <summary>Decides how to send a write: inline if it is small, follows an idle gap, and is not part of a batch of responses.</summary>
+    /// <param name="now">When the write started.</param>
+    /// <param name="length">The bytes written.</param>
+    /// <param name="pendingReaders">The number of pending readers.</param>
+    /// <param name="hasWork">Whether there is anything to send.</param>
+    public SendAction DecideAfterWrite(TimeSpan now, int length, int pendingReaders, bool hasWork)
+    {
+        _consecutiveWrites = now.Ticks > _lastWriteEndTicks + MinIdleGap.Ticks ? 0 : Math.Min(_consecutiveWrites + 1, MaxConsecutiveWrites);
+        var sendInline = length <= MaxInlineBytes && now > _lastWriteStartedAt + MinIdleGap && _consecutiveWrites < MaxConsecutiveWrites && !UpdateBatching(now, pendingReaders);
+        _lastWriteStartedAt = now;
+        return !hasWork ? SendAction.None : sendInline ? SendAction.SendInline : SendAction.Schedule;
+    }
+
+    /// <summary>
+    /// Records when a write returned. Called without the lock. A race is harmless: at worst, one packet is sent inline instead of being
+    /// batched.
+    /// </summary>
+    public void OnWriteFinished(TimeSpan now) => _lastWriteEndTicks = now.Ticks;
+
+    /// <summary>
+    /// Decides how to send the flow control update that a read may produce. If a turn is already pending, that turn sends the update.
+    /// </summary>
+    /// <param name="wasTurnPending">Whether there was something to send before the read.</param>
+    /// <param name="hasWork">Whether there is something to send now.</param>
+    public static SendAction DecideAfterRead(bool wasTurnPending, bool hasWork) =>
+        wasTurnPending ? SendAction.None : DecideAfterOtherOperation(hasWork);
+
+    /// <summary>
+    /// Decides how to send after an operation other than a read or a write. The turn is always scheduled, so that consecutive operations
+    /// share one turn.
+    /// </summary>
+    /// <param name="hasWork">Whether there is anything to send.</param>
+    public static SendAction DecideAfterOtherOperation(bool hasWork) => hasWork ? SendAction.Schedule : SendAction.None;
+
+    /// <summary>Whether more responses are expected that could share a packet with earlier writes.</summary>
+    private bool UpdateBatching(TimeSpan now, int pendingReaders) =>
+        _isBatching = (pendingReaders >= BatchingThreshold || (_isBatching && pendingReaders > 0)) && now < _lastReaderNotifiedAt + BatchingTimeout;
+}

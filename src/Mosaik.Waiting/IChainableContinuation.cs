@@ -1,0 +1,13 @@
+namespace Mosaik.Waiting;
+
+/// <summary>A continuation that can either be queued to the thread pool or run directly by <see cref="ContinuationChain"/>.</summary>
+internal interface IChainableContinuation : IThreadPoolWorkItem
+{
+    /// <summary>
+    /// Runs this continuation only. Unlike Execute, does not run any follow-up continuation that was scheduled for the same thread.
+    /// </summary>
+    void Run();
+
+    /// <summary>Queues the continuation to run on another thread.</summary>
+    void Queue();
+}

@@ -1,0 +1,97 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Caching.Protocol;
+
+/// <summary>
+/// The state that this node tracks for a remote writer. A writer is one instance of the cache on another node, so a node that restarts or
+/// reopens the cache becomes a new writer.
+/// </summary>
+internal sealed class RemoteWriter(ulong id)
+{
+    public ulong Id => id;
+
+    /// <summary>The writer's node, or null if the writer is known only from other nodes' reports.</summary>
+    public PeerId? Node { get; set; }
+
+    /// <summary>
+    /// The position up to which this node has applied or skipped the writer's writes. Skipping a write marks all older values as possibly
+    /// stale.
+    /// </summary>
+    public WriteWatermark KnownWatermark { get; set; }
+
+    /// <summary>The position of the writer's latest write, as reported by any node.</summary>
+    public WriteWatermark AnnouncedWatermark { get; set; }
+
+    /// <summary>The highest sequence number among the writer's writes that this node has dropped without keeping a tombstone.</summary>
+    public long HighestDroppedSequence { get; set; }
+
+    /// <summary>How many timer ticks this node has waited for missing writes, excluding <see cref="ReconnectingTicks"/>.</summary>
+    public int StalledTicks { get; set; }
+
+    /// <summary>How many timer ticks this node has waited for missing writes while resend requests could not reach the writer.</summary>
+    public int ReconnectingTicks { get; set; }
+
+    /// <summary>Whether the next broadcast requests the writes after <see cref="KnownWatermark"/>.</summary>
+    public bool NeedsResendRequest { get; set; }
+
+    public bool WasResendRequestedThisTick { get; set; }
+
+    /// <summary>The timer tick at which the writer's last message arrived, or null if the writer has timed out or disconnected.</summary>
+    public long? LastReceivedTick { get; set; }
+
+    public bool IsReceivingOurMessages { get; set; }
+
+    /// <summary>How many of this node's writes the writer has acknowledged.</summary>
+    public long AckedWriteCount { get; set; }
+
+    public int ValidValueCount { get; set; }
+
+    public bool WasMember { get; set; }
+
+    /// <summary>Whether messages flow in both directions. Asynchronous cache calls wait only for writers that are members.</summary>
+    public bool IsMember => LastReceivedTick is not null && IsReceivingOurMessages;
+
+    /// <summary>
+    /// Whether this node has already checked if it needs to copy the writer's values (<see cref="Refill"/>). The flag is reset after a long
+    /// partition.
+    /// </summary>
+    public bool IsRefillChecked { get; set; }
+
+    /// <summary>Whether the writer is known to have closed its cache, and therefore cannot serve stale values.</summary>
+    public bool HasLeft { get; set; }
+
+    public bool SupportsExtensions { get; set; }
+
+    /// <summary>The send time of the latest message from the writer.</summary>
+    public long LastMessageTimestamp { get; set; }
+
+    /// <summary>The send time of the latest message from this node that the writer has acknowledged.</summary>
+    public long AckedTimestamp { get; set; }
+
+    /// <summary>
+    /// The timer tick at which <see cref="AckedTimestamp"/> or <see cref="AckedWriteCount"/> last advanced, or the writer's data last arrived.
+    /// </summary>
+    public long LastProgressTick { get; set; }
+
+    /// <summary>Whether the writer has sent writes that this node has not acknowledged yet.</summary>
+    public bool NeedsAck { get; set; }
+
+    public bool IsReplyQueued { get; set; }
+
+    public Queue<LookupRequest> PendingLookupRequests { get; } = [];
+
+    /// <summary>The number of large values queued for this writer, excluding broadcast values.</summary>
+    public int QueuedTransferCount { get; set; }
+
+    /// <summary>Whether the writer has large values to send, which may delay the pages of a <see cref="Refill"/>.</summary>
+    public bool IsTransferring { get; set; }
+
+    /// <summary>
+    /// Treats the writer as disconnected if it has made no progress within the timeout. The writer's next message reconnects it.
+    /// </summary>
+    public void DisconnectIfStalled(long tick, int timeoutTicks)
+    {
+        if (tick - LastProgressTick > timeoutTicks)
+            LastReceivedTick = null;
+    }
+}

@@ -1,0 +1,118 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Caching.Protocol;
+
+/// <summary>
+/// Tracks the remote writers (the instances of the cache on other nodes). For each writer, it also tracks the latest write that this node
+/// has dropped without keeping a tombstone. An old value is accepted only from a sender that has processed all those writes. Otherwise, a
+/// node that missed a removal could restore the removed value after the tombstone has expired.
+/// </summary>
+/// <param name="localWriterId">This node's writer id.</param>
+internal sealed class RemoteWriterSet(ulong localWriterId)
+{
+    public const int MaxWriters = 1024;
+
+    /// <summary>
+    /// How long after a closed writer's last write its status is still included in messages. By then, every node that is not partitioned
+    /// has processed its writes.
+    /// </summary>
+    private const long StatusRetentionTicks = TimeSpan.TicksPerHour;
+
+    private readonly List<RemoteWriter> _writers = [];
+    private readonly Dictionary<ulong, RemoteWriter> _byId = [];
+    private long _highestDroppedLocalSequence;
+
+    public IReadOnlyList<RemoteWriter> All => _writers;
+
+    public long LatestDroppedTimestamp { get; private set; }
+
+    public static bool IsRecent(long timestamp, long nowTimestamp) => nowTimestamp - timestamp < StatusRetentionTicks;
+
+    public RemoteWriter? Find(ulong id) => _byId.GetValueOrDefault(id);
+
+    public RemoteWriter Add(ulong id)
+    {
+        if (_writers.Count == MaxWriters)
+            Remove(_writers.MinBy(static w => (w.LastReceivedTick ?? -1, w.AnnouncedWatermark.Timestamp))!); // the list is not empty
+        var writer = new RemoteWriter(id);
+        _writers.Add(writer);
+        _byId.Add(id, writer);
+        return writer;
+    }
+
+    public bool AllSupportExtensions => _writers.TrueForAll(static w => w.SupportsExtensions || w.LastReceivedTick is null);
+
+    /// <summary>Marks the writers on the selected nodes as disconnected.</summary>
+    /// <param name="isGone">Selects the nodes.</param>
+    /// <param name="hasLeft">Whether those writers are known to have closed.</param>
+    /// <returns>Whether any of those writers was connected until now.</returns>
+    public bool Disconnect(Func<PeerId, bool> isGone, bool hasLeft)
+    {
+        var wasAnyConnected = false;
+        foreach (var writer in _writers)
+        {
+            if (writer is not { HasLeft: false, Node: { } node } || !isGone(node))
+                continue;
+            wasAnyConnected |= writer.LastReceivedTick is not null;
+            (writer.LastReceivedTick, writer.HasLeft) = (null, hasLeft);
+        }
+
+        return wasAnyConnected;
+    }
+
+    /// <summary>Removes the disconnected writers that have been inactive for so long that no message includes their status any more.</summary>
+    public void Prune(long nowTimestamp)
+    {
+        for (var i = _writers.Count - 1; i >= 0; i--)
+        {
+            // An unresponsive writer may still be running. Keep it even if it never wrote, so that this node can warn about writes that the
+            // writer has not acknowledged.
+            if (_writers[i] is { LastReceivedTick: null } writer && nowTimestamp - Math.Max(writer.AnnouncedWatermark.Timestamp, writer.HasLeft ? 0 : writer.LastMessageTimestamp) > 2 * StatusRetentionTicks)
+                Remove(writer);
+        }
+    }
+
+    /// <summary>Records that a write was dropped without a tombstone. Earlier writes by the same writer may have been dropped too.</summary>
+    public void OnWriteDropped(CacheVersion version)
+    {
+        LatestDroppedTimestamp = Math.Max(LatestDroppedTimestamp, version.Timestamp);
+        if (version.WriterId == localWriterId)
+            _highestDroppedLocalSequence = Math.Max(_highestDroppedLocalSequence, version.Sequence);
+        else if (Find(version.WriterId) is { } writer)
+            writer.HighestDroppedSequence = Math.Max(writer.HighestDroppedSequence, version.Sequence);
+    }
+
+    /// <summary>
+    /// Whether the sender had processed all writes that this node has dropped. If so, no dropped write can supersede a value in the
+    /// message.
+    /// </summary>
+    public bool IsSenderUpToDate(CacheMessage message, long nowTimestamp)
+    {
+        if (message.GetStatusOrDefault(localWriterId).KnownWatermark.Sequence < _highestDroppedLocalSequence)
+            return false;
+        foreach (var writer in _writers)
+        {
+            var senderWatermark = writer.Id == message.SenderId ? message.WatermarkAfterWrites : message.GetStatusOrDefault(writer.Id).KnownWatermark;
+            if (senderWatermark.Sequence < writer.HighestDroppedSequence && IsRecent(writer.AnnouncedWatermark.Timestamp, nowTimestamp))
+                return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>Adds the status of every connected or recently active writer to a message.</summary>
+    public void AddStatuses(List<WriterStatus> statuses, long nowTimestamp)
+    {
+        foreach (var writer in _writers)
+        {
+            if (writer.LastReceivedTick is not null || (writer.KnownWatermark.Sequence > 0 && IsRecent(writer.KnownWatermark.Timestamp, nowTimestamp)))
+                statuses.Add(new WriterStatus(writer.Id, writer.KnownWatermark, writer.LastReceivedTick is not null));
+        }
+    }
+
+    private void Remove(RemoteWriter writer)
+    {
+        _writers.Remove(writer);
+        _byId.Remove(writer.Id);
+    }
+}

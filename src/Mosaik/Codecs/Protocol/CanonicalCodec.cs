@@ -1,0 +1,143 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol.Rust;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Codecs.Protocol;
+
+/// <summary>
+/// Validates and canonicalizes the postcard encoding of a key, priority or value, so that replicas can compare the encoded bytes.
+/// </summary>
+/// <param name="bitWidth">The bit width of an integer type, <see cref="ByteArrayWidth"/> for a byte array, or 0 for any other type.</param>
+internal abstract class CanonicalCodec(int bitWidth)
+{
+    /// <summary>The bit width that denotes a length-prefixed byte array.</summary>
+    protected const int ByteArrayWidth = -1;
+
+    private const int MaxVarintLength = 10;
+    private const byte ContinuationBit = 0x80;
+
+    /// <summary>
+    /// A fast check for integers and byte arrays. If it returns false, call <see cref="TryCanonicalize"/>. It is non-generic so that it
+    /// runs as optimized code immediately after process start.
+    /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public bool IsCanonical(ReadOnlySpan<byte> bytes)
+    {
+        if (bitWidth == 0)
+            return false;
+        var (length, number, currentByte) = (0, 0UL, ContinuationBit);
+        while (currentByte >= ContinuationBit)
+        {
+            if (length == bytes.Length)
+                return false;
+            currentByte = bytes[length];
+            if (length == MaxVarintLength - 1 && currentByte > 1)
+                return false; // more than 64 bits
+            number |= (ulong)(currentByte & (ContinuationBit - 1)) << (7 * length++);
+        }
+
+        if (currentByte == 0 && length > 1)
+            return false; // not the shortest form
+        return bitWidth == ByteArrayWidth ? number == (ulong)(bytes.Length - length) : length == bytes.Length && (bitWidth == 64 || number >> bitWidth == 0);
+    }
+
+    /// <summary>
+    /// Converts a received key to its canonical form: shortest varints, and no trailing bytes. Replicas compare and sort encoded keys, so
+    /// each key must have exactly one encoding.
+    /// </summary>
+    /// <param name="bytes">The bytes from a command or a snapshot.</param>
+    /// <param name="canonical">The same bytes if they are already canonical, or else a canonical copy.</param>
+    /// <returns>False if the bytes are not a valid value of the type.</returns>
+    public abstract bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical);
+
+    /// <summary>
+    /// Re-encodes the fields that the local type declares in canonical form, and keeps any trailing bytes. A value that is already
+    /// canonical or cannot be decoded is returned unchanged. .NET nodes write only canonical values, so all application versions get the
+    /// same result for those values.
+    /// </summary>
+    public abstract ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value);
+
+    /// <summary>A function that produces the bytes that Rust nodes hash for a value, or null if those bytes are unknown for this type.</summary>
+    public abstract HashInputWriter? RustHashInput { get; }
+}
+
+/// <summary>Encodes and canonicalizes the values of one type in the postcard format.</summary>
+/// <typeparam name="T">The type of the values.</typeparam>
+internal sealed class CanonicalCodec<T>() : CanonicalCodec(GetBitWidth())
+{
+    public static CanonicalCodec<T> Instance { get; } = new();
+
+    /// <summary>True for numbers, strings, byte arrays and ids. They always decode, because decoding them runs no application code.</summary>
+    public static bool IsSimpleType { get; } = typeof(T).IsPrimitive || typeof(T) == typeof(string) || typeof(T) == typeof(byte[])
+        || (typeof(T).IsValueType && typeof(T).Namespace == typeof(PeerId).Namespace);
+
+    public PostcardConverter<T> Converter { get; } = PostcardSerializer.Default.GetConverter<T>();
+
+    /// <inheritdoc/>
+    public override HashInputWriter? RustHashInput => RustHashInputs.Create<T>();
+
+    /// <inheritdoc/>
+    public override bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical)
+    {
+        canonical = bytes;
+        if (typeof(T) == typeof(string))
+        {
+            // Validate without allocating the string.
+            var reader = new PostcardReader(bytes, PostcardForm.Canonical);
+            if (reader.TryReadUtf8(out _) && reader.IsAtEnd)
+                return true;
+        }
+        else if (typeof(T) == typeof(byte[]))
+        {
+            // Validate without allocating the array.
+            var reader = new PostcardReader(bytes, PostcardForm.Canonical);
+            if (reader.TryReadBytes(out _) && reader.IsAtEnd)
+                return true;
+        }
+        else if (Converter.TryDecode(bytes, out _, PostcardForm.Canonical).IsSuccess)
+        {
+            return true;
+        }
+
+        if (!Converter.TryDecode(bytes, out var value).IsSuccess)
+            return false;
+        try
+        {
+            canonical = Converter.Encode(in value!); // decoding succeeded
+            return true;
+        }
+        catch (PostcardEncodeException)
+        {
+            return false;
+        }
+    }
+
+    /// <inheritdoc/>
+    public override ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value) =>
+        Converter.TryDecode(value, out _) is { IsSuccess: true, Offset: var knownLength }
+        && TryCanonicalize(value[..knownLength], out var canonical) && !canonical.SequenceEqual(value[..knownLength])
+            ? (byte[])[.. canonical, .. value[knownLength..]]
+            : value;
+
+    public T Decode(ReadOnlySpan<byte> bytes) => Converter.Decode(bytes);
+
+    /// <summary>
+    /// Encodes a value and verifies that it can be decoded. Otherwise, a value that the type's constructor rejects would be unreadable on
+    /// every node.
+    /// </summary>
+    public byte[] Encode(T value)
+    {
+        var bytes = Converter.Encode(in value);
+        if (!IsSimpleType)
+            Decode(bytes);
+        return bytes;
+    }
+
+    private static int GetBitWidth() =>
+        typeof(T) == typeof(ulong) || typeof(T) == typeof(long) ? 64
+        : typeof(T) == typeof(uint) || typeof(T) == typeof(int) ? 32
+        : typeof(T) == typeof(ushort) || typeof(T) == typeof(short) ? 16
+        : typeof(T) == typeof(byte[]) ? ByteArrayWidth
+        : 0;
+}

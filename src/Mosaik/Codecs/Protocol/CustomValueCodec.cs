@@ -1,0 +1,64 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Codecs.Protocol;
+
+/// <summary>The value codec for a custom format, whose encoding need not be canonical or even deterministic.</summary>
+/// <param name="format">The format.</param>
+/// <param name="codec">The format's codec for the value type.</param>
+/// <param name="store">The collection, for error messages.</param>
+internal sealed class CustomValueCodec<T>(DatumFormat format, IDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
+{
+    /// <inheritdoc/>
+    public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) => DecodeOrGetError(bytes, out value) is null;
+
+    /// <inheritdoc/>
+    protected override byte[] Serialize(T value)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        codec.Encode(value, bytes);
+        return bytes.WrittenSpan.ToArray();
+    }
+
+    /// <inheritdoc/>
+    protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
+    {
+        var expected = Decode(encoded);
+        if (codec is IEqualityComparer<T> comparer)
+            return comparer.Equals(value, expected);
+        var bytes = Serialize(expected);
+        if (bytes.AsSpan().SequenceEqual(Serialize(value)))
+            return true;
+
+        // If the encoding is deterministic, different bytes mean different values. Use Equals only as a last resort: a type whose Equals
+        // compares only an id would make every compare-exchange succeed.
+        if (bytes.AsSpan().SequenceEqual(encoded) && bytes.AsSpan().SequenceEqual(Serialize(expected)))
+            return false;
+        return EqualityComparer<T>.Default.Equals(expected, Decode(encoded))
+            ? EqualityComparer<T>.Default.Equals(value, expected)
+            : throw new NotSupportedException(
+                $"Values cannot be compared: {codec.GetType().GetDisplayName()} writes different bytes for the same value, and {typeof(T).GetDisplayName()} has no "
+                + $"value equality. Implement IEqualityComparer<{typeof(T).GetDisplayName()}> on the codec, or use UpdateAsync.");
+    }
+
+    /// <inheritdoc/>
+    protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) =>
+        DecodeOrGetError(bytes, out _) ?? new InvalidDataException($"{codec.GetType().GetDisplayName()} rejected the bytes once and accepted them on a second attempt.");
+
+    private Exception? DecodeOrGetError(ReadOnlySpan<byte> bytes, out T value)
+    {
+        try
+        {
+            return codec.TryDecode(bytes, out value!) && (typeof(T).IsValueType || value is not null) // not used after a failure
+                ? null
+                : new InvalidDataException($"{codec.GetType().GetDisplayName()} rejected the bytes.");
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            value = default!; // not used after a failure
+            return error;
+        }
+    }
+}

@@ -1,0 +1,73 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json;
+using Mosaik.Groups.Protocol.Layouts;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
+
+namespace Mosaik.Codecs.Protocol;
+
+/// <summary>The value codec for JSON. Whitespace, property order, and unknown or computed properties do not affect equality.</summary>
+/// <param name="format">The format.</param>
+/// <param name="codec">The format's codec for the value type.</param>
+/// <param name="store">The collection, for error messages.</param>
+internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
+{
+    private readonly JsonDocumentOptions _documentOptions = new()
+    {
+        AllowTrailingCommas = true,
+        CommentHandling = JsonCommentHandling.Skip,
+        MaxDepth = codec.Options.MaxDepth,
+    };
+
+    /// <inheritdoc/>
+    public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) =>
+        codec.TryDecode(bytes, out value) && (typeof(T).IsValueType || value is not null);
+
+    /// <inheritdoc/>
+    public override byte[] PreserveUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement)
+    {
+        if (!TryDecode(stored, out var storedValue))
+            return replacement;
+        var roundTripJson = Serialize(storedValue);
+        if (stored.SequenceEqual(roundTripJson) || CreateView(stored, roundTripJson) is not { HasUnknownProperties: true } storedView)
+            return replacement;
+        var mergedJson = new UnknownPropertyPreserver(includesCustomConverters: true).Preserve(storedView, CreateView(replacement, replacement), codec.Options);
+
+        // A custom converter may still accept a renamed property under its old name. Preserving that seemingly unknown property would
+        // override the update. In that case, merge again and skip the JSON that custom converters handle.
+        if (!IsEquivalent(mergedJson, Serialize(Decode(replacement))))
+            mergedJson = new UnknownPropertyPreserver(includesCustomConverters: false).Preserve(storedView, CreateView(replacement, replacement), codec.Options);
+        return CanDecode(mergedJson) ? mergedJson : throw new InvalidDataException("The update cannot keep the properties of another release. Replace the value with SetAsync to discard them.", GetDecodeError(mergedJson));
+    }
+
+    /// <inheritdoc/>
+    public override Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) => JsonLayout.Extend(base.CreateLayout(keys), codec.ReadContract, GroupLayouts.MaxBytes);
+
+    /// <inheritdoc/>
+    protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.Contract);
+
+    /// <inheritdoc/>
+    protected override byte[] Serialize(T value) => codec.Encode(value);
+
+    /// <inheritdoc/>
+    protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
+    {
+        var roundTripJson = Serialize(value);
+        return encoded.SequenceEqual(roundTripJson) || (CreateView(stored, roundTripJson) is var view && view.Matches(CreateView(encoded, encoded), stored.SequenceEqual(roundTripJson) ? view : CreateView(stored, Serialize(Decode(stored)))));
+    }
+
+    /// <inheritdoc/>
+    protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) => codec.Decode(bytes, out _) switch
+    {
+        NotSupportedException error when codec.Contract.FindTypesWithoutConstructor([]).FirstOrDefault(type => error.Message.Contains($"'{type}'", StringComparison.Ordinal)) is { } failingType =>
+            new NotSupportedException($"{failingType.GetDisplayName()} has no constructor that the serializer can use. Add [JsonConstructor] to one constructor, which may be private.", error),
+        var error => error ?? new InvalidDataException("The JSON value is null."),
+    };
+
+    private JsonView CreateView(ReadOnlySpan<byte> json, ReadOnlySpan<byte> roundTripJson)
+    {
+        var element = JsonElement.Parse(json, _documentOptions);
+        return new(element, json.SequenceEqual(roundTripJson) ? element : JsonElement.Parse(roundTripJson, _documentOptions), codec.Contract);
+    }
+}

@@ -1,0 +1,119 @@
+using System.Buffers;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Mosaik.Primitives;
+
+namespace Mosaik.Codecs.Protocol;
+
+/// <summary>
+/// Preserves unknown properties when a JSON value is updated, by copying them from the stored value into its replacement. Unknown
+/// properties come from other versions of the application.
+/// </summary>
+/// <param name="includesCustomConverters">Whether to also copy properties inside the JSON that custom converters have written.</param>
+internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
+{
+    private readonly Dictionary<JsonView, JsonView> _origins = [];
+
+    /// <summary>Returns the replacement's JSON with the stored value's unknown properties added.</summary>
+    /// <exception cref="InvalidDataException">The unknown properties cannot be preserved.</exception>
+    public byte[] Preserve(JsonView stored, JsonView replacement, JsonSerializerOptions options)
+    {
+        if (DescendantsAndSelf(stored).Any(static node => node.TypeInfo?.HasProperties() == true && node.TypeInfo.FindProperty("$id") is null
+            && node.Json.ValueKind == JsonValueKind.Object && node.Json.TryGetProperty("$id", out _)))
+            throw CreateCannotPreserveException(stored, "the ids of ReferenceHandler.Preserve change with every write");
+        Match(stored, replacement);
+
+        // Detect moved objects: match each new object in the replacement against the objects that were removed elsewhere.
+        var matchedNodes = _origins.Values.ToHashSet();
+        var removedObjects = FindRemovedObjects(stored, matchedNodes).Where(static node => node.HasUnknownProperties)
+            .ToLookup(static node => (node.TypeInfo, node.Id ?? node.FirstPropertyFingerprint));
+        foreach (var node in DescendantsAndSelf(replacement).Where(node => removedObjects.Count > 0 && !_origins.ContainsKey(node)))
+        {
+            var candidates = removedObjects[(node.TypeInfo, node.Id ?? node.FirstPropertyFingerprint)];
+            var exactMatches = candidates.Where(other => node.Id is not null || other.Fingerprint == node.Fingerprint).DistinctBy(static other => other.Json.GetRawText(), StringComparer.Ordinal);
+            if (candidates.FirstOrDefault() is { } first)
+                Match(exactMatches.ToArray() is [var origin] ? origin : throw CreateCannotPreserveException(first, "it may have moved an object that has no unique Id property"), node);
+        }
+
+        var output = new ArrayBufferWriter<byte>();
+        using (var writer = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = options.Encoder }))
+            Write(writer, replacement);
+        return output.WrittenSpan.ToArray();
+    }
+
+    private static IEnumerable<JsonView> DescendantsAndSelf(JsonView value) => value.Children.SelectMany(DescendantsAndSelf).Prepend(value);
+
+    /// <summary>
+    /// Returns the outermost stored objects that have no match in the replacement. Their nested objects are excluded, because a small
+    /// object such as a money amount can equal an unrelated new object by coincidence.
+    /// </summary>
+    private static IEnumerable<JsonView> FindRemovedObjects(JsonView value, HashSet<JsonView> matchedNodes) =>
+        value.TypeInfo?.Kind == JsonTypeInfoKind.Object && !matchedNodes.Contains(value) ? [value] : value.Children.SelectMany(child => FindRemovedObjects(child, matchedNodes));
+
+    private static InvalidDataException CreateCannotPreserveException(JsonView stored, string reason)
+    {
+        var owner = DescendantsAndSelf(stored).First(static node => node.UnknownProperties.Length > 0);
+        return new InvalidDataException(
+            $"Another release has stored the property \"{JsonEncodedText.Encode(owner.UnknownProperties[0].Name)}\" in {owner.TypeInfo?.Type.Name ?? "the value"}. The update cannot keep it, "
+            + $"because {reason}. Retry on a release that declares the property, or replace the value with SetAsync to discard it.");
+    }
+
+    private void Match(JsonView? stored, JsonView replacement)
+    {
+        if (stored is null || !stored.HasSameType(replacement) || (stored.TypeInfo is null && !includesCustomConverters))
+            return;
+        _origins[replacement] = stored;
+        foreach (var (name, member) in replacement.Members)
+            Match(stored.Members.GetValueOrDefault(name), member);
+        if (stored.Elements.Length == 0)
+            return;
+        var origins = new ArrayElementMatcher(stored.Elements, replacement.Elements).FindOrigins()
+            ?? throw CreateCannotPreserveException(stored, "the changed array elements have no unique Id property that identifies them");
+        foreach (var (origin, element) in origins.Zip(replacement.Elements))
+            Match(origin, element);
+    }
+
+    private void Write(Utf8JsonWriter writer, JsonView value)
+    {
+        if (value.Json.ValueKind == JsonValueKind.Object)
+        {
+            WriteObject(writer, value, _origins.GetValueOrDefault(value));
+        }
+        else if (value.Json.ValueKind == JsonValueKind.Array)
+        {
+            writer.WriteStartArray();
+            foreach (var element in value.Elements)
+                Write(writer, element);
+            writer.WriteEndArray();
+        }
+        else
+        {
+            value.Json.WriteTo(writer);
+        }
+    }
+
+    private void WriteObject(Utf8JsonWriter writer, JsonView value, JsonView? origin)
+    {
+        var unknownProperties = Array.FindAll(origin?.UnknownProperties ?? [], property => !value.Members.ContainsKey(property.Name));
+
+        // If the stored object starts with an unknown property, that property may be a type discriminator and must stay first. The
+        // exception is a replacement that has its own discriminator.
+        var leadingCount = unknownProperties is [var first, ..] && origin?.Json.EnumerateObject().First().Name == first.Name
+            && (value.Members.Count == 0 || value.TypeInfo is null || value.TypeInfo.FindProperty(value.Members.GetAt(0).Key) is not null) ? 1 : 0;
+        writer.WriteStartObject();
+        foreach (var property in unknownProperties.AsSpan(0, leadingCount))
+            property.WriteTo(writer);
+        foreach (var property in value.Json.EnumerateObject())
+        {
+            writer.WritePropertyName(property.Name);
+            if (value.Members.TryGetValue(property.Name, out var member))
+                Write(writer, member);
+            else
+                property.Value.WriteTo(writer);
+        }
+
+        foreach (var property in unknownProperties.AsSpan(leadingCount))
+            property.WriteTo(writer);
+        writer.WriteEndObject();
+    }
+}

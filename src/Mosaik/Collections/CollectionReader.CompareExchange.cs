@@ -1,0 +1,69 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol;
+using Mosaik.Groups;
+using Mosaik.Postcard;
+
+namespace Mosaik.Collections;
+
+/// <content>Compare-exchange, which maps, registers and priority queues share.</content>
+public abstract partial class CollectionReader
+{
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private protected static async ValueTask<bool> GetOutcomeAsync(ValueTask<ReplyAt<bool>> exchange) => await exchange.ConfigureAwait(false);
+
+    /// <summary>
+    /// Returns the revision of a compare-exchange. The revision is known even if the reply with the comparison's result was lost.
+    /// </summary>
+    private protected static async ValueTask<Revision> GetRevisionAsync(ValueTask<ReplyAt<bool>> exchange)
+    {
+        try
+        {
+            return new Revision((await exchange.ConfigureAwait(false)).Index.Value);
+        }
+        catch (CollectionOfflineException e) when (e.InnerException is GroupOfflineException { Reason: OfflineReason.ReplyLost, Assigned: { } range })
+        {
+            return new Revision(range.Start.Value);
+        }
+    }
+
+    /// <summary>Runs a compare-exchange. The first attempt is submitted synchronously.</summary>
+    /// <param name="arguments">The caller's arguments, for exceptions.</param>
+    /// <param name="expected">The expected value.</param>
+    /// <param name="replacement">The new value.</param>
+    /// <param name="readStoredBytes">Returns the bytes stored on this node, or null if there is no value.</param>
+    /// <param name="encode">Encodes the command for the expected and the new bytes.</param>
+    /// <param name="cancellationToken">Stops the wait and further attempts.</param>
+    private protected ValueTask<ReplyAt<bool>> RunCompareExchangeAsync<TArguments, TValue>(
+        TArguments arguments,
+        Optional<TValue> expected,
+        Optional<TValue> replacement,
+        Func<byte[]?> readStoredBytes,
+        Func<byte[]?, byte[]?, byte[]> encode,
+        CancellationToken cancellationToken)
+    {
+        CompareExchangeState<TValue>? exchange = null;
+        return RetryAsync(AttemptAsync(_ =>
+        {
+            exchange = new CompareExchangeState<TValue>(GetValueCodec<TValue>(), expected, replacement);
+            exchange.TryExpectStoredBytes(readStoredBytes());
+            return encode(exchange.ExpectedBytes, exchange.ReplacementBytes);
+        }));
+
+        ValueTask<ReplyAt<bool>> AttemptAsync(Func<TArguments, byte[]> prepare) => ExecuteWithReplyAsync(Encode(prepare, arguments), arguments, cancellationToken);
+
+        // Replicas compare bytes, so an attempt can fail although the values are equal: the local replica may have been stale, or another
+        // application version may have changed only properties that are unknown here. After a failed attempt, the local replica has applied
+        // all earlier writes. Retry if it now holds the expected value in a different encoding.
+        async ValueTask<ReplyAt<bool>> RetryAsync(ValueTask<ReplyAt<bool>> firstAttempt)
+        {
+            var outcome = await firstAttempt.ConfigureAwait(false);
+            while (!outcome.Reply && exchange!.TryExpectStoredBytes(readStoredBytes())) // set by the first attempt
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                outcome = await AttemptAsync(_ => encode(exchange.ExpectedBytes, exchange.ReplacementBytes)).ConfigureAwait(false);
+            }
+
+            return outcome;
+        }
+    }
+}

@@ -1,0 +1,58 @@
+using Mosaik.Codecs.Json;
+using Mosaik.Collections.Protocol;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+
+namespace Mosaik.Collections.Driver;
+
+/// <summary>
+/// Renders the items of a collection as rows of text, for the data browser. Each part of an item, such as its key or value, is a column.
+/// </summary>
+/// <param name="parts">
+/// For each part: the column name, the wire name of the part's type, and the postcard converter (null for other formats).
+/// </param>
+internal sealed class ItemRenderer(IReadOnlyList<(string Role, string TypeName, PostcardConverter? Converter)> parts)
+{
+    public const int RowsPerPage = 50;
+
+    /// <summary>The maximum displayed length of a cell. Searches still use the full text.</summary>
+    public const int MaxCellLength = 20_000;
+
+    /// <summary>
+    /// The maximum number of items examined for one page. Together with the byte limit below, it keeps a search from overloading the node.
+    /// </summary>
+    public const int MaxScannedItems = 20_000;
+
+    private const int MaxScannedBytes = 16 * 1024 * 1024;
+
+    private readonly JsonTranscoder[] _transcoders = [.. parts.Select(static part =>
+        JsonTranscoder.Create(part.TypeName, part.Role, part.Converter is null ? null : Layout.Create((part.Role, LayoutUse.Value, part.Converter))))];
+
+    public IEnumerable<string> Columns => parts.Select(static part => part.Role);
+
+    /// <summary>Returns the next page of rows that contain the search string in any column, ignoring case.</summary>
+    /// <param name="state">The collection.</param>
+    /// <param name="start">The position of the first item to examine.</param>
+    /// <param name="search">The search string. An empty string matches all rows.</param>
+    /// <returns>The rows with their positions, and the position at which the next page starts, or null at the end.</returns>
+    public (List<(int Position, string[] Cells)> Rows, int? Next) ReadPage(CollectionState state, int start, string search)
+    {
+        List<(int, string[])> rows = [];
+        var (position, bytes) = (start, 0L);
+        for (; position < state.Items.Count && rows.Count < RowsPerPage && position - start < MaxScannedItems && bytes < MaxScannedBytes; position++)
+        {
+            var item = state.Items[position];
+            string[] cells = [.. _transcoders.Select((transcoder, part) => FormatCell(transcoder, item.GetPart(part).ToArray()))];
+            bytes += item.Bytes.Length;
+            if (Array.Exists(cells, cell => cell.Contains(search, StringComparison.OrdinalIgnoreCase)))
+                rows.Add((position, Array.ConvertAll(cells, Truncate)));
+        }
+
+        return (rows, position < state.Items.Count ? position : null);
+    }
+
+    public static string FormatCell(JsonTranscoder transcoder, byte[] bytes) => transcoder.ToJson(bytes) ?? $"base64:{Convert.ToBase64String(bytes)}";
+
+    public static string Truncate(string cell) =>
+        cell.Length <= MaxCellLength ? cell : cell[..(char.IsHighSurrogate(cell[MaxCellLength - 1]) ? MaxCellLength - 1 : MaxCellLength)] + "…";
+}

@@ -1,0 +1,146 @@
+using Mosaik.Codecs.Protocol;
+using Mosaik.Collections.Protocol;
+using Mosaik.Groups.Driver;
+using Mosaik.Waiting;
+
+namespace Mosaik.Collections.Driver;
+
+/// <summary>
+/// Implements read-modify-write for a map with compare-and-swap (CAS), which members of all versions support. A handle's pending updates of
+/// one key are batched into a single CAS, so that they do not conflict with each other.
+/// </summary>
+/// <param name="context">The node's clock and scheduler.</param>
+/// <param name="readValue">Returns the encoded local value of a key, or null if the key is absent.</param>
+/// <param name="compareExchange">
+/// Executes the CAS and returns whether it succeeded. Its last argument is called before a lost command is resent; if that callback returns
+/// true, a no-op is sent instead.
+/// </param>
+internal sealed class KeyUpdateBatcher<TKey>(GroupsContext context, Func<TKey, byte[]?> readValue, Func<TKey, byte[]?, byte[]?, Func<bool>?, ValueTask<bool>> compareExchange)
+{
+    /// <summary>
+    /// The leader learns of commits before the followers do, so it would win every CAS on a key that it updates continuously. To prevent
+    /// starvation, a node whose updates of a key have succeeded back to back for this long pauses for a few round trips.
+    /// </summary>
+    private static readonly TimeSpan MaxStreakDuration = TimeSpan.FromMilliseconds(100);
+
+    private const int PauseRoundTrips = 3, MaxTrackedStreaks = 1024;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<byte[], List<PendingUpdate>> _queuedUpdates = new(EncodedKeyComparer.Instance);
+    private readonly Dictionary<byte[], (TimeSpan Since, TimeSpan Last)> _streaks = new(EncodedKeyComparer.Instance);
+
+    /// <summary>Changes the value of a key.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="transform">Maps the old encoded value to the new one, where null means absent. It may be called several times.</param>
+    /// <param name="cancellationToken">Cancels the update, unless it is already in flight.</param>
+    /// <returns>The value that <paramref name="transform"/> produced.</returns>
+    public ValueTask<byte[]?> UpdateAsync(TKey key, Func<byte[]?, byte[]?> transform, CancellationToken cancellationToken)
+    {
+        var (keyBytes, update) = (CanonicalCodec<TKey>.Instance.Converter.Encode(in key), new PendingUpdate(transform, context.Scheduler, cancellationToken));
+        lock (_lock)
+        {
+            if (!_queuedUpdates.TryGetValue(keyBytes, out var updates))
+            {
+                _queuedUpdates.Add(keyBytes, updates = []);
+                _ = context.Scheduler.StartApplicationCode(() => RunAsync(key, keyBytes)); // never fails
+            }
+
+            updates.Add(update);
+        }
+
+        return update.Result.WaitAsync(cancellationToken);
+    }
+
+    private async Task RunAsync(TKey key, byte[] keyBytes)
+    {
+        for (var batch = new List<PendingUpdate>(); TryFillBatch(batch, keyBytes);)
+        {
+            var startedAt = context.Now;
+            var succeeded = await TryExchangeAsync(key, batch).ConfigureAwait(false);
+            var roundTrip = context.Now - startedAt;
+            if (ShouldYield(keyBytes, succeeded, startedAt, roundTrip))
+                await new Signal(context.Scheduler, context.TimeProvider).WaitAsync(PauseRoundTrips * roundTrip).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Adds newly queued updates to the batch. If the batch is then empty, removes the key's queue and returns false.</summary>
+    private bool TryFillBatch(List<PendingUpdate> batch, byte[] key)
+    {
+        batch.RemoveAll(static u => u.Result.IsCompleted || u.Token.IsCancellationRequested);
+        lock (_lock)
+        {
+            batch.AddRange(_queuedUpdates[key].Where(static u => !u.Token.IsCancellationRequested));
+            _queuedUpdates[key].Clear();
+            return batch.Count > 0 || !_queuedUpdates.Remove(key);
+        }
+    }
+
+    /// <summary>
+    /// Tries to apply a batch with one CAS, and returns whether it succeeded. After a conflict, the updates stay pending. Never throws.
+    /// </summary>
+    private async ValueTask<bool> TryExchangeAsync(TKey key, List<PendingUpdate> batch)
+    {
+        try
+        {
+            var oldValue = readValue(key);
+            var value = batch.Aggregate(oldValue, static (value, update) => update.Apply(value));
+
+            // If any update is canceled, the batch's command is not resent. The remaining updates are then retried in a new CAS.
+            var isWithdrawn = false;
+            bool WithdrawIfCanceled() => isWithdrawn = batch.Exists(static u => u.Token.IsCancellationRequested);
+            if (!await compareExchange(key, oldValue, value, batch.Exists(static u => u.Token.CanBeCanceled) ? WithdrawIfCanceled : null).ConfigureAwait(false) || isWithdrawn)
+                return false;
+            batch.ForEach(static update => update.Complete());
+            return true;
+        }
+        catch (Exception e)
+        {
+            batch.ForEach(update => update.Result.TrySetException(e));
+            return false;
+        }
+    }
+
+    private bool ShouldYield(byte[] key, bool succeeded, TimeSpan startedAt, TimeSpan roundTrip)
+    {
+        lock (_lock)
+        {
+            var streakStart = _streaks.Remove(key, out var streak) && startedAt - streak.Last < PauseRoundTrips * roundTrip ? streak.Since : startedAt;
+            var isStreakTooLong = succeeded && startedAt - streakStart >= MaxStreakDuration;
+            if (_streaks.Count == MaxTrackedStreaks)
+                _streaks.Clear();
+            if (succeeded && !isStreakTooLong)
+                _streaks.Add(key, (streakStart, startedAt + roundTrip));
+            return isStreakTooLong;
+        }
+    }
+
+    private sealed class PendingUpdate(Func<byte[]?, byte[]?> transform, TaskScheduler scheduler, CancellationToken token)
+    {
+        private byte[]? _result;
+        private Exception? _error;
+
+        public Completion<byte[]?> Result { get; } = new(scheduler);
+
+        public CancellationToken Token => token;
+
+        /// <summary>
+        /// Runs the callback. If the callback throws, the value stays unchanged. The exception is reported only after the CAS succeeds,
+        /// because the callback may have thrown on a stale value.
+        /// </summary>
+        public byte[]? Apply(byte[]? value)
+        {
+            try
+            {
+                (_result, _error) = (transform(value), null);
+            }
+            catch (Exception e)
+            {
+                (_result, _error) = (value, e);
+            }
+
+            return _result;
+        }
+
+        public void Complete() => _ = _error is null ? Result.TrySetResult(_result) : Result.TrySetException(_error);
+    }
+}

@@ -1,0 +1,112 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Decoding;
+using Mosaik.Codecs.Protocol;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
+using Mosaik.Postcard;
+
+namespace Mosaik.Collections.Driver;
+
+/// <summary>
+/// Decodes the keys and values of stored items. Decoded objects may be cached, and are then shared by all readers. Value types that contain
+/// no references are decoded on every read, which is cheaper than boxing them.
+/// </summary>
+internal static class StoredItemReader
+{
+    private const int StackBufferSize = 256;
+
+    public static T DecodeKey<T>(StoredItem item, int partIndex, DecodedValueCache? cache)
+    {
+        if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
+            return CanonicalCodec<T>.Instance.Decode(item.GetPart(partIndex));
+        return item[isKey: true] is not DecodedValueCache.ColdEntry and T hotValue ? hotValue : ReadCold(item, partIndex, cache);
+
+        static T ReadCold(StoredItem item, int partIndex, DecodedValueCache? cache)
+        {
+            if (cache?.Promote(item, isKey: true) is T cachedValue)
+                return cachedValue;
+            var allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
+            var key = CanonicalCodec<T>.Instance.Decode(item.GetPart(partIndex));
+            AddToCache(cache, item, isKey: true, key, allocatedBefore);
+            return key;
+        }
+    }
+
+    /// <summary>Decodes the value of an item. Returns false if the bytes cannot be decoded as the value type.</summary>
+    public static bool TryGetValue<T>(StoredItem item, int partIndex, ValueCodec<T> codec, [MaybeNullWhen(false)] out T value)
+    {
+        if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
+            return codec.TryDecode(item.GetPart(partIndex), out value);
+        if (item[isKey: false] is not DecodedValueCache.ColdEntry and T hotValue)
+        {
+            value = hotValue;
+            return true;
+        }
+
+        return TryReadCold(item, partIndex, codec, out value);
+    }
+
+    public static Optional<T> DecodeSingleValue<T>(StoredItem? item, ValueCodec<T> codec) => item is null ? default
+        : TryGetValue(item, 0, codec, out var value) ? new Optional<T>(value)
+        : throw codec.CreateDecodingException(item.GetPart(0), null);
+
+    /// <summary>Finds an item by its key. Allocates only for long keys.</summary>
+    [SkipLocalsInit]
+    public static bool TryFind<TKey>(Tree<StoredItem> items, TKey key, [MaybeNullWhen(false)] out StoredItem item)
+    {
+        if (key is null)
+            throw new ArgumentNullException(nameof(key));
+        var writer = new PostcardWriter(stackalloc byte[StackBufferSize]);
+        try
+        {
+            CanonicalCodec<TKey>.Instance.Converter.Write(ref writer, in key);
+            return items.TryFind(new KeyProbe(writer.Written), out item);
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
+
+    /// <summary>Finds an item by a string key without allocating the string.</summary>
+    [SkipLocalsInit]
+    public static bool TryFind(Tree<StoredItem> items, ReadOnlySpan<char> key, [MaybeNullWhen(false)] out StoredItem item)
+    {
+        var writer = new PostcardWriter(stackalloc byte[StackBufferSize]);
+        try
+        {
+            writer.WriteString(key);
+            return items.TryFind(new KeyProbe(writer.Written), out item);
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
+
+    private static bool TryReadCold<T>(StoredItem item, int partIndex, ValueCodec<T> codec, [MaybeNullWhen(false)] out T value)
+    {
+        if (codec.Cache?.Promote(item, isKey: false) is T cachedValue)
+        {
+            value = cachedValue;
+            return true;
+        }
+
+        var allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
+        if (!codec.TryDecode(item.GetPart(partIndex), out value))
+            return false;
+        AddToCache(codec.Cache, item, isKey: false, value, allocatedBefore);
+        return true;
+    }
+
+    /// <summary>
+    /// Caches a decoded object, and estimates its size as the bytes allocated during decoding. The estimate is capped, because the first
+    /// decoding also includes the serializer's one-time setup.
+    /// </summary>
+    private static void AddToCache(DecodedValueCache? cache, StoredItem item, bool isKey, object? value, long allocatedBefore)
+    {
+        if (value is not null)
+            cache?.Add(item, isKey, value, Math.Min(GC.GetAllocatedBytesForCurrentThread() - allocatedBefore, (64L * 1024) + (1024L * item.Bytes.Length)));
+    }
+}

@@ -1,0 +1,205 @@
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol.Sync;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Collections.Protocol.Merging;
+
+/// <summary>
+/// Keeps the information that a collection needs to merge changes after a network partition under <c>Safety.Available</c>. When a partition
+/// heals, one side's log wins and replaces the other side's log. If the local log loses, this class finds the fork point (the last entry
+/// that both logs share), and creates a <see cref="Merge"/> that proposes the rolled-back changes again. It also holds back new writes that
+/// could overtake those changes (docs/protocol/collections.md#merging).
+/// </summary>
+internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId localPeer, SnapshotSyncOptions options, Action<Merge> startMerge)
+{
+    /// <summary>
+    /// The maximum number of overwritten values that are remembered after a <see cref="ValueMerge"/> has finished. Their hashes use about 3
+    /// MiB.
+    /// </summary>
+    private const int MaxSupersededValues = 65_536;
+
+    private CollectionState _state = CollectionState.Empty;
+    private long _appliedBytes;
+    private Merge? _merge;
+    private Term _lastSubmitTerm;
+
+    // The overwritten values that the last ValueMerge found. A member that diverged from the rolled-back log earlier may still hold them.
+    // If that member's log wins a later merge, they must be recognized as outdated.
+    private (HashSet<UInt128> Superseded, LogIndex Anchor) _lastValueMerge = ([], default);
+
+    public CausalHistory CausalHistory { get; private set; } = CausalHistory.FromFirstEntry(LogCursor.Zero);
+
+    public Checkpoints Checkpoints { get; } = new(options);
+
+    public ForkEstimator Estimator { get; } = new();
+
+    public IHistoryObserver? Observer { get; init; }
+
+    /// <summary>The merge that still has changes to propose, if there is one.</summary>
+    public Merge? ActiveMerge => _merge is { IsFinished: false } ? _merge : null;
+
+    /// <summary>Records a command that the replica's core has just applied.</summary>
+    public void OnCommandApplied(ReadOnlyMemory<byte> command, LogCursor entry, SnapshotRequest? request, CollectionCore core)
+    {
+        _appliedBytes += command.Length;
+        var marker = request is null ? null : MergeMarker.FromSnapshotRequest(request.Value, command.ToArray());
+        Observer?.OnApplied(entry, command.ToArray(), marker, core);
+        if (marker is not null)
+        {
+            CausalHistory.OnMarker(marker, entry.Index.Value);
+            ActiveMerge?.OnMarker(marker, CausalHistory.MergedEntries);
+        }
+        else if (request is null && ActiveMerge is { } merge)
+        {
+            merge.OnCommand(command.ToArray(), entry, core.FreezeItems(), isLedByRust: merge.Scope.HasRustMembers && !Estimator.IsUniqueTerm(entry.Term));
+        }
+    }
+
+    /// <summary>Records the state after a batch of commands. Returns the state that readers see.</summary>
+    public CollectionState OnBatchApplied(CollectionState state, Term term)
+    {
+        Invariant.Always(state.Revision > _state.Revision, "only a snapshot rolls a collection back");
+        CausalHistory.Terms.Advance(new LogCursor(term, new LogIndex(state.Revision)));
+        return SetState(state);
+    }
+
+    /// <summary>Called when the commit index advances, before the log is compacted up to <paramref name="compactionIndex"/>.</summary>
+    public void OnCommitted(ISyncHost host, LogIndex compactionIndex)
+    {
+        Checkpoints.Advance(_state, _appliedBytes, host.Log, compactionIndex, host.Now);
+        Estimator.OnCommitted(host);
+    }
+
+    public void OnAdvance(ISyncHost host)
+    {
+        Estimator.OnAdvance(host);
+        Checkpoints.RemoveExpired(host.Now);
+    }
+
+    public void OnBondUp(ISyncHost host, BondView bond)
+    {
+        Checkpoints.OnReconnected(bond.Peer, host.Now);
+        Estimator.OnBondUp(host, bond);
+    }
+
+    public void OnBondDown(ISyncHost host, BondView bond)
+    {
+        if (!bond.HasDeparted)
+            Checkpoints.OnUnreachable(bond.Peer, host.Now);
+        Estimator.OnBondDown(host, bond);
+        (_merge as KeyedMerge)?.OnLeaderLost();
+    }
+
+    /// <summary>
+    /// Prepares for a local command by first proposing the pending merge changes for the keys that it affects. Returns false if the command
+    /// must wait.
+    /// </summary>
+    public bool TryPrepareCommand(ISyncHost host, ReadOnlyMemory<byte> command)
+    {
+        // Wait until this node has caught up. The leader's log may lack this node's earlier writes, and a merge would then apply them after
+        // the new command.
+        if (!host.IsOnline && !host.Committed.Index.IsZero)
+            return false;
+        if (ActiveMerge is not KeyedMerge merge)
+            return true;
+        if (merge.IsOutdatedBatch(command.Span))
+            return false;
+        if (_lastSubmitTerm != host.Term)
+            merge.OnLeaderLost();
+        _lastSubmitTerm = host.Term;
+        if (merge.BuildPrerequisites(command.ToArray(), _state) is { Count: > 0 } commands)
+            host.ProposeBeforeCurrentCall([.. commands]);
+        return true;
+    }
+
+    /// <summary>
+    /// Returns the last entry that the local log shares with another member's log, or null if their term histories do not determine it.
+    /// </summary>
+    public LogCursor? FindForkPoint(ISyncHost host, CausalHistory? remoteHistory, UniqueId? lineage) =>
+        host.LineageToSend is { } localLineage && lineage is not null && localLineage != lineage ? LogCursor.Zero
+        : remoteHistory is null ? null
+        : CausalHistory.Terms.FindLastCommonEntry(remoteHistory.Terms);
+
+    /// <summary>
+    /// Returns the log entries to send with a snapshot offer: those after the requester's fork point. A joining member has no fork point,
+    /// so it receives the entries since the oldest checkpoint that a future merge may need.
+    /// </summary>
+    public LogSuffix? GetSuffixToSend(ISyncHost host, PeerId requester, LogIndex? fork, LogIndex lastIncluded, Tree<StoredItem> items) =>
+        fork is { } index ? Checkpoints.GetSuffix(index.Value, lastIncluded.Value, host.Log)
+        : !host.IsLeader || host.HasHadLegacyPeer ? null
+        : Checkpoints.GetStatesPinnedForOthers(requester, host.Now)
+            .Select(state => Checkpoints.GetSuffix(state.Revision, lastIncluded.Value, host.Log)?.WithUndo(createCore(), items, state.Items))
+            .FirstOrDefault(static suffix => suffix is not null);
+
+    /// <summary>
+    /// Plans the installation of a fetched snapshot, including any merge. <paramref name="forkUpperBound"/> is the leader's upper bound on the fork
+    /// point.
+    /// </summary>
+    public PendingSnapshotInstall PrepareInstallation(ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? lineage, LogCursor? forkUpperBound)
+    {
+        if (host.HasHadLegacyPeer)
+            Estimator.OnSnapshotFetched(offer, CausalHistory, createCore());
+        var remoteHistory = offer.CausalHistory;
+        var forkFromTerms = FindForkPoint(host, remoteHistory, lineage);
+        var (lastSharedEntry, isExact) = forkFromTerms is null || host.HasHadLegacyPeer ? Estimator.Estimate(host, CausalHistory, remoteHistory, forkFromTerms, forkUpperBound) : (forkFromTerms, true);
+        var rollbackIndex = host.FindLastSurvivingEntry(offer.LastIncluded, lineage, lastSharedEntry)?.Index;
+        var fork = rollbackIndex ?? host.Committed.Index;
+        var suffix = host.Committed.Index.IsZero && offer.Suffix?.UndoCommands is not null ? offer.Suffix : offer.Suffix?.SliceAfter(fork.Value);
+        Merge? merge = null;
+        if (rollbackIndex is not null || ActiveMerge is not null)
+        {
+            var historyWithEntryIds = Estimator.AreEntriesUnique(host, CausalHistory, fork.Next) ? remoteHistory : null;
+            var scope = new MergeScope(CausalHistory, host.LineageToSend, historyWithEntryIds, lineage, fork, ActiveMerge?.Scope) { HasRustMembers = host.HasHadLegacyPeer };
+            var replay = new MergeReplay(createCore(), scope, Checkpoints.GetRetainedRanges(fork.Value, host.Log, _state), suffix ?? offer.Suffix);
+            merge = Merge.Create(createCore(), localPeer, scope, replay);
+            merge.Report.HasAllChanges = isExact || rollbackIndex is null;
+            (merge as KeyedMerge)?.SupersededValues.UnionWith(fork < _lastValueMerge.Anchor ? _lastValueMerge.Superseded : []);
+        }
+
+        return new PendingSnapshotInstall(items, merge?.ComputeChanges(_state, items, ActiveMerge) ?? [])
+        {
+            CausalHistory = remoteHistory ?? ForkEstimator.InferRustLeaderHistory(host, CausalHistory, forkUpperBound, offer.LastIncluded),
+            ForkUpperBound = lastSharedEntry,
+            ConfirmedSuffix = suffix ?? (isExact ? new LogSuffix(fork.Value, []) : null),
+            Merge = merge,
+        };
+    }
+
+    public void OnSnapshotInstalling(ISyncHost host, LogCursor lastIncluded, PendingSnapshotInstall installation)
+    {
+        Invariant.Always(installation.Merge is not null || ActiveMerge is null, "a snapshot does not discard a merge in progress");
+        Estimator.OnLogReplaced(lastIncluded, isSameHistory: installation.Merge is null && !host.Committed.Index.IsZero);
+        if (installation.ConfirmedSuffix is { UndoCommands: not null } suffix)
+            Checkpoints.Inherit(suffix.RebuildStateAtFork(createCore(), installation.Items), suffix, localPeer, host.Now);
+        else
+            Checkpoints.Rewind(installation.ConfirmedSuffix, host.Log, host.Now);
+    }
+
+    /// <summary>Records an installed snapshot, and starts its merge. Returns the state that readers see.</summary>
+    public CollectionState OnSnapshotInstalled(CollectionState state, LogCursor lastIncluded, PendingSnapshotInstall installation)
+    {
+        CausalHistory = installation.CausalHistory?.ExtendTo(lastIncluded) ?? CausalHistory.FromFirstEntry(lastIncluded);
+        Observer?.OnInstalled(lastIncluded, state.Items, installation.Merge);
+        if (installation.Merge is ValueMerge { SupersededValues: var values })
+            _lastValueMerge = (values.Count <= MaxSupersededValues ? values : [], lastIncluded.Index);
+        if (installation.Merge is { } merge)
+        {
+            Invariant.Always(merge.Scope.LastIndex == _state.Revision, "a merge has compared every entry that is rolled back");
+            ActiveMerge?.SupersedeBy(merge);
+            startMerge(_merge = merge);
+        }
+
+        return SetState(state);
+    }
+
+    private CollectionState SetState(CollectionState state)
+    {
+        _state = state;
+        _merge = ActiveMerge;
+        return _merge is KeyedMerge merge ? merge.GetPreview(state.Revision) : state;
+    }
+}

@@ -1,0 +1,88 @@
+using Mosaik.Collections.Persistent;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections.Protocol.Merging;
+
+/// <summary>
+/// Replays the local and remote logs on a scratch state machine after a network partition, to find out what each entry changed. Only merges
+/// need this information, so normal writes do not record it.
+/// </summary>
+internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<RetainedRange> localRanges, LogSuffix? remoteSuffix)
+{
+    private CollectionState? _forkState = scope.ForkIndex == 0 ? CollectionState.Empty : null;
+    private CollectionState? _baseState = scope.BaseIndex == 0 ? CollectionState.Empty : null;
+
+    /// <summary>
+    /// The state at the fork point (the last entry that both logs share). If that state is no longer retained, this is the first retained
+    /// state after it.
+    /// </summary>
+    public Tree<StoredItem> ForkItems => _forkState?.Items ?? default;
+
+    /// <summary>
+    /// The state at the merge base. If that state is no longer retained, this is the first retained state after it. With a later state, the
+    /// merge may miss changes, but never makes incorrect changes.
+    /// </summary>
+    public Tree<StoredItem> BaseItems => _baseState?.Items ?? default;
+
+    public ulong BaseIndex => _baseState?.Revision ?? 0;
+
+    public bool IsBaseExact => BaseIndex == scope.BaseIndex;
+
+    public bool HasBothLogs => HasRemoteLog && ContiguousAfterIndex <= scope.ForkIndex;
+
+    /// <summary>The index after which the local log is retained without a gap.</summary>
+    public ulong ContiguousAfterIndex { get; } = localRanges.Where((segment, i) => i == 0 || localRanges[i - 1].EndIndex != segment.State.Revision).Last().State.Revision;
+
+    /// <summary>
+    /// Whether the remote entries and the state at the fork point are both available. If false, the changes that <see cref="ReplayRemoteLog"/>
+    /// reports are approximate.
+    /// </summary>
+    public bool HasRemoteLog => remoteSuffix?.ForkIndex == scope.ForkIndex && _forkState?.Revision == scope.ForkIndex;
+
+    /// <summary>Replays the local log, which determines <see cref="ForkItems"/> and <see cref="BaseItems"/>. It may start before the fork point.</summary>
+    public IEnumerable<AppliedEntry> ReplayLocalLog()
+    {
+        foreach (var (state, entries) in localRanges)
+        {
+            var index = state.Revision;
+            core.Restore(state);
+            CaptureForkAndBase(index);
+            foreach (var entry in entries)
+            {
+                yield return Apply(entry, ++index, scope.LocalLineage);
+                CaptureForkAndBase(index);
+            }
+        }
+    }
+
+    /// <summary>Replays the remote log after the fork point, if the leader has sent it. <see cref="ReplayLocalLog"/> must have run.</summary>
+    public IEnumerable<AppliedEntry> ReplayRemoteLog()
+    {
+        core.Restore(_forkState ?? CollectionState.Empty);
+        return remoteSuffix?.Entries.Select((entry, i) => Apply(entry, remoteSuffix.ForkIndex + 1 + (ulong)i, scope.RemoteLineage)) ?? [];
+    }
+
+    private AppliedEntry Apply(LogEntry entry, ulong index, UniqueId? lineage)
+    {
+        var command = entry.Bytes.ToArray();
+        var before = core.FreezeItems();
+        var marker = core.Apply(command) is { } request ? MergeMarker.FromSnapshotRequest(request, command) : null;
+        return new AppliedEntry(EntryId.Create(entry.Term, index, lineage), command, before, core.FreezeItems(), MergeMarker.HasMergeTag(core, command), marker);
+    }
+
+    private void CaptureForkAndBase(ulong index)
+    {
+        if (index >= scope.ForkIndex)
+            _forkState ??= core.Freeze(index);
+        if (index >= scope.BaseIndex)
+            _baseState ??= core.Freeze(index);
+    }
+}
+
+/// <summary>A log entry with the states before and after it. <c>IsMergeCommand</c> is false for the application's commands.</summary>
+internal sealed record AppliedEntry(EntryId Id, byte[] Command, Tree<StoredItem> Before, Tree<StoredItem> After, bool IsMergeCommand, MergeMarker? Marker)
+{
+    /// <summary>The cost of replaying the entry, in the work units that <see cref="PendingSnapshotInstall"/> uses to slice its work.</summary>
+    public int ReplayCost => 1 + (Command.Length / 64);
+}

@@ -1,0 +1,141 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol;
+using Mosaik.Collections.Persistent;
+
+namespace Mosaik.Collections.Protocol.Sync;
+
+/// <summary>Builds the tree of a snapshot from its items.</summary>
+internal abstract class SnapshotTreeBuilder
+{
+    public abstract int Count { get; }
+
+    /// <summary>The size of the items that are shared with the replica's current state.</summary>
+    public long ReusedBytes { get; protected set; }
+
+    /// <summary>
+    /// Reads and appends one item. Returns false if the item is malformed or out of order. A malformed item also makes the reader invalid.
+    /// </summary>
+    public abstract bool TryRead(ref CommandReader reader);
+
+    /// <summary>Returns the tree, or null if the items do not form a valid snapshot.</summary>
+    public abstract Tree<StoredItem>? Build();
+}
+
+/// <summary>
+/// Builds the tree from items that arrive in tree order, and verifies the order of keyed items. Small items can be packed: they stay
+/// serialized, in one block per leaf.
+/// </summary>
+internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPack = true) : SnapshotTreeBuilder
+{
+    /// <summary>
+    /// If the replica already has this many items, unchanged items are reused instead of packed. For a smaller replica, packing saves more.
+    /// </summary>
+    private const int MinReusedItems = 10_000;
+
+    private readonly TreeBuilder<StoredItem> _items = new();
+    private readonly CanonicalCodec? _keyCodec = core.KeyCodec;
+    private readonly int _partCount = core.PackedPartCount;
+    private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength];
+    private int _blockBytes, _blockSlotMask;
+
+    // The previous item. If it was packed, Item is null, and its bytes start at offset Start in _block.
+    private (ulong Rank, StoredItem? Item, int Start) _previousItem;
+
+    /// <inheritdoc/>
+    public override int Count => _items.Count;
+
+    private ReadOnlySpan<byte> LastKey => (_previousItem.Item ?? new ArrayItem(_block[_previousItem.Start.._blockBytes])).KeyBytes;
+
+    /// <inheritdoc/>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public override bool TryRead(ref CommandReader reader)
+    {
+        if (_partCount == 0)
+            return core.ReadItem(ref reader, out var itemRank) is { } item && TryAdd(itemRank, ReuseExistingItem(item));
+        var start = reader.Position;
+        var rank = reader.ReadParts(_keyCodec, _partCount, out var first, out var second);
+        if (!reader.IsValid)
+            return false;
+        var bytes = shouldPack && core.Count < MinReusedItems ? reader.GetSmallItemBytes(start, _partCount, first, second) : default;
+        if (!TryAddSlot(rank, first, bytes.IsEmpty ? ReuseExistingItem(reader.CreateItem(start, _partCount, first, second)) : null))
+            return false;
+        bytes.CopyTo(_block.AsSpan(_blockBytes));
+        _blockBytes += bytes.Length;
+        return true;
+    }
+
+    /// <summary>Appends an item. Returns false if it is out of order.</summary>
+    public bool TryAdd(ulong rank, StoredItem item) => TryAddSlot(rank, item.KeyBytes, item);
+
+    /// <inheritdoc/>
+    public override Tree<StoredItem>? Build()
+    {
+        FlushBlock();
+        return _items.Build();
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    private bool TryAddSlot(ulong rank, ReadOnlySpan<byte> key, StoredItem? item)
+    {
+        if (_keyCodec is not null && rank <= _previousItem.Rank && Count > 0 && (rank < _previousItem.Rank || key.SequenceCompareTo(LastKey) <= 0))
+            return false;
+        if (Count % TreeNode.Capacity == 0)
+            FlushBlock();
+        if (item is null)
+            _blockSlotMask |= 1 << (Count % TreeNode.Capacity);
+        _items.Add(rank, item);
+        _previousItem = (rank, item, _blockBytes);
+        return true;
+    }
+
+    /// <summary>
+    /// Returns the replica's existing item if it equals the received item, so that only changed items are in memory twice during a
+    /// transfer.
+    /// </summary>
+    private StoredItem ReuseExistingItem(StoredItem item)
+    {
+        if (core.FindCounterpart(item, Count) is not { } existingItem || !StoredItem.AreEqual(existingItem, item))
+            return item;
+        ReusedBytes += existingItem.Bytes.Length;
+        return existingItem;
+    }
+
+    private void FlushBlock()
+    {
+        if (_blockSlotMask > 0)
+            _items.SetPackedItems(new PackedItems(_block[.._blockBytes], _blockSlotMask, _partCount));
+        (_blockBytes, _blockSlotMask) = (0, 0);
+    }
+}
+
+/// <summary>
+/// Builds the tree from keyed items that a Rust member has sent. Rust uses a different key order, so the items are sorted after all have
+/// arrived.
+/// </summary>
+internal sealed class RustSnapshotBuilder(CollectionCore core) : SnapshotTreeBuilder
+{
+    private readonly List<(ulong Rank, StoredItem Item)> _items = [];
+
+    /// <inheritdoc/>
+    public override int Count => _items.Count;
+
+    /// <inheritdoc/>
+    public override bool TryRead(ref CommandReader reader)
+    {
+        if (core.ReadItem(ref reader, out var rank) is not { } item)
+            return false;
+        _items.Add((rank, item));
+        return true;
+    }
+
+    /// <inheritdoc/>
+    public override Tree<StoredItem>? Build()
+    {
+        _items.Sort(Compare);
+        var orderedBuilder = new OrderedSnapshotBuilder(core);
+        return _items.TrueForAll(entry => orderedBuilder.TryAdd(entry.Rank, entry.Item)) ? orderedBuilder.Build() : null;
+    }
+
+    private static int Compare((ulong Rank, StoredItem Item) left, (ulong Rank, StoredItem Item) right) =>
+        left.Rank != right.Rank ? left.Rank.CompareTo(right.Rank) : StoredItem.CompareKeys(left.Item, right.Item);
+}

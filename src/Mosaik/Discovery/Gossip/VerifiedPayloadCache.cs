@@ -1,0 +1,69 @@
+using Mosaik.Discovery.Gossip.Protocol;
+
+namespace Mosaik.Discovery.Gossip;
+
+/// <summary>
+/// A process-wide cache of recent gossip payloads whose message id (content hash) has been verified. The same payload arrives from several
+/// neighbors, and a process may host several nodes. A cache hit avoids hashing and copying the payload again.
+/// </summary>
+/// <remarks>
+/// The cache has a young and an old generation. New and recently used payloads go into the young generation. When the young generation is
+/// full, it replaces the old generation. Thread-safe.
+/// </remarks>
+internal sealed class VerifiedPayloadCache
+{
+    /// <summary>The maximum number of payloads per generation.</summary>
+    public const int MaxCount = 8192;
+
+    /// <summary>The maximum total size per generation.</summary>
+    public const int MaxBytes = 4 * 1024 * 1024;
+
+    private readonly Lock _lock = new();
+    private Dictionary<MessageId, ReadOnlyMemory<byte>> _youngGeneration = [];
+    private Dictionary<MessageId, ReadOnlyMemory<byte>> _oldGeneration = [];
+    private long _youngBytes;
+
+    public static VerifiedPayloadCache Shared { get; } = new();
+
+    public int Count
+    {
+        get
+        {
+            lock (_lock)
+                return _youngGeneration.Count + _oldGeneration.Keys.Count(id => !_youngGeneration.ContainsKey(id));
+        }
+    }
+
+    /// <summary>Returns the cached payload for the id if it equals <paramref name="content"/>.</summary>
+    public bool TryGet(MessageId id, ReadOnlySpan<byte> content, out ReadOnlyMemory<byte> payload)
+    {
+        lock (_lock)
+        {
+            if (_youngGeneration.TryGetValue(id, out payload))
+                return content.SequenceEqual(payload.Span);
+            if (!_oldGeneration.TryGetValue(id, out payload) || !content.SequenceEqual(payload.Span))
+                return false;
+            AddToYoungGeneration(id, payload);
+            return true;
+        }
+    }
+
+    /// <summary>Caches a payload whose id has been verified. The bytes must not change afterward.</summary>
+    public void Add(MessageId id, ReadOnlyMemory<byte> payload)
+    {
+        lock (_lock)
+            AddToYoungGeneration(id, payload);
+    }
+
+    private void AddToYoungGeneration(MessageId id, ReadOnlyMemory<byte> payload)
+    {
+        if (!_youngGeneration.TryAdd(id, payload))
+            return;
+        _youngBytes += payload.Length;
+        if (_youngGeneration.Count < MaxCount && _youngBytes < MaxBytes)
+            return;
+        _oldGeneration = _youngGeneration;
+        _youngGeneration = [];
+        _youngBytes = 0;
+    }
+}

@@ -1,0 +1,51 @@
+namespace Mosaik.Discovery.Protocol.Catalog;
+
+/// <summary>Computes when a peer's entry expires and when its keep-alive is overdue.</summary>
+/// <remarks>
+/// <para>.NET peers are expected to send keep-alives at this node's announce interval, and Rust peers every 22.5 s to 67.5 s. If two
+/// consecutive intervals are longer than expected, the peer's timeout becomes three times the shorter of the two. The factor allows for
+/// jitter.</para>
+/// <para>An entry normally expires <see cref="DiscoveryOptions.PurgeAfter"/> after its timestamp. A Rust peer's entry never expires before
+/// its keep-alive is overdue. If the timestamp is in the future, the lifetime is counted from the receive time instead. Otherwise a dead
+/// peer whose clock was ahead would stay in the catalog too long.</para>
+/// </remarks>
+internal sealed class PeerExpiryPolicy(DiscoveryOptions options)
+{
+    /// <summary>The longest announce interval of a Rust peer, plus 10%.</summary>
+    public const long RustKeepAliveTimeoutMs = 74_250;
+
+    private const int JitterRatio = 3;
+
+    private readonly long _maxIntervalMs = (long)(1.1 * GetMaxAnnounceIntervalMs(options));
+    private readonly long _timeoutMs = (long)Math.Max(
+        1.1 * GetMaxAnnounceIntervalMs(options), Math.Min(2 * GetMaxAnnounceIntervalMs(options), 0.75 * options.PurgeAfterMs));
+
+    /// <summary>The lower bound of all keep-alive timeouts.</summary>
+    public long MinKeepAliveTimeoutMs => _timeoutMs;
+
+    /// <summary>Returns the maximum age at which a received entry is accepted.</summary>
+    public static long GetMaxAgeMs(DiscoveryOptions options, bool isRustPeer) =>
+        isRustPeer ? Math.Max(options.PurgeAfterMs, RustKeepAliveTimeoutMs) : options.PurgeAfterMs;
+
+    /// <summary>Returns how long a peer may go without a keep-alive before it is considered missing.</summary>
+    public long GetKeepAliveTimeoutMs(CatalogSlot slot)
+    {
+        var isRustPeer = slot.Signed is { Entry.IsRustPeer: true };
+        var maxInterval = isRustPeer ? RustKeepAliveTimeoutMs : _maxIntervalMs;
+        var timeout = isRustPeer ? Math.Max(_timeoutMs, RustKeepAliveTimeoutMs) : _timeoutMs;
+        return slot.RefreshIntervalMs > maxInterval ? Math.Max(timeout, JitterRatio * slot.RefreshIntervalMs) : timeout;
+    }
+
+    public long GetExpiryMs(CatalogSlot slot, SignedPeerEntry entry)
+    {
+        var lifetime = entry.Entry.IsRustPeer ? Math.Max(options.PurgeAfterMs, GetKeepAliveTimeoutMs(slot)) : options.PurgeAfterMs;
+        return Saturating.Add(IsFutureDated(slot, entry) ? slot.ReceivedMs : entry.Version.Update, lifetime);
+    }
+
+    /// <summary>Whether an entry's timestamp is ahead of its receive time by more than the tolerated clock skew.</summary>
+    public bool IsFutureDated(CatalogSlot slot, SignedPeerEntry entry) =>
+        entry.Version.Update > Saturating.Add(slot.ReceivedMs, options.MaxTimeDriftMs);
+
+    private static double GetMaxAnnounceIntervalMs(DiscoveryOptions options) =>
+        options.AnnounceInterval.TotalMilliseconds * (1 + options.AnnounceJitter);
+}

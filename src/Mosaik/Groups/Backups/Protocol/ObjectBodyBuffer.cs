@@ -1,0 +1,104 @@
+using System.Buffers;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Backups.Protocol;
+
+/// <summary>Builds the body of a log object or a snapshot chunk in pooled memory, and parses such bodies.</summary>
+internal sealed class ObjectBodyBuffer
+{
+    private const int MaxPrefixBytes = 32;
+
+    private byte[] _bytes = [];
+    private (Term Term, long Time)? _lastMarker;
+
+    public int Length { get; private set; }
+
+    public int Capacity => _bytes.Length;
+
+    public ReadOnlyMemory<byte> WrittenMemory => _bytes.AsMemory(0, Length);
+
+    /// <summary>
+    /// Splits a body into the state machine's chunks, or returns null if it is malformed. Each chunk is copied, so that it can be freed
+    /// separately.
+    /// </summary>
+    public static List<byte[]>? ReadStateChunks(ReadOnlySpan<byte> body)
+    {
+        var reader = new PostcardReader(body);
+        List<byte[]> chunks = [];
+        while (!reader.IsAtEnd && reader.TryReadBytes(out var item))
+            chunks.Add(item.ToArray());
+        return reader.IsValid() ? chunks : null;
+    }
+
+    /// <summary>Parses log entries and their commit times, or returns null if the body is malformed.</summary>
+    public static List<(LogEntry Entry, long Time)>? ReadEntries(ReadOnlySpan<byte> body)
+    {
+        var reader = new PostcardReader(body);
+        List<(LogEntry, long)> entries = [];
+        var (term, time) = (Term.Zero, 0L);
+        while (reader.IsValid() && !reader.IsAtEnd && reader.TryReadBytes(out var entry))
+        {
+            if (entry.IsEmpty)
+                (term, time) = (new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)), (long)reader.ReadUInt64(BackupNames.MaxTime));
+            else
+                entries.Add((new LogEntry(term, entry.ToArray()), time));
+        }
+
+        return reader.IsValid() ? entries : null;
+    }
+
+    /// <summary>Returns the term in the first marker of a log object, which is the term of the entry that precedes the object.</summary>
+    public static Term ReadPreviousTerm(ReadOnlySpan<byte> body)
+    {
+        var reader = new PostcardReader(body);
+        return reader.ReadBytes().IsEmpty ? new Term(reader.ReadUInt64()) : Term.Zero;
+    }
+
+    public void AddItem(ReadOnlySpan<byte> item)
+    {
+        var writer = Reserve(item.Length);
+        writer.WriteBytes(item);
+        Length += writer.Position;
+    }
+
+    public void AddEntry(Term term, ReadOnlySpan<byte> entry, long time)
+    {
+        if (_lastMarker != (term, time))
+            AddMarker(term, time);
+        AddItem(entry);
+    }
+
+    /// <summary>
+    /// Writes a marker with the term and commit time of the following entries. A marker starts with a zero length, which no entry has.
+    /// </summary>
+    public void AddMarker(Term term, long time)
+    {
+        var writer = Reserve(0);
+        writer.WriteCount(0);
+        term.Write(ref writer);
+        writer.WriteUInt64((ulong)time);
+        (_lastMarker, Length) = ((term, time), Length + writer.Position);
+    }
+
+    /// <summary>Empties the buffer, and returns its memory to the pool.</summary>
+    public void Clear()
+    {
+        ArrayPool<byte>.Shared.Return(_bytes);
+        (_bytes, _lastMarker, Length) = ([], null, 0);
+    }
+
+    private PostcardWriter Reserve(int bytes)
+    {
+        if (Length + bytes + MaxPrefixBytes is var requiredBytes && requiredBytes > _bytes.Length)
+        {
+            var newBuffer = ArrayPool<byte>.Shared.Rent(requiredBytes);
+            WrittenMemory.CopyTo(newBuffer);
+            ArrayPool<byte>.Shared.Return(_bytes);
+            _bytes = newBuffer;
+        }
+
+        return new PostcardWriter(_bytes.AsSpan(Length));
+    }
+}

@@ -1,0 +1,204 @@
+using Mosaik.Discovery;
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Bonds;
+
+// The initiating side of the handshake that creates a bond (a connection between two group members).
+internal sealed partial class BondManager
+{
+    /// <summary>The maximum number of consecutive retries after the peer responds with UnknownPeer.</summary>
+    private const int MaxUnknownPeerRetries = 3;
+
+    private bool _isExcluded;
+
+    private void StartDial(PeerId peer, long number)
+    {
+        if (!_evidence.TryGetValue(peer, out var evidence) || evidence.Entry is not { } entry)
+        {
+            _table.OnDialFailed(peer, number, isRefused: false, _context.Now);
+            return;
+        }
+
+        var dial = new DialAttempt(peer, number);
+        _dials[peer] = dial;
+        _tasks.Start(() => DialAsync(dial, entry));
+    }
+
+    private async Task DialAsync(DialAttempt dial, SignedPeerEntry entry)
+    {
+        DialResult outcome;
+        try
+        {
+            outcome = await ConnectAsync(dial, entry).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is MosaikException or OperationCanceledException)
+        {
+            outcome = new DialResult(null, default, (error as LinkException)?.RemoteCode, error.Message);
+        }
+
+        if (await _context.Loop.PostAsync(() => OnDialFinished(dial, outcome)).ConfigureAwait(false))
+            return;
+        if (outcome.Link is { } link)
+            await link.DisposeAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Connects and performs the handshake. If the peer does not know this node yet, the two nodes exchange their peer catalogs and the
+    /// handshake is retried.
+    /// </summary>
+    private async Task<DialResult> ConnectAsync(DialAttempt dial, SignedPeerEntry entry)
+    {
+        for (var retries = 0; ; retries++)
+        {
+            var mayShare = _context.Node.Options.SharesConnections && !entry.Entry.IsRustPeer && !_context.Options.DisablesExtensions;
+            var link = await _context.Node.Connections.OpenLinkAsync(entry.Entry.Address, mayShare, dial.Token).ConfigureAwait(false);
+            var keepLink = false;
+            try
+            {
+                if (!dial.TryAttach(link))
+                    throw new OperationCanceledException(dial.Token);
+                var outcome = await HandshakeAsync(dial, link).ConfigureAwait(false);
+                keepLink = outcome.Link is not null;
+                return outcome;
+            }
+            catch (LinkException error) when (error.RemoteCode == CloseCode.UnknownPeer && retries < MaxUnknownPeerRetries)
+            {
+                if (!await _context.Loop.InvokeAsync(() => _table.OnRequestSent(dial.Peer, dial.Number, isSent: false)).ConfigureAwait(false))
+                    throw new OperationCanceledException(dial.Token);
+                await _context.Node.CatalogExchanges.ExchangeAsync(_context.Node, entry.Entry.Address, dial.Token).ConfigureAwait(false);
+            }
+            finally
+            {
+                if (!keepLink)
+                {
+                    dial.Detach();
+                    await link.DisposeAsync().ConfigureAwait(false);
+                }
+            }
+        }
+    }
+
+    private async ValueTask<DialResult> HandshakeAsync(DialAttempt dial, Link link)
+    {
+        var exporter = BondSecrets.Export(link, _context.GroupId);
+        List<SignedPeerEntry> entries = [];
+        BondExtension? extension = null;
+        if (!await _context.Loop.InvokeAsync(() =>
+            {
+                (entries, extension) = (CollectMemberEntries(link), CreateLocalExtension());
+                return _table.OnRequestSent(dial.Peer, dial.Number);
+            }).ConfigureAwait(false))
+            throw new OperationCanceledException(dial.Token);
+        using var deadline = new Deadline(
+            _context.TimeProvider, _context.Node.Options.HandshakeTimeout, "A group handshake", dial.Peer, null, dial.Token);
+        var request = BondHandshake.EncodeRequest(
+            _context.NetworkId, _context.GroupId, BondProof.Compute(_context.Key, exporter, _context.LocalId), entries, extension);
+        await link.SendRawAsync(request, deadline).ConfigureAwait(false);
+        var payload = await link.ReceiveAsync(deadline).ConfigureAwait(false);
+        if (!BondHandshake.TryReadResponse(payload.ToArray(), out var response))
+            return await RejectAsync(link, CloseCode.InvalidHandshake).ConfigureAwait(false);
+        response = response with { Extension = FilterExtension(response.Extension) };
+        if (!BondProof.Verify(response.Proof, _context.Key, exporter, dial.Peer))
+            return await RejectAsync(link, CloseCode.InvalidProof).ConfigureAwait(false);
+        if (!HasRequiredExtension(response.Extension))
+            return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
+        if (_context.RequiresQuorum && response.Extension?.Profile.DesiredVoters is null
+            && await _context.Loop.InvokeAsync(() => IsOutdated(dial.Peer, response.Extension)).ConfigureAwait(false))
+            return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
+        return new DialResult(link, response, null, null);
+    }
+
+    private static async ValueTask<DialResult> RejectAsync(Link link, CloseCode code)
+    {
+        try
+        {
+            await link.CloseAsync(code).ConfigureAwait(false);
+        }
+        catch (LinkException)
+        {
+            // The peer closed the link first, which has the same result.
+        }
+
+        return new DialResult(null, default, code, $"its handshake response was rejected with {code}");
+    }
+
+    private void OnDialFinished(DialAttempt dial, DialResult outcome)
+    {
+        if (_dials.TryGetValue(dial.Peer, out var current) && current == dial)
+            _dials.Remove(dial.Peer);
+        dial.Detach();
+        dial.Dispose();
+        if (outcome.Link is { } link)
+        {
+            OnDialSucceeded(dial, link, outcome.Response);
+        }
+        else if (_table.IsCurrentDial(dial.Peer, dial.Number))
+        {
+            var isRefused = outcome.Code == CloseCode.InvalidProof || outcome.Code == CloseCode.GroupNotAllowed;
+            GroupsLog.DialFailed(
+                _context.Logger,
+                isRefused ? Microsoft.Extensions.Logging.LogLevel.Warning : Microsoft.Extensions.Logging.LogLevel.Debug,
+                _context.GroupId,
+                dial.Peer,
+                outcome.FailureReason ?? "");
+            if (_table.RecordCapacity(dial.Peer, hasCapacity: !IsCapacityRejection(dial, outcome.Code)))
+                GroupsLog.ConnectionLimitReached(_context.Logger, _context.GroupId, dial.Peer);
+            _table.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
+            if (outcome.Code == CloseCode.GroupNotFound && _evidence.TryGetValue(dial.Peer, out var evidence))
+            {
+                // The peer has left the group, so another member's hint that the peer belongs to the group was stale. If the peer rejoins,
+                // its peer entry will list the group.
+                evidence.IsHinted = false;
+                UpdateDialTarget(dial.Peer, evidence, entryChanged: false);
+            }
+        }
+
+        ApplyEffects();
+    }
+
+    // A node that has reached its connection limit closes new connections with Cancelled (102). All other causes of that code during a
+    // handshake are transient. Rust nodes have no connection limit.
+    private bool IsCapacityRejection(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
+        || (code == CloseCode.Cancelled && !dial.IsShared && _evidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsRustPeer == false);
+
+    /// <summary>
+    /// Notifies the observer when this node becomes, or stops being, excluded from the group. A node is excluded if it is suspended, or if
+    /// it has no bonds only because the other members have reached their connection limits. An excluded node must not start a separate log
+    /// on its own. Groups that require a quorum already prevent this, so only suspension applies to them.
+    /// </summary>
+    private void CheckExclusion()
+    {
+        var isExcluded = _context.IsSuspended || (All.Length == 0 && !_context.RequiresQuorum && _table.IsRejectedForCapacity);
+        if (isExcluded != _isExcluded)
+            _observer.OnExclusionChanged(_isExcluded = isExcluded);
+    }
+
+    private void OnDialSucceeded(DialAttempt dial, Link link, BondHandshake.Response response)
+    {
+        var number = ++_lastBondNumber;
+        var entry = _context.Discovery.Catalog.GetSigned(dial.Peer) ?? _evidence.GetValueOrDefault(dial.Peer)?.Entry;
+        var isIncompatible = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number)
+            && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(entry, response.Extension));
+        if (isIncompatible)
+            _table.OnDialFailed(dial.Peer, dial.Number, isRefused: true, _context.Now);
+        var isAccepted = !_isStopped && entry is not null
+            && _table.OnDialSucceeded(dial.Peer, dial.Number, number, response.Extension?.ProcessId, _context.Now);
+        if (!isAccepted)
+        {
+            link.Abort(isIncompatible ? CloseCode.GroupNotAllowed : _isStopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded);
+            _tasks.Start(async () => await link.DisposeAsync().ConfigureAwait(false));
+            return;
+        }
+
+        Register(new BondConnection(_context, this, link, number, entry!, response.Extension), response.Entries); // isAccepted implies an entry
+    }
+
+    /// <param name="Link">The link of a handshake that succeeded.</param>
+    /// <param name="Response">The peer's handshake response.</param>
+    /// <param name="Code">The close code of a failed attempt, if any.</param>
+    /// <param name="FailureReason">A description of the failure, for the log.</param>
+    private sealed record DialResult(Link? Link, BondHandshake.Response Response, CloseCode? Code, string? FailureReason);
+}

@@ -1,0 +1,266 @@
+using Mosaik.Discovery;
+using Mosaik.Discovery.Protocol.Entries;
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Networking;
+using Mosaik.Networking.Frames;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Bonds;
+
+// Tracks which peers are group members and whether their tickets (credentials) are still valid. There are two kinds of evidence for
+// membership: the peer's entry in the discovery catalog lists the group, or another member reports the peer as a member (a hint).
+internal sealed partial class BondManager
+{
+    private PeerVersion? _localEntryVersion;
+    private EndpointAddress? _localAddress;
+
+    /// <summary>Re-evaluates the peers whose peer entries have changed.</summary>
+    public void OnCatalogChanged(IEnumerable<PeerId> peers)
+    {
+        if (_isStopped)
+            return;
+
+        // Avoid Discovery.Catalog here. Reading that property re-signs the local peer entry, which changes every time a group is opened.
+        var discovery = _context.Discovery.Driver;
+        foreach (var peer in peers)
+        {
+            if (peer != _context.LocalId)
+                OnEntryChanged(peer, discovery.State.GetSigned(peer, discovery.WallMs));
+        }
+
+        ApplyEffects();
+    }
+
+    /// <summary>
+    /// Returns whether this node has a bond (a connection) to every known member, and discovery is not expected to find more members.
+    /// </summary>
+    public bool AreAllMembersBonded()
+    {
+        // Read the catalog directly, because its change notifications reach the groups with a delay.
+        var catalog = _context.Discovery.Driver.State;
+        var knownMembers = _evidence.Where(static e => e.Value.IsMember).Select(static e => e.Key)
+            .Concat(catalog.MembersByGroup.TryGetValue(_context.GroupId, out var listedPeers) ? listedPeers : []);
+        return !_isStopped && knownMembers.All(peer => _bonds.TryGet(peer, out _)) && _memberDiscovery.IsComplete(catalog);
+    }
+
+    /// <summary>Sends a new version of the local peer entry to all members, and revalidates the local tickets.</summary>
+    public void OnLocalEntryPublished()
+    {
+        var localEntry = _context.Discovery.Me;
+        if (_isStopped || localEntry.Version == _localEntryVersion)
+            return;
+        _localEntryVersion = localEntry.Version;
+        if (_localAddress is not null && !_localAddress.Equals(localEntry.Entry.Address))
+        {
+            _table.OnAddressChanged(_context.Now);
+            ApplyEffects();
+        }
+
+        _localAddress = localEntry.Entry.Address;
+        SharedFrame? frame = null;
+        foreach (var bond in All)
+        {
+            if (_context.Node.SentEntries.TryMarkSent(bond.Link, localEntry))
+                bond.Send(frame ??= BondMessage.CreateFrame(BondMessage.PeerEntryUpdate, localEntry.Bytes), FrameKind.Message);
+        }
+
+        frame?.Release();
+        _localTickets.StartValidation();
+    }
+
+    /// <inheritdoc/>
+    void IBondOwner.OnPeerEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate)
+    {
+        if (ParsedPeerEntry.TryRead(entry, out var parsed))
+            ImportEntries(bond.PeerId, [parsed], isHint: !isUpdate);
+    }
+
+    /// <summary>Verifies peer entries that a member has sent, and passes them to discovery. It may be called from any thread.</summary>
+    private void ImportEntries(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries, bool isHint = true)
+    {
+        if (entries.Count == 0)
+            return;
+        if (Interlocked.Increment(ref _pendingVerificationCount) > MaxPendingVerifications)
+        {
+            Interlocked.Decrement(ref _pendingVerificationCount);
+            return;
+        }
+
+        _tasks.Start(async () =>
+        {
+            try
+            {
+                var members = await VerifyAsync(sender, entries).ConfigureAwait(false);
+                if (isHint && members.Count > 0)
+                    await _context.Loop.PostAsync(() => AddHints(members)).ConfigureAwait(false);
+            }
+            catch (Exception error) when (error is MosaikException or OperationCanceledException)
+            {
+                // The node is stopping.
+            }
+            finally
+            {
+                Interlocked.Decrement(ref _pendingVerificationCount);
+            }
+        });
+    }
+
+    private async ValueTask<List<PeerId>> VerifyAsync(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries)
+    {
+        var state = _context.Discovery.Catalog.State;
+        var members = new List<PeerId>();
+        var unverifiedEntries = new List<ParsedPeerEntry>();
+        foreach (var entry in entries)
+        {
+            if (entry.NetworkId != _context.NetworkId || entry.Id == _context.LocalId)
+                continue;
+            if (state.SignedEntries.TryGetValue(entry.Id, out var knownEntry) && knownEntry.Bytes.Span.SequenceEqual(entry.Bytes.Span))
+                members.Add(entry.Id);
+            else
+                unverifiedEntries.Add(entry);
+        }
+
+        var driver = _context.Discovery.Driver;
+        var (verifiedEntries, failedCount) = await driver.Verification.VerifyAsync(unverifiedEntries, CancellationToken.None).ConfigureAwait(false);
+        if (failedCount > 0)
+        {
+            _context.Metrics.Bonds.RecordRejectedEntries(failedCount);
+            if (_context.LogLimiter.ShouldLog(nameof(GroupsLog.InvalidEntries), out var suppressed))
+                GroupsLog.InvalidEntries(_context.Logger, _context.GroupId, sender, failedCount, suppressed);
+        }
+
+        if (verifiedEntries.Count > 0)
+            await driver.OfferAsync(verifiedEntries, EntrySource.Application).ConfigureAwait(false);
+        members.AddRange(verifiedEntries.Select(static e => e.Id));
+        return members;
+    }
+
+    private void AddHints(List<PeerId> peers)
+    {
+        if (_isStopped)
+            return;
+        var catalog = _context.Discovery.Catalog;
+        foreach (var peer in peers)
+        {
+            if (!_evidence.TryGetValue(peer, out var evidence))
+            {
+                if (_evidence.Count >= MaxHints || catalog.GetSigned(peer) is not { } entry)
+                    continue;
+                _evidence[peer] = evidence = new PeerEvidence { Entry = entry };
+            }
+
+            if (evidence.IsHinted)
+                continue;
+            evidence.IsHinted = true;
+            EvaluatePeer(peer, evidence, contentChanged: evidence.HasValidTickets is null);
+        }
+
+        ApplyEffects();
+    }
+
+    private PeerEvidence GetOrAddEvidence(PeerId peer)
+    {
+        if (!_evidence.TryGetValue(peer, out var evidence))
+            _evidence[peer] = evidence = new PeerEvidence();
+        return evidence;
+    }
+
+    private void OnEntryChanged(PeerId peer, SignedPeerEntry? entry)
+    {
+        var isBonded = _bonds.TryGet(peer, out var bond);
+        if (entry is null)
+        {
+            // An existing bond stays open and keeps the last known peer entry.
+            if (_evidence.TryGetValue(peer, out var staleEvidence))
+            {
+                staleEvidence.IsListed = staleEvidence.IsHinted = false;
+                UpdateDialTarget(peer, staleEvidence, entryChanged: false);
+            }
+
+            return;
+        }
+
+        var isListed = entry.Entry.Groups.Contains(_context.GroupId);
+        if (!isListed && !isBonded && !_evidence.ContainsKey(peer))
+            return;
+        var evidence = GetOrAddEvidence(peer);
+        var contentChanged = evidence.Entry is null || !evidence.Entry.Entry.ContentEquals(entry.Entry);
+        evidence.Entry = entry;
+        evidence.IsListed = isListed;
+        bond?.UpdatePeerEntry(entry);
+        EvaluatePeer(peer, evidence, contentChanged);
+    }
+
+    /// <summary>
+    /// Starts validating the peer's tickets if the peer entry has changed, and updates whether this node should connect to the peer.
+    /// </summary>
+    private void EvaluatePeer(PeerId peer, PeerEvidence evidence, bool contentChanged)
+    {
+        if (_context.Options.Tickets.Count == 0)
+            evidence.HasValidTickets = true;
+        else if ((contentChanged || evidence.HasValidTickets is null) && evidence.Entry is { } entry)
+        {
+            _tasks.Start(async () =>
+            {
+                var isValid = _context.HasValidTickets(entry.Entry, out var expiration);
+                await _context.Loop.PostAsync(() => OnTicketsValidated(peer, entry, isValid, expiration)).ConfigureAwait(false);
+            });
+        }
+
+        UpdateDialTarget(peer, evidence, contentChanged);
+    }
+
+    private void OnTicketsValidated(PeerId peer, SignedPeerEntry entry, bool isValid, Expiration expiration)
+    {
+        if (!_evidence.TryGetValue(peer, out var evidence) || evidence.Entry is null || !evidence.Entry.Entry.ContentEquals(entry.Entry))
+            return; // a newer peer entry is being validated
+        evidence.HasValidTickets = isValid;
+        evidence.TicketsExpireAt = isValid ? expiration : Expiration.Never;
+        UpdateDialTarget(peer, evidence, entryChanged: true);
+        ApplyEffects();
+    }
+
+    private void UpdateDialTarget(PeerId peer, PeerEvidence evidence, bool entryChanged)
+    {
+        var isTarget = !_isStopped && !_isDuplicateIdentity && !_context.IsSuspended && evidence.IsMember && evidence.HasValidTickets == true && !_context.Node.ExceedsMaxRtt(peer, null)
+            && _context.Node.Cluster.IsPeerAllowed(evidence.Entry);
+        _table.SetTarget(peer, isTarget, entryChanged, _context.Now);
+        if (_bonds.TryGet(peer, out var bond))
+        {
+            if (evidence.HasValidTickets == false)
+                bond.Close(CloseCode.GroupNotAllowed);
+        }
+        else if (!evidence.IsMember)
+        {
+            _evidence.Remove(peer);
+        }
+    }
+
+    /// <summary>The monotonic time at which the next ticket expires.</summary>
+    private TimeSpan? GetNextTicketExpiration()
+    {
+        if (_context.Options.Tickets.Count == 0)
+            return null;
+        var earliest = _localTickets.ExpiresAt;
+        foreach (var evidence in _evidence.Values)
+            earliest = evidence.TicketsExpireAt < earliest ? evidence.TicketsExpireAt : earliest;
+        return earliest.Remaining(_context.TimeProvider.GetUtcNow()) is { } remaining ? _context.Now + remaining : null;
+    }
+
+    private void CheckExpirations()
+    {
+        if (_context.Options.Tickets.Count == 0)
+            return;
+        var now = _context.TimeProvider.GetUtcNow();
+        if (_localTickets.ExpiresAt.IsExpired(now))
+            _localTickets.StartValidation();
+        foreach (var (peer, evidence) in _evidence.ToArray())
+        {
+            if (!evidence.TicketsExpireAt.IsExpired(now))
+                continue;
+            evidence.TicketsExpireAt = Expiration.Never;
+            EvaluatePeer(peer, evidence, contentChanged: true);
+        }
+    }
+}

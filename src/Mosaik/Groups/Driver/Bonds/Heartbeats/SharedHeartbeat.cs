@@ -1,0 +1,94 @@
+using Mosaik.Groups.Driver.Clocks;
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Networking.Driver.Sharing;
+
+namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
+
+/// <summary>
+/// One heartbeat for all bonds (per-group connections to a peer) that have the same underlying connection and heartbeat interval. The
+/// protocol calls it a "pulse" (docs/protocol/groups.md#pulses). Thread-safe.
+/// </summary>
+internal sealed class SharedHeartbeat(GroupsContext node, SharedConnection connection, ConsensusOptions timing)
+{
+    private readonly Lock _lock = new();
+    private readonly HashSet<SharedHeartbeatMonitor> _monitors = [];
+    private SharedHeartbeatMonitor[]? _snapshot;
+    private long _lastReceivedAt = node.Now.Ticks;
+    private long _acknowledgedAt = node.Now.Ticks;
+
+    public SharedConnection Connection => connection;
+
+    public SharedClockSample Clock { get; } = new();
+
+    public TimeSpan Interval => timing.HeartbeatInterval;
+
+    public TimeSpan LastReceivedAt => new(Volatile.Read(ref _lastReceivedAt));
+
+    /// <summary>When a heartbeat last confirmed that the peer receives this node's messages.</summary>
+    public TimeSpan AcknowledgedAt => new(Volatile.Read(ref _acknowledgedAt));
+
+    public void Add(SharedHeartbeatMonitor monitor)
+    {
+        lock (_lock)
+        {
+            _monitors.Add(monitor);
+            _snapshot = null;
+        }
+    }
+
+    public void Remove(SharedHeartbeatMonitor monitor)
+    {
+        lock (_lock)
+        {
+            _monitors.Remove(monitor);
+            _snapshot = null;
+        }
+    }
+
+    /// <summary>Handles a shared heartbeat, which is encoded as a Pong on any of the bonds. Ordinary Pongs are ignored.</summary>
+    public void OnPong(ReadOnlySpan<byte> message)
+    {
+        var now = node.Now.Ticks;
+        if (message.SequenceEqual(BondMessage.SharedHeartbeat))
+            Volatile.Write(ref _acknowledgedAt, now);
+        else if (!message.SequenceEqual(BondMessage.SharedHeartbeatWithoutAck))
+            return;
+        Volatile.Write(ref _lastReceivedAt, now);
+    }
+
+    /// <summary>Checks each bond for a timeout and sends a heartbeat. Called once per interval, never concurrently.</summary>
+    public void Tick(TimeSpan now)
+    {
+        var lastReceivedAt = node.ToElapsedTime(connection.LastReceivedAt);
+        SharedHeartbeatMonitor? longestIdle = null;
+        foreach (var monitor in GetMonitors())
+        {
+            monitor.Tick(now, lastReceivedAt);
+
+            // Use the bond that has been idle the longest. On a slow link, a busy bond would delay the heartbeat behind unsent data.
+            if (!(monitor.IdleIntervalCount <= longestIdle?.IdleIntervalCount) && monitor.Bond.CanSendSharedHeartbeat)
+                longestIdle = monitor;
+        }
+
+        var isReceiving = now - lastReceivedAt <= timing.HeartbeatInterval + timing.HeartbeatJitter;
+        longestIdle?.Bond.SendSharedHeartbeat(isReceiving ? BondMessage.SharedHeartbeatFrame : BondMessage.SharedHeartbeatWithoutAckFrame);
+    }
+
+    /// <summary>
+    /// Wakes every group on this connection when the peer's port is found closed, which indicates a crash. Groups that the peer was leading
+    /// can then elect a new leader.
+    /// </summary>
+    public void OnPortClosed(object? sender, EventArgs e) => WakeGroups();
+
+    public void WakeGroups()
+    {
+        foreach (var monitor in GetMonitors())
+            monitor.WakeGroup();
+    }
+
+    private SharedHeartbeatMonitor[] GetMonitors()
+    {
+        lock (_lock)
+            return _snapshot ??= [.. _monitors];
+    }
+}

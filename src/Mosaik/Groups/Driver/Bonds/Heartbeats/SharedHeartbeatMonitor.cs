@@ -1,0 +1,76 @@
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver.Sharing;
+
+namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
+
+/// <summary>
+/// Failure detection for a bond (a group's connection to another member) that uses the heartbeat shared by all groups on the same
+/// underlying connection (<see cref="Heartbeats.SharedHeartbeat"/>). This class has no timer and sends no pings.
+/// </summary>
+internal sealed class SharedHeartbeatMonitor : IBondHeartbeat
+{
+    private readonly GroupContext _context;
+    private readonly HeartbeatCore _core;
+    private readonly SharedHeartbeat _heartbeat;
+    private bool _hasMissedHeartbeat;
+    private bool _wasUsed;
+
+    public SharedHeartbeatMonitor(GroupContext context, BondConnection bond, SharedConnection connection)
+    {
+        (_context, Bond) = (context, bond);
+        _core = new HeartbeatCore(context.Options.Consensus, context.Random, context.Now);
+        _heartbeat = context.Node.SharedHeartbeats.Acquire(connection, context.Options.Consensus);
+    }
+
+    public BondConnection Bond { get; }
+
+    /// <inheritdoc/>
+    public SharedHeartbeat? SharedHeartbeat => _heartbeat;
+
+    /// <inheritdoc/>
+    public bool HasMissedHeartbeat => Volatile.Read(ref _hasMissedHeartbeat);
+
+    /// <summary>The number of consecutive intervals in which the bond has queued no message.</summary>
+    public long IdleIntervalCount { get; private set; }
+
+    /// <inheritdoc/>
+    public void Start() => _heartbeat.Add(this);
+
+    /// <inheritdoc/>
+    public void OnMessageQueued() => Volatile.Write(ref _wasUsed, true);
+
+    /// <inheritdoc/>
+    public void OnWriteCompleted()
+    {
+        // Shared heartbeats are sent regardless of other traffic.
+    }
+
+    /// <summary>Closes the bond if the peer has timed out. It is called once per interval, never concurrently.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="lastReceivedAt">When the connection last received any data.</param>
+    public void Tick(TimeSpan now, TimeSpan lastReceivedAt)
+    {
+        IdleIntervalCount = Interlocked.Exchange(ref _wasUsed, false) ? 0 : IdleIntervalCount + 1;
+
+        // A bond that has paused reading consumes part of the shared connection's flow control window. Use the bond's own last read time,
+        // so that the bond times out before it stalls the other bonds.
+        var hasTimedOut = _core.CheckTimeout(now, Bond.IsReadPaused ? _context.Node.ToElapsedTime(Bond.LastReadAt) : lastReceivedAt);
+        Volatile.Write(ref _hasMissedHeartbeat, _core.MissedCount > 0);
+        var timing = _context.Options.Consensus;
+        if (hasTimedOut)
+            Bond.Close(CloseCode.Timeout);
+        else if (_heartbeat.AcknowledgedAt + timing.ElectionTimeout <= now)
+            WakeGroup(); // an idle (quiescent) group may have to resume its Raft timers before the next tick
+    }
+
+    public void WakeGroup() => _context.Loop.Wake();
+
+    /// <inheritdoc/>
+    public ValueTask StopAsync()
+    {
+        _heartbeat.Remove(this);
+        _context.Node.SharedHeartbeats.Release(_heartbeat);
+        return ValueTask.CompletedTask;
+    }
+}

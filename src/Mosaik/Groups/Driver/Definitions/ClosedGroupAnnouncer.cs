@@ -1,0 +1,65 @@
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>
+/// Announces closed groups to peers. A closed group is stored in the data directory but has not been opened by the application, for example
+/// after a deployment rollback. Without the announcement, a replica with an empty disk would bootstrap a second group with the same name
+/// (docs/protocol/definitions.md#closed-groups).
+/// </summary>
+internal sealed class ClosedGroupAnnouncer(GroupsContext context, DataFolder dataDirectory)
+{
+    /// <summary>
+    /// How long after startup the application is expected to open its groups. A stored group that is still not open then is considered
+    /// closed.
+    /// </summary>
+    private static readonly TimeSpan OpenGracePeriod = TimeSpan.FromSeconds(3);
+
+    /// <summary>Announces the stored groups before the node contacts any peer. Returns false if there are none. The call blocks.</summary>
+    public bool AnnounceAtStart() => Announce(GroupStateFlags.None);
+
+    /// <summary>Waits for <see cref="OpenGracePeriod"/>, and then announces the groups that are still not open as closed.</summary>
+    public async Task AnnounceAfterGracePeriodAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await new Signal(context.Scheduler, context.TimeProvider).WaitAsync(OpenGracePeriod, cancellationToken).ConfigureAwait(false);
+            await dataDirectory.Workers.RunAsync(() => Announce(GroupStateFlags.Closed)).AsTask().WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The node is stopping.
+        }
+    }
+
+    private bool Announce(GroupStateFlags flags)
+    {
+        try
+        {
+            var groups = EnumerateStoredGroups().Take(DefinitionRegistry.MaxClosedGroups).ToList();
+            groups.ForEach(storedGroup => context.Definitions.AnnounceClosed(storedGroup.Family, storedGroup.Group with { Flags = storedGroup.Group.Flags | flags }));
+            return groups.Count > 0;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            DefinitionsLog.DirectoryNotListed(context.Logger, error, dataDirectory.Groups.Path);
+            return false;
+        }
+    }
+
+    private IEnumerable<(UniqueId Family, DiscoveredGroup Group)> EnumerateStoredGroups()
+    {
+        foreach (var (id, file) in dataDirectory.Index.Find(static _ => true))
+        {
+            if (file.Definition is not { } text || Safety.TryParse(file.Safety) is not Safety.MajorityProfile safety)
+                continue;
+            var family = UniqueId.From(text);
+            if (!context.Definitions.IsOpen(family) && FolderProbe.Of(dataDirectory.Groups.Open($"{id}"), file).HasEntries)
+                yield return (family, new DiscoveredGroup(id, safety, GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended));
+        }
+    }
+}

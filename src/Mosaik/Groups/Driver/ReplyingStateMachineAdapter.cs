@@ -1,0 +1,86 @@
+using System.Runtime.InteropServices;
+using Mosaik.Groups.Driver.Calls;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>
+/// Adapts a state machine that returns replies. If a local caller is waiting for a reply, the adapter retains the reply until the call
+/// completes.
+/// </summary>
+internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(
+    IStateMachine<TCommand, TQuery, TResult, TReply> machine, Func<IStateMachine<TCommand, TQuery, TResult, TReply>>? factory, DatumFormat format)
+    : StateMachineAdapter<TCommand, TQuery, TResult>(machine, factory, format)
+{
+    // The retained replies for consecutive log indexes, starting at _firstRetainedIndex. Replies up to _lastDeliveredIndex are no longer
+    // needed.
+    private readonly List<TReply> _retainedReplies = [];
+    private ulong _firstRetainedIndex;
+    private ulong _lastDeliveredIndex;
+    private TReply[] _replies = [];
+
+    /// <inheritdoc/>
+    public override bool HasReplies => true;
+
+    private protected override bool AppliesInPlace { get; } = machine is IInPlaceMachine<TReply>;
+
+    /// <inheritdoc/>
+    public override void DeliverReplies(object call, LogRange assignedRange)
+    {
+        base.DeliverReplies(call, assignedRange);
+        if (call is not ReplyCall<TReply> replyCall)
+            return;
+        var (firstIndex, lastIndex) = (assignedRange.Start.Value, assignedRange.End.Value);
+        if (firstIndex >= _firstRetainedIndex && lastIndex < _firstRetainedIndex + (ulong)_retainedReplies.Count)
+            replyCall.Replies = CollectionsMarshal.AsSpan(_retainedReplies).Slice((int)(firstIndex - _firstRetainedIndex), (int)assignedRange.Count).ToArray();
+        _lastDeliveredIndex = lastIndex;
+    }
+
+    private protected override void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context)
+    {
+        EnsureCapacity(offset + commands.Length);
+        var replies = _replies.AsSpan(offset, commands.Length);
+        if (AppliesInPlace)
+            ((IInPlaceMachine<TReply>)Machine).ApplyInPlace(entries, replies, context);
+        else
+            ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch(commands, replies, context); // the constructor accepts only this type
+    }
+
+    private protected override object? GetReply(int offset) => _replies[offset];
+
+    private protected override void OnBatchApplied(int count, ulong firstIndex, LogRange? awaitedRange)
+    {
+        EnsureCapacity(count);
+        RetainAwaitedReplies(_replies.AsSpan(0, count), firstIndex, awaitedRange);
+        if (RecentReplies is { } recentReplies && _replies is bool[] outcomes)
+            recentReplies.Add(firstIndex, outcomes.AsSpan(0, count));
+        Array.Clear(_replies, 0, count);
+    }
+
+    private void EnsureCapacity(int count)
+    {
+        if (_replies.Length < count)
+            Array.Resize(ref _replies, Math.Max(count, 2 * _replies.Length));
+    }
+
+    private void RetainAwaitedReplies(ReadOnlySpan<TReply> replies, ulong firstIndex, LogRange? awaitedRange)
+    {
+        // Keep the replies from earlier batches only if the awaited range directly follows them. This happens when a call's commands span
+        // several batches.
+        if (awaitedRange is not { } range || range.Start.Value != _firstRetainedIndex + (ulong)_retainedReplies.Count)
+        {
+            _retainedReplies.Clear();
+            _lastDeliveredIndex = 0;
+        }
+        else if (_lastDeliveredIndex >= _firstRetainedIndex)
+        {
+            _retainedReplies.RemoveRange(0, (int)Math.Min((ulong)_retainedReplies.Count, _lastDeliveredIndex + 1 - _firstRetainedIndex));
+        }
+
+        if (awaitedRange is not { } rangeToRetain)
+            return;
+        _firstRetainedIndex = rangeToRetain.Start.Value - (ulong)_retainedReplies.Count;
+        var offset = (int)(rangeToRetain.Start.Value - firstIndex);
+        _retainedReplies.AddRange(replies.Slice(offset, (int)rangeToRetain.Count));
+    }
+}

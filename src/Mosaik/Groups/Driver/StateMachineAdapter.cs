@@ -1,0 +1,352 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Logging;
+using Mosaik.Diagnostics;
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Traces;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Networking;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>
+/// Adapts a typed state machine to the Raft core, which handles only bytes. The adapter validates, decodes and applies commands, skips
+/// duplicate calls, and advances the group's replicated clock. An <see cref="IInPlaceMachine{TReply}"/> receives the encoded commands
+/// directly.
+/// </summary>
+/// <remarks>Used only on the group's event loop. The codecs are an exception and may be used from any thread.</remarks>
+internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
+{
+    private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
+    private readonly List<(int Offset, UniqueId Id)> _newCallIds = [];
+    private GroupContext? _context;
+    private StateMachineUsage _usage;
+    private TCommand[] _batch = [];
+
+    public StateMachineAdapter(
+        IStateMachine<TCommand, TQuery, TResult> machine, Func<IStateMachine<TCommand, TQuery, TResult>>? factory, DatumFormat format)
+    {
+        Machine = machine;
+        _usage = StateMachineUsage.GetOrCreate(machine);
+        _factory = factory;
+        Format = MachineFormat.GetEffectiveFormat(machine, format);
+        CommandCodec = machine.CommandCodec ?? (machine is IFeatureLevels<TCommand> && Format.IsPostcard
+            ? new PostcardDatumCodec<TCommand> { DecodeMode = PostcardForm.Canonical }
+            : MachineFormat.CreateCommandCodec<TCommand>(Format));
+        QueryCodec = machine.QueryCodec ?? MachineFormat.CreateDefaultCodec<TQuery>(Format);
+        ResultCodec = machine.ResultCodec ?? MachineFormat.CreateDefaultCodec<TResult>(Format);
+    }
+
+    /// <summary>The serialization format of the types for which the state machine has no codec.</summary>
+    public DatumFormat Format { get; }
+
+    public IDatumCodec<TCommand> CommandCodec { get; }
+
+    public IDatumCodec<TQuery> QueryCodec { get; }
+
+    public IDatumCodec<TResult> ResultCodec { get; }
+
+    /// <inheritdoc cref="RaftSettings.MaxLevel"/>
+    public int MaxLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? 1;
+
+    public GroupId GroupId => _context?.GroupId ?? default;
+
+    /// <summary>The group's event loop. This property and the next four are set when the state machine is attached to a group.</summary>
+    public GroupLoop? Loop { get; set; }
+
+    public ApplyWatchdog? Watchdog
+    {
+        get;
+        set
+        {
+            field = value;
+            value?.StateMachineType = MachineType;
+        }
+    }
+
+    /// <summary>Records applied entries while tracing is enabled.</summary>
+    public GroupTraces? Traces
+    {
+        get;
+        set
+        {
+            field = value;
+            value?.StateMachineType = MachineType;
+        }
+    }
+
+    /// <summary>The deduplication table, or null if the group does not deduplicate calls.</summary>
+    public DeduplicationTable? Deduplication { get; set; }
+
+    /// <summary>The group's replicated clock, or null if the group does not timestamp commands.</summary>
+    public GroupTime? Time { get; set; }
+
+    /// <inheritdoc/>
+    public LeadershipPreference Preference => Machine.Preference;
+
+    /// <inheritdoc/>
+    public bool NeedsAllLostCommands { get; set; }
+
+    /// <summary>
+    /// The state machine's filter for re-executing rolled-back commands, or null if the state machine does not implement a filter.
+    /// </summary>
+    public IReconsidering<TCommand>? ReexecutionFilter => Machine as IReconsidering<TCommand>;
+
+    /// <summary>Whether callers receive the state machine's replies.</summary>
+    public virtual bool HasReplies => false;
+
+    /// <summary>Creates the store that saves and loads snapshots. The state machine must be <see cref="ISnapshotable"/>.</summary>
+    public StateMachineSnapshotStore CreateStore(ILogger logger) => new(
+        () =>
+        {
+            _usage.HasState = true;
+            return WithGroupState((ISnapshotable)Machine);
+        },
+        logger,
+        GroupId);
+
+    /// <summary>
+    /// Wraps a state machine so that its snapshots start with the state that the group maintains: the replicated clock and the
+    /// deduplication ids.
+    /// </summary>
+    public ISnapshotable WithGroupState(ISnapshotable machine)
+    {
+        machine = Deduplication?.Wrap(machine) ?? machine;
+        return Time?.Wrap(machine) ?? machine;
+    }
+
+    /// <inheritdoc/>
+    public ILargeState? LargeState => Machine as ILargeState;
+
+    /// <inheritdoc/>
+    public IRenumberable? Renumberable => Machine as IRenumberable;
+
+    /// <inheritdoc/>
+    public bool CanReset => _factory is not null || Machine is IResettable;
+
+    public Type MachineType => Machine.GetType();
+
+    /// <summary>Distinguishes state machines of the same type.</summary>
+    public UniqueId Signature => Machine.Signature;
+
+    /// <summary>Records replies so that retried local calls can look them up later. Null if no call has needed this.</summary>
+    private protected RecentReplies? RecentReplies => _context?.RecentReplies;
+
+    /// <summary>Whether the state machine receives the encoded commands (<see cref="IInPlaceMachine{TReply}"/>).</summary>
+    private protected virtual bool AppliesInPlace => false;
+
+    /// <summary>The user's state machine. A rebuild may replace it with a new instance.</summary>
+    private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
+
+    /// <summary>
+    /// Attaches the state machine to a group. If the state machine still has state from an earlier group, the loop resets that state first.
+    /// </summary>
+    /// <exception cref="MosaikConfigurationException">The state machine has state, and is still in use or cannot be reset.</exception>
+    public void Attach(GroupContext context)
+    {
+        if (_usage.HasState && _usage.IsInGroup)
+            throw CreateUnusableMachineError("is still used by another group, or by one that is being left. Give each group its own "
+                + "state machine, and await DisposeAsync before rejoining");
+        if (_usage.HasState && Machine is not IResettable)
+            throw CreateUnusableMachineError("still has the state of an earlier group. Pass a new state machine or a factory, or "
+                + "implement IResettable");
+        if (_usage.IsInGroup)
+            GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
+        (_context, Loop, _usage.Loop) = (context, context.Loop, context.Loop);
+        if (_usage.HasState)
+            context.PrepareStateMachine = ResetForReuse;
+    }
+
+    /// <summary>Answers a local query without serializing it.</summary>
+    public TResult Query(TQuery query)
+    {
+        Invariant.Holds(Loop is { IsCurrent: true });
+        return Machine.Query(query);
+    }
+
+    /// <inheritdoc/>
+    public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)
+    {
+        Invariant.Holds(Loop is { IsCurrent: true });
+        _usage.HasState = true;
+        if (_batch.Length < commands.Length)
+            _batch = new TCommand[Math.Max(commands.Length, 2 * _batch.Length)];
+        var firstIndex = context.Committed.Index.Value + 1;
+        DateTimeOffset? startedAt = Tracing.IsEnabled ? Tracing.Now : null;
+        var first = 0;
+        for (int i = 0, end = AppliesInPlace ? 0 : commands.Length; i < end; i++)
+        {
+            if (!TryDecode(commands[i].Span, out var id, out _batch[i]!)) // the value is not used on failure
+                throw new MosaikDecodeException(
+                    $"committed command {firstIndex + (ulong)i} is not a valid {typeof(TCommand).GetDisplayName()}", 0);
+            if (Time is { } time && time.IsChangedBy(commands[i].Span, out var timestamp))
+            {
+                // Commands that are applied together must have the same timestamp.
+                ApplyRun(commands, first, i, context);
+                first = i;
+                time.Advance(timestamp);
+            }
+
+            if (id is not { } call)
+                continue;
+            if (Deduplication!.TryAdd(call)) // commands have ids only if deduplication is enabled
+            {
+                _newCallIds.Add((i, call));
+                continue;
+            }
+
+            // The command is a duplicate, so the state machine does not see it.
+            ApplyRun(commands, first, i, context);
+            first = i + 1;
+        }
+
+        ApplyRun(commands, first, commands.Length, context);
+        foreach (var (offset, id) in _newCallIds)
+        {
+            if (Deduplication!.FindAwaitedCall(id) is { } call) // these commands had ids, so the table exists
+                call.Result = new AppliedCommand(new LogIndex(firstIndex + (ulong)offset), GetReply(offset));
+        }
+
+        _newCallIds.Clear();
+        if (startedAt is { } applyStartedAt)
+            Traces?.OnApplied(LogRange.FromBounds(firstIndex, firstIndex + (ulong)commands.Length - 1), context.Term, applyStartedAt, Tracing.Now);
+        OnBatchApplied(commands.Length, firstIndex, context.AwaitedRange);
+        Array.Clear(_batch, 0, commands.Length);
+    }
+
+    /// <summary>Decodes a log entry into a command and an optional deduplication id.</summary>
+    public bool TryDecode(ReadOnlySpan<byte> entry, out UniqueId? id, [MaybeNullWhen(false)] out TCommand command)
+    {
+        command = default;
+        return TryStripHeaders(ref entry, out id) && CommandCodec.TryDecode(entry, out command);
+    }
+
+    /// <inheritdoc/>
+    public int GetRequiredLevel(ReadOnlySpan<byte> command) =>
+        Machine is IFeatureLevels<TCommand> levels && TryStripHeaders(ref command, out _) ? levels.GetFeatureLevel(command, CommandCodec) : 1;
+
+    /// <inheritdoc/>
+    public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => Time is null ? commands : Time.AddTimestamps(commands);
+
+    /// <inheritdoc/>
+    public virtual void DeliverReplies(object call, LogRange assignedRange)
+    {
+        if (((CommandCall)call).Trace is { } trace) // every submitted call is a CommandCall
+            Traces?.OnExecuted(trace, assignedRange);
+    }
+
+    /// <inheritdoc/>
+    public bool IsWrite(ReadOnlySpan<byte> command) => !(Machine is IHousekeeping machine && TryStripHeaders(ref command, out _) && machine.IsHousekeeping(command));
+
+    /// <inheritdoc/>
+    public bool IsKeepAlive(ReadOnlySpan<byte> command) =>
+        Machine is IKeepAliveClassifier<TCommand> machine ? TryDecode(command, out _, out var decoded) && machine.IsKeepAlive(decoded) : !IsWrite(command);
+
+    /// <inheritdoc/>
+    public bool TryReset()
+    {
+        Invariant.Holds(Loop is { IsCurrent: true });
+        Deduplication?.Reset();
+        Time?.Reset();
+        if (_factory is not null)
+        {
+            var newMachine = _factory();
+            if (ReferenceEquals(newMachine, Machine) || newMachine is null)
+                return !_usage.HasState; // no new instance: succeed only if there is no state to discard
+            Machine = newMachine;
+            _usage = StateMachineUsage.GetOrCreate(newMachine);
+            _usage.Loop = Loop;
+            return true;
+        }
+
+        if (Machine is not IResettable resettable)
+            return !_usage.HasState;
+        resettable.Reset();
+        return true;
+    }
+
+    /// <inheritdoc/>
+    public bool TryQuery(ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> result, out Exception? error)
+    {
+        result = default;
+        error = null;
+        try
+        {
+            if (!QueryCodec.TryDecode(query.Span, out var decoded))
+            {
+                error = new MosaikDecodeException($"the query is not a valid {typeof(TQuery).GetDisplayName()}", 0);
+                return false;
+            }
+
+            var bytes = new ArrayBufferWriter<byte>();
+            ResultCodec.Encode(Machine.Query(decoded), bytes);
+            result = bytes.WrittenMemory;
+            return true;
+        }
+        catch (Exception failure) when (failure is not OutOfMemoryException)
+        {
+            error = failure;
+            return false;
+        }
+    }
+
+    /// <inheritdoc/>
+    [SuppressMessage("Design", "CA1031", Justification = "user code; an exception counts as a rejection")]
+    public bool IsWellFormed(ReadOnlySpan<byte> command)
+    {
+        try
+        {
+            // Decode the command here too, because an entry that cannot be decoded would stop the group on every member.
+            return TryStripHeaders(ref command, out _) && Machine.IsWellFormed(command) && (AppliesInPlace || CommandCodec.TryDecode(command, out _));
+        }
+        catch (Exception failure) when (failure is not OutOfMemoryException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Applies a run of consecutive commands that starts at <paramref name="offset"/> in the current batch.</summary>
+    private protected virtual void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context) =>
+        Machine.ApplyBatch(commands, context);
+
+    private protected virtual object? GetReply(int offset) => null;
+
+    private protected virtual void OnBatchApplied(int count, ulong firstIndex, LogRange? awaitedRange)
+    {
+        // Overridden for state machines that return replies.
+    }
+
+    private static MosaikConfigurationException CreateUnusableMachineError(string reason) => new("machine", reason);
+
+    /// <summary>Removes the timestamp and the deduplication id that precede a command.</summary>
+    private bool TryStripHeaders(ref ReadOnlySpan<byte> entry, out UniqueId? id)
+    {
+        id = null;
+        return (Time is null || AgreedClock.TryRead(ref entry, out _)) && (Deduplication is null || CallEnvelope.TryRead(ref entry, out id));
+    }
+
+    private void ResetForReuse()
+    {
+        ((IResettable)Machine).Reset(); // Attach has checked the type
+        _usage.HasState = false;
+    }
+
+    private void ApplyRun(ReadOnlySpan<ReadOnlyMemory<byte>> entries, int first, int end, in RaftApplyContext context)
+    {
+        if (first == end)
+            return;
+        Watchdog?.Begin(_batch[first]?.GetType() ?? typeof(TCommand), end - first);
+        var applyContext = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LogPosition) { FeatureLevel = context.Level };
+        if (Time is not null)
+            applyContext = applyContext with { Time = Time.Current };
+        Apply(_batch.AsSpan(first, end - first), entries[first..end], first, applyContext.Advance(first));
+        Watchdog?.End();
+    }
+}

@@ -1,0 +1,75 @@
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Raft;
+
+namespace Mosaik.Groups;
+
+/// <content>Leadership transfer, and commands that only a leader may append.</content>
+public partial class Group<TCommand, TQuery, TResult>
+{
+    /// <summary>The group's replicated clock. Requires <see cref="GroupOptions.AgreesOnTime"/>.</summary>
+    internal GroupTime Time => _instance.Machine.Time ?? throw new InvalidOperationException("The group has no agreed time.");
+
+    /// <inheritdoc cref="RaftStatus.IsSealed"/>
+    internal bool IsSealed => Status.Core.IsSealed;
+
+    /// <summary>
+    /// Transfers leadership to another member while this node stays in the group. Use it when the node is about to shut
+    /// down or can no longer do the leader's work. It takes milliseconds if a successor is available, and at most one
+    /// second.
+    /// </summary>
+    /// <remarks>
+    /// Calls made during the transfer wait and are sent to the new leader. This node can be elected again later; use
+    /// <see cref="IStateMachine{TCommand, TQuery, TResult}.Preference"/> to avoid that.
+    /// </remarks>
+    /// <param name="cancellationToken">Cancels the wait, but not the transfer.</param>
+    /// <returns>False if this node is still the leader, because it is the only member or no member took over.</returns>
+    /// <exception cref="ObjectDisposedException">The handle is disposed.</exception>
+    public async ValueTask<bool> StepDownAsync(CancellationToken cancellationToken = default)
+    {
+        ObjectDisposedException.ThrowIf(Volatile.Read(ref _disposed) != 0, this);
+        cancellationToken.ThrowIfCancellationRequested();
+        return await _driver.StepDownAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Executes encoded commands only if this node is still the leader in <paramref name="term"/>. This prevents a former leader from
+    /// writing after a long pause.
+    /// </summary>
+    internal ValueTask<LogRange> ExecuteAsLeaderAsync(ReadOnlyMemory<byte>[] encodedCommands, Term term, CancellationToken cancellationToken)
+    {
+        ThrowIfDisposed();
+        if (Options.AgreesOnTime)
+            encodedCommands = Array.ConvertAll(encodedCommands, static command => new ReadOnlyMemory<byte>([.. new byte[Protocol.AgreedClock.TimestampLength], .. command.Span]));
+        var call = Submit(new CommandCall(encodedCommands, encodedCommands.Sum(static command => (long)command.Length), SubmitMode.AppendedCall, Scheduler) { LeaderTerm = term });
+        return WithTracing(call, AwaitRangeAsync([], call, cancellationToken));
+    }
+
+    /// <summary>
+    /// Sends one request to the leader to seal the group (make it read-only). Returns a sentence fragment that explains why sealing is
+    /// currently impossible, or null if no blocker is known.
+    /// </summary>
+    internal async ValueTask<string?> RequestSealAsync()
+    {
+        string? blocker = null;
+        await Loop.InvokeAsync(() => (blocker = _driver.RequestSeal(isSealed: true)?.Reason) is null).ConfigureAwait(false);
+        return blocker;
+    }
+
+    /// <inheritdoc cref="Backups.Driver.GroupBackup.IsMigrationPending"/>
+    internal void DeferBackupWhile(Func<bool> isIncomplete)
+    {
+        _driver.Backup?.IsMigrationPending = isIncomplete;
+        _driver.Backup?.Rollback.IsMigrationTarget = true;
+    }
+
+    /// <summary>Keeps the group's current state when an operator restores the running cluster to an earlier time.</summary>
+    internal void ExcludeFromRollback() => _driver.Backup?.Rollback.IsExcluded = true;
+
+    /// <inheritdoc cref="Mosaik.Groups.Driver.Calls.SealHolders.AddHolders"/>
+    internal void AddSealHolders(int delta)
+    {
+        _driver.SealHolders.AddHolders(delta);
+        Loop.Wake();
+    }
+}

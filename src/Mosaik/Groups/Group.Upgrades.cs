@@ -1,0 +1,102 @@
+using System.Buffers;
+using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Groups.Protocol.Raft.Leading;
+using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups;
+
+// Compatibility checks for groups whose members run different releases, for example during a rolling upgrade.
+public partial class Group<TCommand, TQuery, TResult>
+{
+    /// <summary>
+    /// Permanently activates a feature level (a version of the state machine's behavior). Releases that do not support the level can then
+    /// no longer join the group or open the group's directory. Call this method before each use of a new feature; it completes
+    /// synchronously if the level is already active.
+    /// </summary>
+    /// <param name="level">The level, which this node's state machine must support.</param>
+    /// <param name="cancellationToken">Cancels the wait. The level may still be activated.</param>
+    /// <exception cref="GroupOfflineException">
+    /// A member does not support the level, or a voter or the leader was unreachable for 15 seconds. After such a timeout, the level may
+    /// still be activated.
+    /// </exception>
+    /// <exception cref="NotSupportedException">The group uses <see cref="Safety.Available"/>, which always has level 1.</exception>
+    internal async ValueTask ActivateFeatureLevelAsync(int level, CancellationToken cancellationToken = default)
+    {
+        ThrowIfDisposed();
+        ArgumentOutOfRangeException.ThrowIfLessThan(level, 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(level, _instance.Machine.MaxLevel);
+        if (level > Math.Max(1, Status.Core.ActiveLevel))
+            await RequestLevelAsync(level, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Returns the merged type layout (serialization schema) of all connected members. Returns null if no member has announced a layout or
+    /// if the layouts are incompatible.
+    /// </summary>
+    internal async ValueTask<Layout?> GetPeerLayoutAsync()
+    {
+        List<Layout> layouts = [];
+        await Loop.InvokeAsync(() => (layouts = [.. _driver.PeerLayouts]).Count > 0).ConfigureAwait(false);
+        return layouts.Aggregate(layouts.FirstOrDefault(), static (mergedLayout, next) => mergedLayout?.FindConflict(next) is null ? mergedLayout?.Merge(next) : null);
+    }
+
+    /// <summary>
+    /// Returns an exception if some member cannot fully decode the commands, or null if all members can. Such commands must not be
+    /// committed: a member that fails to decode a command stops, and a member that ignores part of a command diverges.
+    /// </summary>
+    private GroupOfflineException<TCommand>? FindPendingUpgrade(ReadOnlySpan<TCommand> commands)
+    {
+        if (_driver.Context.Layouts is not { Members: { HasUndecodableCommands: true } members })
+            return null;
+        var bytes = new ArrayBufferWriter<byte>();
+        foreach (var command in commands)
+        {
+            bytes.ResetWrittenCount();
+            CommandEncoder.Encode(_instance.Machine.CommandCodec, command, bytes);
+            if (members.FindDecodingProblem(bytes.WrittenSpan) is { } unsupportedPart)
+                return new(Id, commands.ToArray(), OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, null, unsupportedPart);
+        }
+
+        return null;
+    }
+
+    private async Task RequestLevelAsync(int level, CancellationToken cancellationToken)
+    {
+        if (Options.Safety == Safety.Available)
+            throw new NotSupportedException($"The group {Id:N} cannot activate feature level {level} without a quorum. Set Replicas, or use Safety.Majority.");
+        var deadline = _groups.Context.Now + RetrySettings.DefaultTimeout;
+        FeatureLevelBlocker? blocker = null;
+        while (_groups.Context.Now < deadline)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            await Loop.InvokeAsync(() => (blocker = _driver.RequestFeatureLevel(level)) is null).ConfigureAwait(false);
+
+            // Give up only if this node is online. A node that is still catching up may yet learn that the level is already active, even
+            // though it is connected to a member with an older release.
+            if (blocker is { NeedsUpgrade: true } && IsOnline)
+                break;
+            try
+            {
+                await GroupCondition.Create(When.Status, status => status.Core.ActiveLevel >= level)
+                    .WaitAsync(Options.Consensus.HeartbeatInterval, cancellationToken).ConfigureAwait(false);
+                return;
+            }
+            catch (TimeoutException)
+            {
+                // The leader drops a request that it cannot carry out immediately, so the request is repeated.
+            }
+        }
+
+        var (reason, detail) = IsOnline
+            ? (OfflineReason.UpgradePending, blocker?.Reason ?? $"the leader has not activated feature level {level}; it may be connected to an older member")
+            : (OfflineReason.NoLeader, MissingVoters);
+        if (Status.Core.ActiveLevel < level)
+            throw new GroupOfflineException<TCommand>(Id, [], OfflineOutcome.NotSubmitted, reason, null, detail);
+    }
+
+    private MosaikDecodeException? FindQueryConflict() => Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict
+        ? new MosaikDecodeException($"the leader {leader:N} cannot answer strong queries of this node, because {conflict}", 0)
+        : null;
+}

@@ -1,0 +1,38 @@
+namespace Mosaik.Groups.Protocol.Raft.Leading;
+
+/// <summary>
+/// Coordinates unsealing a group that a migration has sealed (made read-only). Each member periodically sends an unseal request while no
+/// local migration needs the seal, and the leader unseals the group once all voters agree (docs/protocol/migrations.md#sealing).
+/// </summary>
+internal sealed class UnsealCoordinator
+{
+    private static readonly TimeSpan RequestInterval = TimeSpan.FromSeconds(1), RequestLifetime = TimeSpan.FromSeconds(3);
+
+    public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
+
+    /// <summary>
+    /// Returns whether all other voters are connected and have recently requested unsealing. A disconnected voter prevents unsealing,
+    /// because it may still be running the migration.
+    /// </summary>
+    public static bool HaveAllVotersAgreed(VoterSet voters, GroupMember self, BondTable bonds, TimeSpan now)
+    {
+        foreach (var bond in bonds)
+        {
+            if (bond.IsVoter && !(now - bond.UnsealRequestedAt <= RequestLifetime))
+                return false;
+        }
+
+        return voters.Members.All(voter => voter == self || bonds.Contains(voter));
+    }
+
+    /// <summary>
+    /// Returns whether to send an unseal request now. The first request is delayed by one interval, because a migration opens its source
+    /// group shortly before it registers as a holder of the seal.
+    /// </summary>
+    public bool TryStartRequest(bool isSealed, bool hasLocalHolders, TimeSpan now)
+    {
+        var (wantsUnseal, isDue) = (isSealed && !hasLocalHolders, now >= NextDeadline);
+        NextDeadline = !wantsUnseal ? TimeSpan.MaxValue : isDue || NextDeadline == TimeSpan.MaxValue ? now + RequestInterval : NextDeadline;
+        return wantsUnseal && isDue;
+    }
+}

@@ -1,0 +1,41 @@
+namespace Mosaik.Groups.Protocol.Raft.Leading;
+
+/// <summary>
+/// Chooses the target voter count in Majority mode from the members' configured counts (docs/protocol/groups.md#changing-the-voter-count).
+/// Growing needs a majority and shrinking needs unanimity. A single misconfigured member therefore has no effect, and the count cannot
+/// oscillate during a rolling restart.
+/// </summary>
+internal sealed class VoterCountAgreement(RaftSettings settings, BondTable bonds)
+{
+    /// <summary>
+    /// Returns a larger count if more than half of the voters and standbys are configured with it, or a smaller count if all of them are.
+    /// Returns <paramref name="current"/> otherwise, and also while a member without resizing support is connected.
+    /// </summary>
+    public int GetTargetCount(int current)
+    {
+        // Boyer-Moore majority vote: only the count that survives this pass can have a majority.
+        var (candidate, margin) = (settings.DesiredVoters, 1);
+        foreach (var bond in bonds)
+        {
+            if (bond.Profile.DesiredVoters is not { } desiredCount)
+                return current;
+            if (!bond.IsVoter)
+                continue;
+            if (margin == 0)
+                candidate = desiredCount;
+            margin += desiredCount == candidate ? 1 : -1;
+        }
+
+        if (candidate == current)
+            return current;
+        var (totalCount, agreeingCount) = (1, settings.DesiredVoters == candidate ? 1 : 0);
+        foreach (var bond in bonds)
+        {
+            totalCount += bond.IsVoter ? 1 : 0;
+            agreeingCount += bond.IsVoter && bond.Profile.DesiredVoters == candidate ? 1 : 0;
+        }
+
+        var isAgreed = candidate > current ? agreeingCount > totalCount / 2 : agreeingCount == totalCount;
+        return isAgreed ? candidate : current;
+    }
+}

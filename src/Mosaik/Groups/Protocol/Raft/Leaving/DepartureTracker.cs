@@ -1,0 +1,190 @@
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Voting;
+
+namespace Mosaik.Groups.Protocol.Raft.Leaving;
+
+/// <summary>Tracks graceful departures: which members are leaving, and when this node may stop (docs/protocol/groups.md#leaving).</summary>
+/// <remarks>
+/// Normally the leader releases a leaving member (tells it to stop), because only the leader knows whether a membership change still needs
+/// that member. This class also lets a node stop without a release if there is no leader, if the leader runs an earlier version, or if the
+/// leader does not respond.
+/// </remarks>
+internal sealed class DepartureTracker(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, KnownMembers knownMembers)
+{
+    private TimeSpan? _graceDeadline;
+    private bool _isUrgent;
+
+    /// <summary>The policy for choosing voters. It takes leaving members into account.</summary>
+    public VoterSelection Selection => field ??= new VoterSelection(settings, bonds, configs, knownMembers, this);
+
+    /// <summary>Whether the shutdown timeout of a leaving member is about to expire.</summary>
+    public bool IsUrgent => _isUrgent || HasBond(static (_, bond) => bond is { Departure: DeparturePhase.Announced, IsDepartureUrgent: true });
+
+    /// <summary>The phase of this node's own departure.</summary>
+    public DeparturePhase Phase { get; private set; }
+
+    /// <summary>When the grace period expires, so that <see cref="Evaluate"/> must run even without an input.</summary>
+    public TimeSpan Deadline => Phase == DeparturePhase.Announced && _graceDeadline is { } graceDeadline && graceDeadline > step.Now ? graceDeadline : TimeSpan.MaxValue;
+
+    /// <summary>Whether this node or a connected member is waiting to be released.</summary>
+    public bool IsAnyAwaitingRelease => Phase == DeparturePhase.Announced || HasBond(static (_, bond) => bond.Departure == DeparturePhase.Announced);
+
+    /// <summary>The members that wait to be released, in the order of their announcements. This node comes last.</summary>
+    public List<GroupMember> MembersAwaitingRelease
+    {
+        get
+        {
+            List<BondView> leavingBonds = [];
+            foreach (var bond in bonds)
+            {
+                if (bond.Departure == DeparturePhase.Announced)
+                    leavingBonds.Add(bond);
+            }
+
+            List<GroupMember> members = [.. leavingBonds.OrderBy(static bond => bond.DepartureAnnouncedAt).Select(static bond => bond.Member)];
+            if (Phase == DeparturePhase.Announced)
+                members.Add(settings.Member);
+            return members;
+        }
+    }
+
+    /// <summary>
+    /// Whether leaving voters should stay longer to preserve the quorum (<see cref="RaftSettings.PreservesQuorumOnShutdown"/>). This applies only while
+    /// at least one voter or standby is not leaving.
+    /// </summary>
+    public bool ShouldPreserveQuorum => settings.PreservesQuorumOnShutdown && !configs.IsBelowMajority
+        && (Phase == DeparturePhase.None || HasBond(static (_, bond) => bond.IsStayingVoter));
+
+    // Long enough for the leader to respond, and for announcements from members that are leaving at the same time to arrive.
+    private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
+
+    /// <summary>Returns the departure phase of this node or of a connected voter, or null if the member is not connected as a voter.</summary>
+    public DeparturePhase? GetPhase(GroupMember member) =>
+        member == settings.Member ? Phase : bonds.Find(member) is { IsVoter: true } bond ? bond.Departure : null;
+
+    /// <summary>Whether a member is in the current voter set or in the last committed one.</summary>
+    public bool HasVote(GroupMember member) => configs.Current?.Contains(member) == true || configs.Committed?.Contains(member) == true;
+
+    public void Announce() => AdvanceTo(DeparturePhase.Announced);
+
+    /// <summary>
+    /// Announces that this node's shutdown timeout is about to expire, so that the leader no longer postpones a reduction of the voter set.
+    /// </summary>
+    public void MarkUrgent()
+    {
+        _isUrgent = true;
+        foreach (var bond in bonds)
+            SendPhase(bond);
+    }
+
+    public void MarkFinal() => AdvanceTo(DeparturePhase.Final);
+
+    /// <summary>On the leader, releases a waiting member, which may be the leader itself.</summary>
+    public void Release(GroupMember member)
+    {
+        if (bonds.Find(member) is not { } bond)
+        {
+            MarkFinal();
+            return;
+        }
+
+        bond.Departure = DeparturePhase.Final;
+        step.Send(bond, RaftFrames.EncodeLeaving(LeavingStep.Released));
+    }
+
+    /// <summary>
+    /// Sends this node's departure phase to a peer. On a new connection it is sent before any response, so that the leader does not try to
+    /// make this node a voter.
+    /// </summary>
+    public void SendPhase(BondView bond)
+    {
+        if (Phase != DeparturePhase.None && bond.AnnouncesDeparture)
+            step.Send(bond, RaftFrames.EncodeLeaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced, _isUrgent));
+    }
+
+    /// <summary>Handles a Leaving message. Returns false if it is malformed.</summary>
+    public bool TryReceive(BondView bond, ReadOnlySpan<byte> message)
+    {
+        if (!bond.AnnouncesDeparture || message is not [_, <= (byte)LeavingStep.Released and var phase, ..])
+            return false;
+        bond.IsDepartureUrgent |= message is [_, _, 1, ..];
+        if ((LeavingStep)phase == LeavingStep.Final)
+            bond.Departure = DeparturePhase.Final;
+        else if ((LeavingStep)phase == LeavingStep.Announced && bond.Departure == DeparturePhase.None)
+            (bond.Departure, bond.DepartureAnnouncedAt) = (DeparturePhase.Announced, step.Now);
+        else if ((LeavingStep)phase == LeavingStep.Released && Phase == DeparturePhase.Announced)
+            MarkFinal();
+        return true;
+    }
+
+    /// <summary>Decides whether this node may stop without a release from the leader. Called after each event loop iteration.</summary>
+    /// <param name="leader">The current leader, which may be this node; null if there is none.</param>
+    /// <param name="awaitsSuccessor">Whether a leadership transfer is in progress. The successor's election may need this node's vote.</param>
+    public void Evaluate(GroupMember? leader, bool awaitsSuccessor)
+    {
+        if (Phase != DeparturePhase.Announced)
+            return;
+        var voterSet = configs.Current;
+        if (settings.IsMajority && (voterSet is null || CountRemainingVoters(voterSet) < configs.QuorumSize))
+        {
+            MarkFinal();   // no membership change can be committed, with or without this node
+            return;
+        }
+
+        var isNeeded = voterSet is not null && IsNeeded(voterSet);
+        var canLeaderRelease = leader is { } leaderMember && bonds.Find(leaderMember) is not { AnnouncesDeparture: false };
+        if (awaitsSuccessor)
+            _graceDeadline = null;
+        else if (!isNeeded && !canLeaderRelease)
+            MarkFinal();
+        else if (!isNeeded || (leader is not null && !canLeaderRelease && IsNextToLeave(voterSet!))) // isNeeded implies a voter set
+            MarkFinalAfterGracePeriod();
+        else
+            _graceDeadline = null;
+    }
+
+    private void AdvanceTo(DeparturePhase phase)
+    {
+        if (phase <= Phase)
+            return;
+        Phase = phase;
+        foreach (var bond in bonds)
+            SendPhase(bond);
+    }
+
+    private void MarkFinalAfterGracePeriod()
+    {
+        _graceDeadline ??= step.Now + GracePeriod;
+        if (step.Now >= _graceDeadline)
+            MarkFinal();
+    }
+
+    /// <summary>The number of voters that are present and whose departure is not final.</summary>
+    private int CountRemainingVoters(VoterSet voterSet) => voterSet.Members.Count(member => GetPhase(member) < DeparturePhase.Final);
+
+    private bool IsChanging(VoterSet voterSet) => voterSet != configs.Committed || voterSet.Count > settings.GetTargetSize(voterSet);
+
+    private bool IsNeeded(VoterSet voterSet) => HasVote(settings.Member)
+        && (IsChanging(voterSet) || ShouldPreserveQuorum || HasBond(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
+            || Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null);
+
+    private bool DependsOnRelease(BondView bond) => Selection.NeedsRelease(settings.Member) && bond is { IsStayingVoter: true, SupportsReduction: true };
+
+    private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
+
+    // A leader that runs an earlier version replaces a voter only after the voter has stopped. Leaving voters therefore stop one at a time,
+    // in id order. Each waits until the remaining voters plus one standby can commit the entry that adds the standby.
+    private bool IsNextToLeave(VoterSet voterSet) => !IsChanging(voterSet) && CountRemainingVoters(voterSet) > (voterSet.Count + 1) / 2
+        && !voterSet.Members.Any(member => member < settings.Member && GetPhase(member) == DeparturePhase.Announced);
+
+    private bool HasBond(Func<DepartureTracker, BondView, bool> isMatch)
+    {
+        foreach (var bond in bonds)
+        {
+            if (isMatch(this, bond))
+                return true;
+        }
+
+        return false;
+    }
+}

@@ -1,0 +1,188 @@
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>The state of one consumer group: its settings, the jobs that are not assigned to a worker, and the ordering keys in use.</summary>
+/// <remarks>
+/// Jobs with the same ordering key run one at a time. When a job becomes due, it acquires its key, or is blocked if another job owns the
+/// key. A job keeps its key across retries.
+/// </remarks>
+internal sealed class ConsumerGroupState(ConsumerGroupCounters totals)
+{
+    private readonly SortedSet<StoredJob>[] _lists = [.. Enum.GetValues<JobListKind>().Select(static _ => new SortedSet<StoredJob>(StoredJob.DueTimeComparer))];
+    private readonly HashSet<byte[]> _ownedKeys = new(JobBody.OrderingKeyComparer);
+    private readonly Dictionary<byte[], Queue<StoredJob>> _blockedByKey = new(JobBody.OrderingKeyComparer);
+
+    // The index is built on first use, so that a queue whose jobs are never looked up does not spend memory on the index.
+    private Dictionary<long, StoredJob>? _jobsByNumber;
+    private int _unloadedWaitingCount, _unloadedDelayedCount;
+
+    public ConsumerGroupCounters Totals { get; } = totals;
+
+    public string Name => Totals.Name;
+
+    public GroupPolicy Policy { get; set; } = new(Subscription.Unrestricted, null, IsPaused: false, FormerTypes: []);
+
+    /// <summary>The size of the group's jobs, including its running jobs.</summary>
+    public long Bytes { get; set; }
+
+    /// <summary>
+    /// The failed attempts since the last completed job. Snapshots omit this diagnostic value, so replicas may disagree on it.
+    /// </summary>
+    public (long Count, string LastError) RecentFailures { get; set; } = (0, "");
+
+    public SortedDictionary<long, StoredJob> DeadLetters { get; } = [];
+
+    public bool HasReadyJobs => this[JobListKind.Ready].Count > 0;
+
+    public int WaitingCount => this[JobListKind.Ready].Count + this[JobListKind.Blocked].Count + this[JobListKind.Interrupted].Count + _unloadedWaitingCount;
+
+    public int Delayed => this[JobListKind.Delayed].Count + this[JobListKind.Successor].Count + _unloadedDelayedCount;
+
+    public long NextDueAt => GetEarliestDueTime(JobListKind.Delayed);
+
+    /// <summary>When the retention time of the oldest dead letter ends, or <see cref="long.MaxValue"/>.</summary>
+    public long NextDeadLetterExpiresAt => Policy.Subscription.RetentionMs is > 0 and var retention && DeadLetters.Count > 0 ? GetEarliestDueTime(JobListKind.DeadLetters) + retention : long.MaxValue;
+
+    /// <summary>When the longest-waiting job became due, or <see cref="long.MaxValue"/> if no job is waiting.</summary>
+    public long OldestDueAt => Math.Min(OldestReadyAt, GetEarliestDueTime(JobListKind.Blocked));
+
+    /// <summary>Like <see cref="OldestDueAt"/>, but without the jobs that wait for their ordering key.</summary>
+    public long OldestReadyAt => Math.Min(GetEarliestDueTime(JobListKind.Ready), GetEarliestDueTime(JobListKind.Interrupted));
+
+    /// <summary>The jobs in one list, ordered by due time. Callers must not modify the set.</summary>
+    public SortedSet<StoredJob> this[JobListKind list] => _lists[(int)list];
+
+    public static JobState GetState(JobListKind list) =>
+        list switch { JobListKind.DeadLetters => JobState.DeadLetter, JobListKind.Delayed or JobListKind.Successor => JobState.Delayed, _ => JobState.Waiting };
+
+    public IEnumerable<SortedSet<StoredJob>> GetLists(JobState state) => _lists.Where((_, list) => GetState((JobListKind)list) == state);
+
+    public StoredJob? Find(long number) => (_jobsByNumber ??= _lists.SelectMany(static jobs => jobs).ToDictionary(static job => job.Number)).GetValueOrDefault(number);
+
+    public JobListKind GetListKind(StoredJob job) => (JobListKind)Array.FindIndex(_lists, jobs => jobs.Contains(job));
+
+    public void Add(StoredJob job, long now)
+    {
+        // Promotion is limited per command, so due jobs may remain in the delayed list. A new job must not overtake them.
+        if (job.DueAt > now || NextDueAt <= now)
+            AddToList(JobListKind.Delayed, job);
+        else
+            AddDueJob(job);
+    }
+
+    public void PromoteDueJobs(long now, int maxCount)
+    {
+        for (var i = 0; i < maxCount && NextDueAt <= now; i++)
+            AddDueJob(TakeFirst(JobListKind.Delayed));
+    }
+
+    /// <summary>Adds a job to a list without acquiring the job's ordering key.</summary>
+    public void AddToList(JobListKind list, StoredJob job)
+    {
+        this[list == JobListKind.Ready && job.History?.CrashCount > 0 ? JobListKind.Interrupted : list].Add(job);
+        _jobsByNumber?.Add(job.Number, job);
+        if (list == JobListKind.DeadLetters)
+            DeadLetters.Add(job.Number, job);
+        if (list != JobListKind.Blocked)
+            return;
+        if (!_blockedByKey.TryGetValue(job.Body, out var waiters))
+            _blockedByKey.Add(job.Body, waiters = new Queue<StoredJob>(1));
+        waiters.Enqueue(job);
+    }
+
+    public StoredJob TakeFirst(JobListKind list) => Take(list, this[list].Min!); // callers check that the list is not empty
+
+    /// <summary>Removes a job from its list without releasing the job's ordering key.</summary>
+    public StoredJob Take(JobListKind list, StoredJob job)
+    {
+        this[list].Remove(job);
+        _jobsByNumber?.Remove(job.Number);
+        if (list == JobListKind.DeadLetters)
+            DeadLetters.Remove(job.Number);
+        if (list != JobListKind.Blocked || !_blockedByKey.Remove(job.Body, out var waiters))
+            return job;
+        if (waiters.Peek().Number == job.Number)
+            waiters.Dequeue();
+        else
+            waiters = Exclude(waiters, job.Number);
+        if (waiters.TryPeek(out var next))
+            _blockedByKey.Add(next.Body, waiters); // the entry gets a new key so that the removed job's body can be collected
+        return job;
+
+        static Queue<StoredJob> Exclude(Queue<StoredJob> jobs, long number) => new(jobs.Where(other => other.Number != number));
+    }
+
+    /// <summary>Removes a job from whichever list holds it, and releases the ordering key if the job owns the key.</summary>
+    public void Remove(StoredJob job)
+    {
+        var list = GetListKind(job);
+        Take(list, job);
+        if (IsKeyOwner(list, job))
+            ReleaseKey(job);
+    }
+
+    /// <summary>Releases the ordering key of a finished job, and unblocks the next job with that key.</summary>
+    public void ReleaseKey(StoredJob job)
+    {
+        if (HasKey(job) && _ownedKeys.Remove(job.Body) && _blockedByKey.TryGetValue(job.Body, out var waiters))
+            AddDueJob(Take(JobListKind.Blocked, waiters.Peek()));
+    }
+
+    /// <summary>Acquires the job's ordering key, if the job has one. Returns false if another job owns the key.</summary>
+    public bool TryAcquireKey(StoredJob job) => !HasKey(job) || _ownedKeys.Add(job.Body);
+
+    /// <summary>Whether a job with the ordering key of <paramref name="body"/> is ready, running or waiting for a retry.</summary>
+    public bool IsKeyInUse(byte[] body) => _ownedKeys.Contains(body);
+
+    /// <summary>Returns a shallow copy of all job lists. Blocked jobs keep their order.</summary>
+    public (JobListKind Place, StoredJob[] Jobs)[] CopyLists() =>
+    [
+        (JobListKind.Delayed, [.. this[JobListKind.Delayed]]),
+        (JobListKind.Ready, [.. this[JobListKind.Ready], .. this[JobListKind.Interrupted]]),
+        (JobListKind.Blocked, [.. _blockedByKey.Values.SelectMany(static waiters => waiters)]),
+        (JobListKind.DeadLetters, [.. DeadLetters.Values]),
+        (JobListKind.Successor, [.. this[JobListKind.Successor]]),
+    ];
+
+    /// <summary>
+    /// Drops the waiting and delayed jobs to free memory. The counts are preserved, so that the statistics do not report an empty queue.
+    /// </summary>
+    public void Unload()
+    {
+        (_unloadedWaitingCount, _unloadedDelayedCount, _jobsByNumber) = (WaitingCount, Delayed, null);
+        foreach (var jobs in GetLists(JobState.Waiting).Concat(GetLists(JobState.Delayed)))
+            jobs.Clear();
+        _blockedByKey.Clear();
+        _ownedKeys.Clear();
+    }
+
+    /// <summary>Adds a job that was loaded from a snapshot.</summary>
+    public void Restore(JobListKind list, StoredJob job)
+    {
+        if (IsKeyOwner(list, job))
+            TryAcquireKey(job);
+        AddToList(list, job);
+    }
+
+    private static bool HasKey(StoredJob job) => !new JobBody(job.Body).Key.IsEmpty;
+
+    private static bool IsKeyOwner(JobListKind list, StoredJob job) =>
+        list is JobListKind.Ready or JobListKind.Interrupted || (list == JobListKind.Delayed && job.History is not null);
+
+    private long GetEarliestDueTime(JobListKind list) => this[list].Min?.DueAt ?? long.MaxValue;
+
+    private void AddDueJob(StoredJob job) => AddToList(job.History is not null || TryAcquireKey(job) ? JobListKind.Ready : JobListKind.Blocked, job);
+}
+
+internal enum JobListKind : byte
+{
+    Delayed,
+    Ready,
+    Blocked,
+    DeadLetters,
+
+    /// <summary>The job has replaced a running job with the same id, and waits for that attempt to end.</summary>
+    Successor,
+
+    /// <summary>The job is ready, and has been interrupted by an expired lease. Snapshots store such a job as <see cref="Ready"/>.</summary>
+    Interrupted,
+}

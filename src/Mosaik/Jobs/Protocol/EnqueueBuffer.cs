@@ -1,0 +1,79 @@
+using Mosaik.Groups;
+using Mosaik.Services.Protocol.Sessions;
+
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>
+/// This process's pending enqueue requests from one <see cref="JobOrigin"/>. While the work queue is full, the requests wait in order.
+/// </summary>
+/// <param name="origin">The origin, which determines how much of the queue's reserve the requests may use.</param>
+/// <param name="maxBytes">The work queue's size limit. It also limits the total size of the requests that wait here.</param>
+/// <param name="completedRequests">The list to which completed requests are added.</param>
+internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobRequest> completedRequests)
+{
+    // How often to retry while the work queue appears full. Deduplication ids expire only when a command is applied, so the retry itself
+    // may free enough space.
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+
+    private long _pendingBytes;
+    private TimeSpan? _retryAt;
+
+    public JobOrigin Origin => origin;
+
+    public SessionCore<JobRequest> Requests => field ??= new((request, outcome) =>
+        CompleteRequest(request, outcome == OfflineOutcome.Unknown ? JobReply.Unknown : _retryAt is not null ? JobReply.Full : JobReply.NotSubmitted));
+
+    public void Add(JobRequest request)
+    {
+        if (_pendingBytes == 0)
+            _retryAt = null; // no earlier request is still waiting for space
+        _pendingBytes += request.Bytes;
+        if (request.Bytes > maxBytes || _pendingBytes > Math.Max(maxBytes, 64 * RequestQueue.MaxBatchBytes))
+            CompleteRequest(request, JobReply.Full);
+        else
+            Requests.Add(request);
+    }
+
+    public TimeSpan GetNextSendTime(QueueReplicaCore replica) => Requests.NextRequest is not { } nextRequest ? TimeSpan.MaxValue
+        : _retryAt is { } retryAt && replica.Bytes + replica.GetRequiredBytes(nextRequest.Job, nextRequest.Details.Type) > GetSizeLimit(replica) ? retryAt : TimeSpan.Zero;
+
+    /// <summary>Moves requests into the batch, and returns the size limit that the command must carry.</summary>
+    public long FillBatch(QueueReplicaCore replica)
+    {
+        // Send the first job even if the local replica shows too little space, because only the state machine can decide whether the job
+        // fits.
+        var limit = GetSizeLimit(replica);
+        var (freeBytes, bytes) = (limit - replica.Bytes, 0);
+        while (Requests is { BatchCount: < JobLimits.MaxBatchItems, NextRequest: { } request } && bytes < RequestQueue.MaxBatchBytes)
+        {
+            (freeBytes, bytes) = (freeBytes - replica.GetRequiredBytes(request.Job, request.Details.Type), bytes + request.Bytes);
+            if (freeBytes < 0 && Requests.BatchCount > 0)
+                break;
+            Requests.MoveNextToBatch();
+        }
+
+        return limit;
+    }
+
+    public void OnResults(Func<int, int> getResult, TimeSpan now)
+    {
+        if (Requests.BatchCount == 0)
+            return;
+        _retryAt = null;
+        Requests.CompleteBatch((request, i) =>
+        {
+            if (getResult(i) is not JobReply.Full and var result)
+                CompleteRequest(request, result);
+            else
+                _retryAt = now + RetryInterval;
+        });
+    }
+
+    private long GetSizeLimit(QueueReplicaCore replica) => JobLimits.GetLimitWithReserve(maxBytes, origin, Requests.NextRequest is { } nextRequest ? replica.GetRequiredBytes(nextRequest.Job, nextRequest.Details.Type) : 0);
+
+    private void CompleteRequest(JobRequest request, int result)
+    {
+        if (request.TryComplete(result, completedRequests))
+            _pendingBytes -= request.Bytes;
+    }
+}

@@ -1,0 +1,155 @@
+namespace Mosaik.Jobs.Protocol;
+
+// Admits new jobs, and accounts for the size of the queue.
+internal sealed partial class QueueReplicaCore
+{
+    private const int ShortErrorLength = 100;
+
+    private long _jobBytes, _errorBytes;
+
+    /// <summary>The size of the queue, as counted against the <c>MaxBytes</c> limit.</summary>
+    public long Bytes => _jobBytes + _ids.Bytes + Receipts.Bytes + _scheduleBytes;
+
+    /// <summary>The types of the jobs that had no subscriber. Snapshots omit this diagnostic value, so replicas may disagree on it.</summary>
+    public List<string> DroppedTypes { get; } = [];
+
+    /// <summary>Returns the number of bytes that a new job would add to the queue's size.</summary>
+    public long GetRequiredBytes(NewJob job, string? type = null) =>
+        ((long)CountSubscribers(type) * (JobLimits.OverheadBytes + job.Body.Length)) + JobIds.GetSize(JobBody.DecodeHeader(new JobBody(job.Body).Id));
+
+    /// <summary>
+    /// Truncates an error to fit into the queue. Errors are stored in full until they use an eighth of the queue's size limit, and are then
+    /// cut to <see cref="ShortErrorLength"/> characters until they use a quarter.
+    /// </summary>
+    /// <param name="error">The error.</param>
+    /// <param name="maxBytes">The size limit of the queue.</param>
+    /// <param name="pendingBytes">The size of the errors that precede this error in a command that has not been applied yet.</param>
+    /// <param name="senderCount">The number of processes that may be filling the same space concurrently.</param>
+    public string TruncateError(string error, long maxBytes, long pendingBytes = 0, int senderCount = 1)
+    {
+        var length = Math.Min(CountCharacters(maxBytes - Bytes), Math.Max(
+            CountCharacters((maxBytes / 8) - _errorBytes), Math.Min(ShortErrorLength, CountCharacters((maxBytes / 4) - _errorBytes))));
+        return error.Length <= length ? error : JobText.Truncate(error, (int)length);
+
+        long CountCharacters(long freeBytes) => Math.Max(0, (freeBytes / senderCount) - pendingBytes) / 2;
+    }
+
+    /// <summary>Returns the maximum body size that a job of this type could have if the queue were empty.</summary>
+    public long GetMaxJobBytes(string? type, long maxBytes) => _groups.Select(static group => group.Policy.Subscription)
+        .Where(item => item.MaxBytes > 0 && item.Includes(type)).Select(static item => item.MaxBytes)
+        .Append(maxBytes / Math.Max(1, CountSubscribers(type))).Min() - JobLimits.OverheadBytes;
+
+    /// <summary>Returns the subscriber of a type that has the least space left in its quota.</summary>
+    public ConsumerGroupState? FindFullestGroup(string? type, long maxBytes) => _groups.Where(group => group.Policy.Subscription.Includes(type))
+        .MinBy(group => GetQuota(group, maxBytes) - group.Bytes);
+
+    /// <summary>Returns the size up to which publishers may fill a consumer group, or <see cref="long.MaxValue"/> if the group has no quota.</summary>
+    public long GetQuota(ConsumerGroupState group, long maxBytes) => group.Policy.Subscription switch
+    {
+        { MaxBytes: > 0 and var quota } => quota,
+
+        // By default, a group's quota is the queue's free space, so a group whose workers are down always leaves space for other types.
+        { Types: not [] } when _groups.Count > 1 && group.Bytes > 0 => Math.Max(1, maxBytes - Bytes),
+        _ => long.MaxValue,
+    };
+
+    /// <summary>Enqueues a job from an outbox or a schedule, independently of the other jobs of the command.</summary>
+    private int EnqueuePreparedJob(PreparedJob job, AdmissionSettings admission)
+    {
+        var isFull = false;
+        return Array.TrueForAll(admission.Groups, TryAddGroup)
+            ? Enqueue(new NewJob(job.Body, job.DelayMs, null), job.Details, JobOrigin.Publisher, admission, ref isFull)
+            : JobReply.TooManyGroups;
+    }
+
+    private int Enqueue(NewJob job, JobDetails details, JobOrigin origin, AdmissionSettings admission, ref bool isFull)
+    {
+        var id = JobBody.DecodeHeader(new JobBody(job.Body).Id);
+        var existingEntry = _ids.Find(id);
+        if (existingEntry is { IsReusable: false } && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && IsActive(existingEntry))))
+            return JobReply.Ignored;
+        if (job.ScheduleOccurrence is { } scheduledRun && (scheduledRun.Time > Time || scheduledRun.Time <= FindScheduleProgress(scheduledRun.Name)?.Time || _storedSchedules.ContainsKey(scheduledRun.Name)))
+            return JobReply.Ignored;
+
+        var (growth, exceedsQuota) = (GetRequiredBytes(job, details.Type) - JobIds.GetSize(existingEntry?.Id), false);
+        foreach (var group in _groups)
+        {
+            var replacedBytes = existingEntry is null ? 0 : group.Find(existingEntry.Number)?.CountBytes() ?? 0;
+            growth -= replacedBytes;
+            exceedsQuota |= group.Policy.Subscription.Includes(details.Type)
+                && ExceedsQuota(group, JobLimits.OverheadBytes + job.Body.Length - replacedBytes, origin, admission);
+        }
+
+        // Once a job does not fit, reject the remaining jobs of the command too, so that a smaller job cannot overtake it.
+        isFull = isFull || (!exceedsQuota && Bytes + growth > admission.MaxBytes);
+        if (isFull)
+            return JobReply.Full;
+        if (exceedsQuota)
+            return JobReply.GroupFull;
+        if (_groups.Count == 0)
+            TryAddGroup("");
+        if (existingEntry is not null)
+            Withdraw(existingEntry, WithdrawalReason.Replaced);
+        if (job.ScheduleOccurrence is { } occurrence)
+            RecordScheduleProgress(occurrence.Name, occurrence.Definition);
+        if (details.Type is { } type && CountSubscribers(type) == 0 && DroppedTypes.Count < JobLimits.MaxTypes && !DroppedTypes.Contains(type))
+            DroppedTypes.Add(type);
+        var storedJob = new StoredJob(++_lastJobNumber, Time + job.DelayMs, job.Body, null);
+        if (id is not null)
+            _ids.Assign(id, storedJob.Number, CountSubscribers(details.Type), admission.DeduplicationWindowMs, Time);
+        foreach (var group in _groups)
+        {
+            if (!group.Policy.Subscription.Includes(details.Type))
+                continue;
+            if (existingEntry is not null && MustAwaitPredecessor(group, storedJob, existingEntry.Id))
+                group.AddToList(JobListKind.Successor, storedJob);
+            else
+                group.Add(storedJob, Time);
+            group.Totals.EnqueuedCount++;
+            AdjustSize(group, storedJob, 1);
+        }
+
+        return JobReply.Accepted;
+    }
+
+    private int CountSubscribers(string? type)
+    {
+        var count = _groups.Count == 0 ? 1 : 0;
+        foreach (var group in _groups)
+            count += group.Policy.Subscription.Includes(type) ? 1 : 0;
+        return count;
+    }
+
+    private bool ExceedsQuota(ConsumerGroupState group, long growth, JobOrigin origin, AdmissionSettings admission) =>
+        growth > 0 && group.Bytes + growth > JobLimits.GetLimitWithReserve(GetQuota(group, admission.MaxBytes), origin, growth);
+
+    private bool IsActive(IdEntry entry) => entry.CopyCount > _groups.Count(group => group.DeadLetters.ContainsKey(entry.Number));
+
+    // A shared ordering key already prevents the two jobs from overlapping, and also keeps the successor's position among the key's jobs.
+    private bool MustAwaitPredecessor(ConsumerGroupState group, StoredJob job, string id) => FindRunning(id).Exists(attempt =>
+        attempt.Group == group.Name && (new JobBody(job.Body).Key.IsEmpty || !JobBody.OrderingKeyComparer.Equals(attempt.Job.Body, job.Body)));
+
+    private StoredJob UpdateJob(ConsumerGroupState group, StoredJob job, long dueAt, JobHistory? history)
+    {
+        var updatedJob = job with { DueAt = dueAt, History = history };
+        AdjustSize(group, job, -1);
+        AdjustSize(group, updatedJob, 1);
+        return updatedJob;
+    }
+
+    private void Release(ConsumerGroupState group, StoredJob job, JobState outcome)
+    {
+        AdjustSize(group, job, -1);
+        if (job.ReadId() is not { } id)
+            return;
+        _ids.Release(id, job, outcome, Time);
+        FinishedIds.Add(id);
+    }
+
+    private void AdjustSize(ConsumerGroupState group, StoredJob job, int sign)
+    {
+        _jobBytes += sign * job.CountBytes();
+        _errorBytes += sign * 2L * (job.History?.Error.Length ?? 0);
+        group.Bytes += sign * job.CountBytes();
+    }
+}

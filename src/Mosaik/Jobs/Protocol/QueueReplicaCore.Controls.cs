@@ -1,0 +1,169 @@
+using System.Text;
+using Mosaik.Jobs.Protocol.Outbox;
+
+namespace Mosaik.Jobs.Protocol;
+
+// The administrative requests and subscriptions of feature level 2 (docs/protocol/jobs.md#feature-level-2).
+internal sealed partial class QueueReplicaCore
+{
+    /// <summary>
+    /// How long the types of a departed worker stay subscribed. Without this delay, a group would miss a new type whenever the only
+    /// replica of the new release restarts during a rolling update.
+    /// </summary>
+    public const long TypeRetentionMs = 10 * TimeSpan.MillisecondsPerMinute;
+
+    /// <summary>Whether the whole queue was paused, so that new consumer groups start paused.</summary>
+    public bool IsPaused { get; private set; }
+
+    /// <summary>The maximum number of running jobs in each consumer group, or 0 for no limit.</summary>
+    public int ConcurrencyLimit { get; private set; }
+
+    public OutboxReceipts Receipts { get; } = new();
+
+    public IEnumerable<ConsumerGroupState> SelectGroups(string? name) => _groups.Where(group => name is null || group.Name == name);
+
+    /// <summary>Returns the running attempts of the jobs that have an id, including replaced jobs.</summary>
+    public List<Assignment> FindRunning(string id)
+    {
+        var bytes = Encoding.UTF8.GetBytes(id);
+        return _ids.Find(id)?.CopyCount > 0 ? [.. RunningJobs.Where(attempt => new JobBody(attempt.Job.Body).Id.SequenceEqual(bytes))] : [];
+    }
+
+    private static StoredJob[] SelectJobs(ConsumerGroupState group, JobState state, long number) =>
+        number == 0 ? [.. group.GetLists(state).SelectMany(static jobs => jobs)]
+        : group.Find(number) is { } job && ConsumerGroupState.GetState(group.GetListKind(job)) == state ? [job] : [];
+
+    private int ApplyControl(JobControl control, AdmissionSettings admission)
+    {
+        switch (control.Verb)
+        {
+            case ControlVerb.Cancel when _ids.Find(control.Id) is { } entry:
+                var canceledCount = Withdraw(entry, WithdrawalReason.Canceled);
+                if (canceledCount > 0)
+                    _ids.AllowReuse(entry.Id);
+                return canceledCount;
+            case ControlVerb.Remove:
+                return SelectGroups(control.Group).Sum(group => RemoveJobs(group, control.State, control.Number));
+            case ControlVerb.RunNow:
+                return SelectGroups(control.Group).Sum(group => MakeDue(group, control.Number));
+            case ControlVerb.Pause or ControlVerb.Resume:
+                return SetPaused(control.Group, control.Verb == ControlVerb.Pause);
+            case ControlVerb.LimitConcurrency:
+                ConcurrencyLimit = int.CreateSaturating(control.Number);
+                return JobReply.Accepted;
+            case ControlVerb.Forward when control.Batch is { } batch:
+                Receipts.Accept(batch, row =>
+                    PreparedJob.Decode(row.Job) is { } job && EnqueuePreparedJob(job with { DelayMs = Math.Max(0, job.DelayMs - row.WaitedMs) }, admission) >= 0);
+                return JobReply.Accepted;
+            case ControlVerb.ChangeSchedule when control.Schedule is { } change:
+                return ChangeSchedule(change, admission);
+            default:
+                return JobReply.Ignored;
+        }
+    }
+
+    /// <summary>
+    /// Deletes the queued jobs with an id, prevents retries of the running jobs with that id, and returns how many were affected.
+    /// </summary>
+    private int Withdraw(IdEntry entry, WithdrawalReason reason)
+    {
+        var count = 0;
+        foreach (var group in _groups)
+        {
+            if (group.Find(entry.Number) is not { } job)
+                continue;
+            Delete(group, job);
+            count++;
+        }
+
+        return count + FindRunning(entry.Id).Count(attempt => TryWithdraw(attempt, reason));
+    }
+
+    private bool TryWithdraw(Assignment attempt, WithdrawalReason reason)
+    {
+        var withdrawnJobs = _processes[attempt.Session].WithdrawnJobs;
+        if (withdrawnJobs.GetValueOrDefault(attempt.FencingToken) >= reason)
+            return false;
+        withdrawnJobs[attempt.FencingToken] = reason;
+        return true;
+    }
+
+    private int RemoveJobs(ConsumerGroupState group, JobState state, long number)
+    {
+        if (state == JobState.Running)
+            return RunningJobs.Count(attempt => attempt.Group == group.Name && (number == 0 || attempt.Job.Number == number) && TryWithdraw(attempt, WithdrawalReason.Canceled));
+        var selectedJobs = SelectJobs(group, state, number);
+        foreach (var job in selectedJobs)
+            Delete(group, job);
+        return selectedJobs.Length;
+    }
+
+    private void Delete(ConsumerGroupState group, StoredJob job)
+    {
+        Release(group, job, group.DeadLetters.ContainsKey(job.Number) ? JobState.Discarded : JobState.Canceled);
+        group.Remove(job);
+    }
+
+    private int MakeDue(ConsumerGroupState group, long number)
+    {
+        var selectedJobs = SelectJobs(group, JobState.Delayed, number);
+        foreach (var job in selectedJobs)
+        {
+            var list = group.GetListKind(job);
+            group.AddToList(list, group.Take(list, job) with { DueAt = Math.Min(job.DueAt, Time) });
+        }
+
+        group.PromoteDueJobs(Time, promotionLimit);
+        return selectedJobs.Length;
+    }
+
+    private int SetPaused(string? name, bool isPaused)
+    {
+        if (name is null)
+            IsPaused = isPaused;
+        foreach (var group in SelectGroups(name))
+            group.Policy = group.Policy with { IsPaused = isPaused };
+        return name is null || FindGroup(name) is not null ? JobReply.Accepted : JobReply.Ignored;
+    }
+
+    /// <summary>
+    /// Deletes expired dead letters, and unsubscribes from the types of workers that have been gone for <see cref="TypeRetentionMs"/>.
+    /// </summary>
+    private void ApplyRetention(ConsumerGroupState group)
+    {
+        for (var i = 0; i < promotionLimit && group.NextDeadLetterExpiresAt <= Time; i++)
+            Release(group, group.TakeFirst(JobListKind.DeadLetters), JobState.Discarded);
+        if (group.Policy.TypeRetentionDeadline is not { } deadline || deadline > Time)
+            return;
+        group.Policy = group.Policy with { TypeRetentionDeadline = null };
+        MergeSubscriptions(group);
+    }
+
+    /// <summary>Updates the subscriptions of the groups that a process has joined or left, or for which it has sent a subscription.</summary>
+    private void UpdateSubscriptions(WorkerOffer[] previousOffers, WorkerOffer[] currentOffers, bool hasNewSubscriptions)
+    {
+        if (Level == 1)
+            return;
+        foreach (var group in _groups)
+        {
+            var (wasMember, isMember) = (Array.Exists(previousOffers, offer => offer.Group == group.Name), Array.Exists(currentOffers, offer => offer.Group == group.Name));
+            if (wasMember && !isMember)
+                group.Policy = group.Policy with { TypeRetentionDeadline = Time + TypeRetentionMs };
+            if (wasMember != isMember || (isMember && hasNewSubscriptions))
+                MergeSubscriptions(group);
+        }
+    }
+
+    private void MergeSubscriptions(ConsumerGroupState group)
+    {
+        var requestedSubscriptions = Processes.Where(process => process.FindOffer(group.Name) is not null)
+            .Select(process => Array.Find(process.Subscriptions, item => item.Group == group.Name) ?? Subscription.Unrestricted).ToList();
+        if (requestedSubscriptions.Count == 0)
+            return;
+        var mergedSubscription = requestedSubscriptions.Aggregate(static (all, next) => all.Merge(next));
+        if (group.Policy.TypeRetentionDeadline is not null)
+            mergedSubscription = mergedSubscription with { Types = mergedSubscription.Merge(group.Policy.Subscription).Types };
+        var formerTypes = group.Policy.Subscription.Types.Concat(group.Policy.FormerTypes).Except(mergedSubscription.Types, StringComparer.Ordinal);
+        group.Policy = group.Policy with { Subscription = mergedSubscription, FormerTypes = [.. formerTypes.Take(JobLimits.MaxTypes)] };
+    }
+}

@@ -1,0 +1,227 @@
+using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Jobs.Protocol.Schedules;
+using Mosaik.Postcard;
+using PolyType;
+
+namespace Mosaik.Jobs.Protocol;
+
+// Snapshots (docs/protocol/jobs.md#snapshots).
+internal sealed partial class QueueReplicaCore
+{
+    private const int TargetChunkBytes = 256 * 1024;
+
+    /// <summary>Whether <see cref="TryUnload"/> has dropped jobs, so that an export would be incomplete.</summary>
+    public bool IsUnloaded { get; private set; }
+
+    /// <summary>Takes a shallow copy of the state immediately, and serializes the copy lazily as the chunks are enumerated.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Save()
+    {
+        var header = new SavedHeader(Time, _lastJobNumber, _lastFencingToken, [.. _groups.Select(static group => group.Totals with { })], [.. _levelOneSchedules.Values]);
+        List<IEnumerable<SavedChunk>> parts = [[new SavedChunk { Header = header }]];
+        foreach (var process in Processes)
+        {
+            parts.Add([new SavedChunk { Process = new SavedProcess(process.Session, process.Heartbeat, process.LastSeenAt) }]);
+            parts.Add(Split(process.RunningJobs.Values.ToArray(), static attempt => attempt.Job.CountBytes()).Select(static chunk => new SavedChunk { RunningJobs = chunk }));
+        }
+
+        foreach (var (index, group) in _groups.Index())
+        {
+            foreach (var (list, jobs) in group.CopyLists())
+                parts.Add(Split(jobs, static job => job.CountBytes()).Select(chunk => new SavedChunk { Group = index, ListKind = list, Jobs = chunk }));
+        }
+
+        if (Level == 1)
+            parts.Add(SplitIds().Select(static chunk => new SavedChunk { Ids = Array.ConvertAll(chunk, static entry => new LevelOneIdEntry(entry.Id, entry.CopyCount, entry.WindowOrExpiresAt)) }));
+        var chunks = parts.SelectMany(static part => part);
+        return Sessions.Save()
+            .Concat((Level > 1 && _groups.Count > 1 ? OmitRepeatedBodies(chunks) : chunks).Select(static chunk => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(chunk)))
+            .Concat((Level > 1 ? SaveExtensions() : []).Select(static chunk => new ReadOnlyMemory<byte>([.. CommandExtension.Marker, .. PostcardSerializer.Default.Encode(chunk)])));
+    }
+
+    /// <summary>Loads a snapshot into this empty replica. Each chunk is dequeued as it is read, so that it can be garbage-collected.</summary>
+    public QueueReplicaCore Load(Queue<ReadOnlyMemory<byte>> chunks)
+    {
+        for (var sessionChunkCount = LoadSessions(chunks); sessionChunkCount > 0; sessionChunkCount--)
+            chunks.Dequeue();
+        Dictionary<long, byte[]> bodies = [];
+        Dictionary<string, long> jobNumbersById = new(StringComparer.Ordinal);
+        while (chunks.TryDequeue(out var bytes))
+        {
+            if (bytes.Span.StartsWith(CommandExtension.Marker))
+                LoadExtension(PostcardSerializer.Default.Decode<SavedExtension>(bytes.Span[CommandExtension.Marker.Length..], PostcardForm.Canonical));
+            else
+                Load(PostcardSerializer.Default.Decode<SavedChunk>(bytes.Span, PostcardForm.Canonical), bodies, jobNumbersById);
+        }
+
+        return this;
+    }
+
+    /// <summary>Frees memory by dropping the unassigned jobs. Called when a snapshot is about to replace this replica.</summary>
+    public bool TryUnload()
+    {
+        if (_jobBytes == 0)
+            return false;
+        _groups.ForEach(static group => group.Unload());
+        IsUnloaded = true;
+        return true;
+    }
+
+    private static IEnumerable<T[]> Split<T>(T[] items, Func<T, long> getSize)
+    {
+        for (var (start, end) = (0, 0); start < items.Length; start = end)
+        {
+            for (var bytes = 0L; end < items.Length && bytes < TargetChunkBytes; end++)
+                bytes += getSize(items[end]);
+            yield return items[start..end];
+        }
+    }
+
+    /// <summary>Replaces the body of a job with an empty array if the snapshot already contains the job for another consumer group.</summary>
+    private static IEnumerable<SavedChunk> OmitRepeatedBodies(IEnumerable<SavedChunk> chunks)
+    {
+        HashSet<long> writtenJobNumbers = [];
+        foreach (var chunk in chunks)
+            yield return chunk with { RunningJobs = Array.ConvertAll(chunk.RunningJobs, attempt => attempt with { Job = OmitRepeatedBody(attempt.Job) }), Jobs = Array.ConvertAll(chunk.Jobs, OmitRepeatedBody) };
+
+        StoredJob OmitRepeatedBody(StoredJob job) => writtenJobNumbers.Add(job.Number) ? job : job with { Body = [] };
+    }
+
+    private IEnumerable<IdEntry[]> SplitIds() => Split(_ids.ToArray(), static entry => JobIds.GetSize(entry.Id));
+
+    private IEnumerable<SavedExtension> SaveExtensions()
+    {
+        List<SavedExtension> settings = [new() { Queue = new(IsPaused, ConcurrencyLimit) }];
+        settings.AddRange(_groups.Select(static group => new SavedExtension { Group = new(group.Name, group.Policy) }));
+        foreach (var process in Processes)
+        {
+            settings.Add(new() { Worker = new(process.Session, [], [.. process.WithdrawnJobs.Select(static item => new SavedWithdrawal(item.Key, item.Value))]) });
+            settings.AddRange(process.Subscriptions.Select(subscription => new SavedExtension { Worker = new(process.Session, [subscription], []) }));
+        }
+
+        return settings
+            .Concat(SaveSchedules())
+            .Concat(SplitIds().Select(static chunk => new SavedExtension { Ids = chunk }))
+            .Concat(Receipts.ToArray().Select(static receipt => new SavedExtension { Receipt = receipt }));
+    }
+
+    private void LoadExtension(SavedExtension chunk)
+    {
+        if (chunk.Queue is { } queue)
+            (Level, IsPaused, ConcurrencyLimit) = (2, queue.IsPaused, queue.ConcurrencyLimit);
+        if (chunk.Group is { } group)
+            (FindGroup(group.Name) ?? throw new InvalidDataException("The snapshot of the work queue refers to an unknown consumer group.")).Policy = group.Policy;
+        if (chunk.Worker is { } worker)
+        {
+            var process = FindProcess(worker.Session) ?? throw new InvalidDataException("The snapshot of the work queue refers to an unknown worker.");
+            process.Subscriptions = [.. process.Subscriptions, .. worker.Subscriptions];
+            foreach (var (token, reason) in worker.WithdrawnJobs)
+                process.WithdrawnJobs[token] = reason;
+        }
+
+        Array.ForEach(chunk.Ids, _ids.Set);
+        Array.ForEach(chunk.Schedules, LoadSchedule);
+        if (chunk.Receipt is { } receipt)
+            Receipts.Add(receipt);
+    }
+
+    private int LoadSessions(Queue<ReadOnlyMemory<byte>> chunks) => Sessions.Load([.. chunks]);
+
+    private void Load(SavedChunk chunk, Dictionary<long, byte[]> bodies, Dictionary<string, long> jobNumbersById)
+    {
+        if (chunk.Header is { } header)
+        {
+            (Time, _lastJobNumber, _lastFencingToken) = (header.Time, header.LastNumber, header.LastToken);
+            _groups.AddRange(header.Groups.Select(static totals => new ConsumerGroupState(totals)));
+            foreach (var schedule in header.Schedules)
+                _levelOneSchedules[schedule.Name] = schedule;
+        }
+
+        if (chunk.Process is { } process)
+            _processes[process.Session] = new WorkerProcess(process.Session, process.Heartbeat) { LastSeenAt = process.LastSeenAt };
+        foreach (var attempt in chunk.RunningJobs)
+        {
+            Require(FindProcess(attempt.Session) is not null && FindGroup(attempt.Group) is not null, attempt.Job);
+            var job = RegisterJob(GetGroup(attempt), attempt.Job);
+            _processes[attempt.Session].RunningJobs.Add(attempt.FencingToken, attempt with { Job = job });
+            GetGroup(attempt).TryAcquireKey(job);
+        }
+
+        foreach (var job in chunk.Jobs)
+        {
+            Require(chunk.Group >= 0 && chunk.Group < _groups.Count && chunk.ListKind <= JobListKind.Successor, job);
+            _groups[chunk.Group].Restore(chunk.ListKind, RegisterJob(_groups[chunk.Group], job));
+        }
+
+        foreach (var (id, copies, time) in chunk.Ids)
+            _ids.Set(new IdEntry(id, copies, time, jobNumbersById.GetValueOrDefault(id), copies > 0 ? JobState.Completed : JobState.Unknown, FinishedAt: Time));
+
+        // The copies of a job in all consumer groups share one body.
+        StoredJob RegisterJob(ConsumerGroupState group, StoredJob job)
+        {
+            if (_groups.Count > 1 && !bodies.TryAdd(job.Number, job.Body))
+                job = job with { Body = bodies[job.Number] };
+            Require(JobBody.IsValid(job.Body), job);
+            if (job.ReadId() is { } id)
+                jobNumbersById[id] = job.Number;
+            AdjustSize(group, job, 1);
+            return job;
+        }
+
+        static void Require(bool condition, StoredJob job)
+        {
+            if (!condition)
+                throw new InvalidDataException($"Job {job.Number} in the snapshot of the work queue is malformed.");
+        }
+    }
+}
+
+internal sealed record SavedHeader(long Time, long LastNumber, long LastToken, ConsumerGroupCounters[] Groups, ScheduleOccurrence[] Schedules);
+
+internal sealed record SavedProcess(ulong Session, WorkerHeartbeat Heartbeat, long LastSeenAt);
+
+/// <summary>
+/// A snapshot chunk. <see cref="Group"/> (a consumer group index) and <see cref="ListKind"/> specify the list to which the <see cref="Jobs"/>
+/// belong.
+/// </summary>
+[GenerateShape]
+internal sealed partial record SavedChunk
+{
+    public SavedHeader? Header { get; init; }
+
+    public SavedProcess? Process { get; init; }
+
+    public Assignment[] RunningJobs { get; init; } = [];
+
+    public int Group { get; init; }
+
+    public JobListKind ListKind { get; init; }
+
+    public StoredJob[] Jobs { get; init; } = [];
+
+    public LevelOneIdEntry[] Ids { get; init; } = [];
+}
+
+/// <summary>A snapshot chunk of feature level 2. These chunks follow all chunks of level 1.</summary>
+[GenerateShape]
+internal sealed partial record SavedExtension
+{
+    public SavedQueue? Queue { get; init; }
+
+    public SavedGroup? Group { get; init; }
+
+    public SavedWorker? Worker { get; init; }
+
+    public IdEntry[] Ids { get; init; } = [];
+
+    public OutboxReceipt? Receipt { get; init; }
+
+    public StoredSchedule[] Schedules { get; init; } = [];
+}
+
+internal sealed record SavedQueue(bool IsPaused, int ConcurrencyLimit);
+
+internal sealed record SavedGroup(string Name, GroupPolicy Policy);
+
+internal sealed record SavedWorker(ulong Session, Subscription[] Subscriptions, SavedWithdrawal[] WithdrawnJobs);
+
+internal sealed record SavedWithdrawal(long Token, WithdrawalReason Reason);

@@ -1,0 +1,165 @@
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Postcard;
+using Mosaik.Waiting;
+
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>The replicated state of a work queue (docs/protocol/jobs.md). Applying a command also assigns ready jobs to workers.</summary>
+/// <param name="promotionLimit">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
+internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.MaxBatchItems)
+{
+    private readonly List<ConsumerGroupState> _groups = [];
+    private readonly SortedList<ulong, WorkerProcess> _processes = [];
+    private readonly SortedList<string, ScheduleOccurrence> _levelOneSchedules = new(StringComparer.Ordinal);
+    private readonly JobIds _ids = new();
+    private long _lastJobNumber, _lastFencingToken;
+
+    public SessionTable Sessions { get; } = new();
+
+    /// <summary>The leader's timestamp on the last applied command, in Unix milliseconds.</summary>
+    public long Time { get; private set; }
+
+    /// <summary>The feature level. The first level 2 command raises it, so an offline replica can derive the level from the log alone.</summary>
+    public int Level { get; private set; } = 1;
+
+    public JobIds Ids => _ids;
+
+    /// <summary>The ids of the jobs that the last command has removed from a consumer group or turned into dead letters.</summary>
+    public List<string> FinishedIds { get; } = [];
+
+    public IEnumerable<Assignment> RunningJobs => Processes.SelectMany(static process => process.RunningJobs.Values);
+
+    public IReadOnlyList<ConsumerGroupState> Groups => _groups;
+
+    public IList<WorkerProcess> Processes => _processes.Values;
+
+    /// <summary>When the next delayed job is due or the next dead letter expires, or <see cref="long.MaxValue"/>.</summary>
+    public long NextDueAt => _groups.Count == 0 ? long.MaxValue : _groups.Min(static group => Math.Min(group.NextDueAt, group.NextDeadLetterExpiresAt));
+
+    public WorkerProcess? FindProcess(ulong session) => _processes.GetValueOrDefault(session);
+
+    public ConsumerGroupState? FindGroup(string name)
+    {
+        // A loop avoids allocating a predicate, because every replica calls this method for every job.
+        foreach (var group in _groups)
+        {
+            if (group.Name == name)
+                return group;
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Returns the progress of a recurring job: the time up to which occurrences have been enqueued, and the schedule that was used most
+    /// recently. Returns null if the job is unknown.
+    /// </summary>
+    public ScheduleOccurrence? FindScheduleProgress(string name) => _levelOneSchedules.GetValueOrDefault(name);
+
+    /// <summary>Prevents a restored queue from reusing job numbers, by which operators and handlers identify jobs.</summary>
+    public void SkipNumbers(NumberSkip skip) => _lastJobNumber = (long)skip.AdvanceCounter((ulong)_lastJobNumber);
+
+    public void Apply(JobCommand command, long time)
+    {
+        if (!Sessions.IsNew(command.Number))
+            return;
+        Time = Math.Max(Time, time);
+        FinishedIds.Clear();
+        var extension = command.Extension;
+        if (extension is not null)
+            Level = 2;
+        var sender = RenewLease(command.Number.Session, command.WorkerHeartbeat, extension?.Subscriptions);
+        var hasGroups = Array.TrueForAll(command.AdmissionSettings.Groups, TryAddGroup);
+        _ids.Expire(Time);
+        foreach (var group in _groups)
+        {
+            group.Totals.SampleIfDue(Time);
+            group.PromoteDueJobs(Time, promotionLimit);
+            ApplyRetention(group);
+        }
+
+        var results = new List<int>(command.Settlements.Length + command.Jobs.Length);
+        foreach (var settlement in command.Settlements)
+            results.Add(Settle(sender, settlement, command.AdmissionSettings));
+        var isFull = false;
+        var origin = extension?.Origin ?? JobOrigin.Publisher;
+        for (var i = 0; i < command.Jobs.Length; i++)
+            results.Add(hasGroups ? Enqueue(command.Jobs[i], extension?.Details[i] ?? default, origin, command.AdmissionSettings, ref isFull) : JobReply.TooManyGroups);
+        results.AddRange(command.Operations.Select(ApplyOperation));
+        foreach (var control in extension?.Controls ?? [])
+            results.Add(ApplyControl(control, command.AdmissionSettings));
+        if (sender is { Heartbeat.Offers: [], RunningJobs.Count: 0 })
+            _processes.Remove(sender.Session);
+        foreach (var expiration in command.Expirations)
+            ExpireLease(expiration, command.AdmissionSettings);
+        foreach (var group in _groups)
+            Dispatch(group, FindProcess(sender.Session));
+        Sessions.Record(command.Number, PostcardSerializer.Default.Encode(new JobReply([.. results])));
+        Invariant.Always(_jobBytes >= 0, "a job is released only once");
+    }
+
+    private bool TryAddGroup(string name)
+    {
+        if (FindGroup(name) is not null)
+            return true;
+        if (_groups.Count == JobLimits.MaxGroups)
+            return false;
+        if (_groups is not [{ Name: "" }])
+            _groups.Add(new ConsumerGroupState(new ConsumerGroupCounters()) { Policy = new(Subscription.Unrestricted, null, IsPaused, []) });
+        _groups[^1].Totals.Name = name;
+        _groups[^1].Totals.SampleIfDue(Time);
+        return true;
+    }
+
+    /// <summary>
+    /// Marks all occurrences of a recurring job up to the current time as enqueued. Occurrences that were missed during an outage therefore
+    /// result in a single run.
+    /// </summary>
+    private void RecordScheduleProgress(string name, string definition)
+    {
+        if (_levelOneSchedules.Count == JobLimits.MaxSchedules && !_levelOneSchedules.ContainsKey(name) && _levelOneSchedules.Values.MinBy(static record => record.Time) is { } oldestRecord)
+            _levelOneSchedules.Remove(oldestRecord.Name);
+        _levelOneSchedules[name] = new ScheduleOccurrence(name, definition, Time);
+    }
+
+    private int ApplyOperation(QueueOperation operation)
+    {
+        switch (operation.Verb)
+        {
+            case Verb.AddSchedule when FindScheduleProgress(operation.Name) is null:
+                RecordScheduleProgress(operation.Name, operation.Definition);
+                return JobReply.Accepted;
+            case Verb.RemoveGroup when FindGroup(operation.Name) is { } group:
+                return RemoveGroup(group);
+            case Verb.Requeue or Verb.Remove:
+                return _groups.Where(group => operation.Name == "" || group.Name == operation.Name).Sum(group => RequeueOrRemoveDeadLetters(group, operation));
+            default:
+                return JobReply.Ignored;
+        }
+    }
+
+    private int RemoveGroup(ConsumerGroupState group)
+    {
+        if (Processes.Any(process => process.FindOffer(group.Name) is not null || process.CountRunning(group.Name) > 0))
+            return JobReply.GroupInUse;
+        foreach (var job in group.CopyLists().SelectMany(static part => part.Jobs))
+            Release(group, job, group.DeadLetters.ContainsKey(job.Number) ? JobState.Discarded : JobState.Canceled);
+        _groups.Remove(group);
+        return JobReply.Accepted;
+    }
+
+    private int RequeueOrRemoveDeadLetters(ConsumerGroupState group, QueueOperation operation)
+    {
+        StoredJob[] selectedJobs = operation.Number == 0 ? [.. group.DeadLetters.Values] : group.DeadLetters.TryGetValue(operation.Number, out var deadLetter) ? [deadLetter] : [];
+        foreach (var job in selectedJobs)
+        {
+            if (operation.Verb == Verb.Remove)
+                Delete(group, job);
+            else
+                group.Add(UpdateJob(group, group.Take(JobListKind.DeadLetters, job), Time, null), Time);
+        }
+
+        return selectedJobs.Length;
+    }
+}

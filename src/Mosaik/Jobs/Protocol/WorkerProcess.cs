@@ -1,0 +1,40 @@
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>The replicated record of a process that has workers or assigned jobs.</summary>
+internal sealed class WorkerProcess(ulong session, WorkerHeartbeat heartbeat)
+{
+    public ulong Session => session;
+
+    public WorkerHeartbeat Heartbeat { get; set; } = heartbeat;
+
+    /// <summary>The timestamp of the process's last command, on the queue's replicated clock.</summary>
+    public long LastSeenAt { get; set; }
+
+    /// <summary>The jobs assigned to the process, keyed by fencing token.</summary>
+    public SortedList<long, Assignment> RunningJobs { get; } = [];
+
+    /// <summary>The running jobs that must not be retried, keyed by fencing token.</summary>
+    public SortedList<long, WithdrawalReason> WithdrawnJobs { get; } = [];
+
+    public Subscription[] Subscriptions { get; set; } = [];
+
+    public bool HasNoSlotsOrJobs => RunningJobs.Count == 0 && Array.TrueForAll(Heartbeat.Offers, static offer => offer.Slots == 0);
+
+    public WorkerOffer? FindOffer(string group) => Array.FindIndex(Heartbeat.Offers, offer => offer.Group == group) is >= 0 and var i ? Heartbeat.Offers[i] : null;
+
+    public int CountRunning(string group)
+    {
+        var count = 0;
+        for (var i = 0; i < RunningJobs.Count; i++)
+            count += RunningJobs.GetValueAtIndex(i).Group == group ? 1 : 0;
+        return count;
+    }
+}
+
+/// <summary>Why a running job must not be retried. Only a cancellation also interrupts the handler.</summary>
+internal enum WithdrawalReason : byte
+{
+    None,
+    Replaced,
+    Canceled,
+}

@@ -1,0 +1,170 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using Mosaik.Networking.Protocol.Routers;
+using Mosaik.Quic;
+using Mosaik.Waiting;
+
+namespace Mosaik.Networking.Transport.Routers;
+
+/// <summary>
+/// One side of a port guessing attempt (docs/protocol/routers.md#port-guessing). The side behind a symmetric NAT opens many ports, and the
+/// other side probes that NAT's ports until it hits one.
+/// </summary>
+/// <param name="endpoint">The QUIC endpoint, which sends the guesses or adopts the port that was hit.</param>
+/// <param name="localAddress">The local address on which ports are opened.</param>
+/// <param name="options">Provides the clock, the scheduler and the socket factory.</param>
+internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAddress, TransportOptions options)
+{
+    private const int ProbeLength = 17, GuessesPerSecond = 2000, MaxGuessesPerTick = 64, MaxConfirmations = 20;
+
+    private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan ConfirmationInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The time to wait for a response after the last guess.</summary>
+    private static readonly TimeSpan FinalResponseTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
+    private ExpectedProbe? _expectedProbe;
+    private Hit? _hit;
+
+    /// <summary>The first byte of a probe. The values do not collide with QUIC or STUN.</summary>
+    private enum PunchProbe : byte
+    {
+        Opening = 0x3c,
+        Guess = 0x3d,
+        Found = 0x3e,
+    }
+
+    /// <summary>The number of sent datagrams that created an entry in the local NAT's table.</summary>
+    public int SentCount { get; private set; }
+
+    /// <summary>Handles a non-QUIC datagram on the node's main port. Thread-safe and non-blocking.</summary>
+    public void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram) => OnReceived(sender, datagram, port: null);
+
+    /// <summary>Opens ports and waits for a guess to hit one. The endpoint then uses that port to reach the peer.</summary>
+    /// <param name="connection">The relayed connection to the peer. The peer closes it when it finds a path or gives up.</param>
+    /// <param name="stream">The stream on which the offers were exchanged.</param>
+    /// <param name="peer">The peer's external address.</param>
+    /// <param name="onPathFound">Receives the peer's direct address on success.</param>
+    /// <param name="cancellationToken">Cancels the attempt.</param>
+    public async Task OpenPortsAndWaitAsync(QuicConnection connection, QuicStream stream, IPEndPoint peer, Action<IPEndPoint> onPathFound, CancellationToken cancellationToken)
+    {
+        Volatile.Write(ref _expectedProbe, new ExpectedProbe(peer.Address, CreateProbe(connection, PunchProbe.Guess), IsOnMainPort: false));
+        var confirmation = CreateProbe(connection, PunchProbe.Found);
+        var sockets = OpenPorts(peer, CreateProbe(connection, PunchProbe.Opening));
+        try
+        {
+            await stream.WriteAsync(new byte[1], cancellationToken).ConfigureAwait(false);
+            while (Volatile.Read(ref _hit) is null && connection.CloseInfo is null)
+                await _wake.WaitAsync(ConfirmationInterval, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            sockets.ForEach(static port => port.Dispose());
+        }
+
+        if (Volatile.Read(ref _hit) is not { Port: { } hitPort, Sender: var sender })
+            return;
+        endpoint.OpenSideSocket(hitPort, sender);
+        onPathFound(sender);
+        for (var i = 0; i < MaxConfirmations && connection.CloseInfo is null; i++)
+        {
+            endpoint.SendForeignDatagram(sender, confirmation);
+            await _wake.WaitAsync(ConfirmationInterval, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Waits until the peer has opened its ports, and then probes the peer's NAT until the peer responds.</summary>
+    /// <param name="connection">The relayed connection to the peer.</param>
+    /// <param name="stream">The stream on which the offers were exchanged.</param>
+    /// <param name="peer">The peer's offer.</param>
+    /// <param name="onPathFound">Receives the peer's direct address on success.</param>
+    /// <param name="cancellationToken">Cancels the attempt.</param>
+    public async Task SendGuessesAsync(QuicConnection connection, QuicStream stream, PortGuessOffer peer, Action<IPEndPoint> onPathFound, CancellationToken cancellationToken)
+    {
+        Volatile.Write(ref _expectedProbe, new ExpectedProbe(peer.Observation.Address.Address, CreateProbe(connection, PunchProbe.Found), IsOnMainPort: true));
+        var (guess, clock) = (CreateProbe(connection, PunchProbe.Guess), options.TimeProvider);
+        if (await stream.ReadAsync(new byte[1], cancellationToken).ConfigureAwait(false) == 0)
+            return;
+        var startedAt = clock.GetTimestamp();
+        while (SentCount < PortGuessOffer.MaxGuesses && Volatile.Read(ref _hit) is null && connection.CloseInfo is null)
+        {
+            var targetCount = (int)((clock.GetElapsedTime(startedAt) + TickInterval).TotalSeconds * GuessesPerSecond);
+            for (targetCount = Math.Min(Math.Min(targetCount, SentCount + MaxGuessesPerTick), PortGuessOffer.MaxGuesses); SentCount < targetCount; SentCount++)
+                endpoint.SendForeignDatagram(peer.GetProbeAddress(SentCount), guess);
+            await _wake.WaitAsync(SentCount < PortGuessOffer.MaxGuesses ? TickInterval : FinalResponseTimeout, cancellationToken).ConfigureAwait(false);
+        }
+
+        if (Volatile.Read(ref _hit) is { } hit)
+            onPathFound(hit.Sender);
+    }
+
+    /// <summary>
+    /// Derives a probe's bytes from the TLS exporter. Only the two peers can compute them, and observing one kind of probe does not reveal
+    /// the other kinds.
+    /// </summary>
+    private static byte[] CreateProbe(QuicConnection connection, PunchProbe kind)
+    {
+        var probe = new byte[ProbeLength];
+        probe[0] = (byte)kind;
+        connection.ExportKeyingMaterial("mosaik port guessing"u8, [(byte)kind], probe.AsSpan(1));
+        return probe;
+    }
+
+    /// <summary>Opens the sockets and sends one datagram from each, which creates a NAT mapping for the peer.</summary>
+    private List<IDatagramSocket> OpenPorts(IPEndPoint peer, byte[] probe)
+    {
+        var sockets = new List<IDatagramSocket>(PortGuessOffer.OpenedPortCount);
+        try
+        {
+            for (; SentCount < PortGuessOffer.OpenedPortCount; SentCount++)
+            {
+                var bindAddress = new IPEndPoint(localAddress, 0);
+                var port = options.SocketFactory?.Invoke(bindAddress) ?? new ProbeSocket(bindAddress);
+                sockets.Add(port);
+                port.Start(new Listener(this, port.LocalEndPoint));
+                port.Send(new OutgoingDatagrams(probe, probe.Length, peer, Ecn.NotEct));
+            }
+        }
+        catch (SocketException)
+        {
+            // The process is out of sockets. Release half of them immediately, and continue with a lower chance of success.
+            sockets[(sockets.Count / 2)..].ForEach(static port => port.Dispose());
+            sockets = sockets[..(sockets.Count / 2)];
+        }
+
+        return sockets;
+    }
+
+    private void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram, IPEndPoint? port)
+    {
+        if (Volatile.Read(ref _expectedProbe) is { } expected && expected.IsOnMainPort == (port is null) && sender.Address.Equals(expected.Sender)
+            && CryptographicOperations.FixedTimeEquals(datagram, expected.Payload) && Interlocked.CompareExchange(ref _hit, new Hit(sender, port), null) is null)
+        {
+            _wake.Set();
+        }
+    }
+
+    private sealed record ExpectedProbe(IPAddress Sender, byte[] Payload, bool IsOnMainPort);
+
+    private sealed record Hit(IPEndPoint Sender, IPEndPoint? Port);
+
+    private sealed class Listener(PortGuessAttempt attempt, IPEndPoint port) : IDatagramReceiver
+    {
+        public void OnReceived(ReceivedDatagrams datagrams)
+        {
+            attempt.OnReceived(datagrams.Remote, datagrams.Buffer.AsSpan(0, datagrams.Length), port);
+            datagrams.Release();
+        }
+
+        public void OnDrained()
+        {
+        }
+
+        public void OnFailed(Exception exception)
+        {
+            // Ignored, because hundreds of other ports remain.
+        }
+    }
+}

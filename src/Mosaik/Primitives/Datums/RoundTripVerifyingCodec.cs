@@ -1,0 +1,40 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard;
+
+namespace Mosaik.Primitives;
+
+/// <summary>
+/// Verifies every encoded value by decoding it again, and rejects the value if decoding fails or yields different data. Serializers such as
+/// System.Text.Json can write values that they cannot read. A single unreadable command in a Raft log would stop every node in the group.
+/// </summary>
+/// <param name="codec">The wrapped codec.</param>
+internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumCodec<T>
+{
+    public IDatumCodec<T> Inner => codec;
+
+    /// <inheritdoc/>
+    public void Encode(T datum, IBufferWriter<byte> writer)
+    {
+        var bytes = EncodeToArray(datum);
+        if (codec is JsonDatumCodec<T> json)
+            RoundTripVerifier.Verify(datum, json.Decode(bytes, out var jsonCopy) is { } error ? throw new InvalidDataException($"Its JSON cannot be read back: {error.Message}", error) : jsonCopy, json.Contract);
+        else if (codec.TryDecode(bytes, out var copy))
+            RoundTripVerifier.Verify(datum, copy, bytes, EncodeToArray);
+        else
+            throw new InvalidDataException($"{codec.GetType().GetDisplayName()} cannot read back the bytes that it wrote.");
+        writer.Write(bytes);
+    }
+
+    /// <inheritdoc/>
+    public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) => codec.TryDecode(payload, out datum);
+
+    private byte[] EncodeToArray(T datum)
+    {
+        if (codec is JsonDatumCodec<T> json)
+            return json.Encode(datum);
+        var bytes = new ArrayBufferWriter<byte>();
+        codec.Encode(datum, bytes);
+        return bytes.WrittenSpan.ToArray();
+    }
+}

@@ -1,0 +1,274 @@
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
+using Mosaik.Streams.Protocol.Broadcasting;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Driver.Broadcasting;
+
+/// <summary>
+/// Manages the connections of one broadcast. It selects each message's recipients, exchanges topic subscriptions and leases, and registers
+/// the connections with the failure detector. A lease is a period during which a sender may rely on its copy of a peer's subscriptions.
+/// Thread-safe.
+/// </summary>
+/// <remarks>Lock order: the broadcast sender's lock, then this lock.</remarks>
+internal sealed class BroadcastRouter
+{
+    private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>How long this node keeps renewing its leases after it last published to a topic.</summary>
+    private static readonly TimeSpan LeaseRenewalWindow = TimeSpan.FromMinutes(1);
+
+    private readonly Lock _lock = new();
+    private readonly StreamContext _context;
+    private readonly List<SendingLink> _sendingLinks = [];
+    private readonly List<ReceivingLink> _receivingLinks = [];
+    private readonly PriorityQueue<Completion, ulong> _waiters = new();
+    private readonly SubscriberCore? _subscriber;
+    private readonly ITimer? _timer;
+    private TimeSpan _renewLeasesUntil;
+    private bool _isTicking, _isClosed;
+
+    public BroadcastRouter(StreamContext context, bool hasTopics)
+    {
+        _context = context;
+        if (!hasTopics)
+            return;
+        _subscriber = new SubscriberCore(context.Random.NextUInt64());
+        _timer = context.TimeProvider.StartTimer(static self => ((BroadcastRouter)self!).OnTick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    }
+
+    private SubscriberCore Subscriber => _subscriber ?? throw new InvalidOperationException("The broadcast was opened without topics.");
+
+    /// <summary>Subscribes to a topic. Completes once every sender is guaranteed to send this node the topic's messages.</summary>
+    public ValueTask SubscribeAsync(Topic topic)
+    {
+        lock (_lock)
+        {
+            var version = Subscriber.Subscribe(topic, _context.Now);
+            ApplyEffects();
+            if (version <= Subscriber.ConfirmedVersion || _isClosed)
+                return default;
+            var confirmation = new Completion(_context.Scheduler);
+            _waiters.Enqueue(confirmation, version);
+            return confirmation.WaitAsync();
+        }
+    }
+
+    public void Unsubscribe(Topic topic)
+    {
+        lock (_lock)
+        {
+            Subscriber.Unsubscribe(topic);
+            ApplyEffects();
+        }
+    }
+
+    /// <summary>
+    /// Returns the send queues (backlogs) of the given peers. Nodes that run earlier releases are always included, because they must
+    /// receive every message.
+    /// </summary>
+    public List<Backlog> GetRecipients(PeerId[] peers)
+    {
+        List<Backlog> recipients = [];
+        lock (_lock)
+        {
+            foreach (var sendingLink in _sendingLinks)
+            {
+                if (!sendingLink.IsAddressable || peers.Contains(sendingLink.Link.RemoteId))
+                    recipients.Add(sendingLink.Backlog);
+            }
+        }
+
+        return recipients;
+    }
+
+    /// <summary>Returns the backlogs of the peers that may subscribe to one of the topics.</summary>
+    public List<Backlog> GetRecipients(ReadOnlySpan<Topic> topics) => SelectRecipients(topics, static sendingLink => sendingLink.Backlog);
+
+    /// <summary>
+    /// Returns the connected peers that may subscribe to the topic. <c>IsLikely</c> is true if a peer's last known subscriptions include
+    /// the topic.
+    /// </summary>
+    public List<(PeerId Peer, bool IsLikely)> GetSubscribers(Topic topic) =>
+        SelectRecipients([topic], sendingLink => (sendingLink.Link.RemoteId, sendingLink.Route.WasSubscribed([topic])));
+
+    public SendingLink AddSendingLink(Link link, Backlog backlog, bool isAddressable)
+    {
+        var sendingLink = new SendingLink(link, backlog, isAddressable, new RouteCore());
+        lock (_lock)
+            _sendingLinks.Add(sendingLink);
+        _context.FailureDetector.Add(link, probe: null);
+        return sendingLink;
+    }
+
+    public void Remove(SendingLink sendingLink)
+    {
+        lock (_lock)
+            _sendingLinks.Remove(sendingLink);
+        _context.FailureDetector.Remove(sendingLink.Link);
+    }
+
+    /// <summary>Registers this node's connection to a sender.</summary>
+    public IBackChannel AddReceivingLink(Link link, Signal wake)
+    {
+        ReceivingLink receivingLink;
+        lock (_lock)
+        {
+            _receivingLinks.Add(receivingLink = new ReceivingLink(this, link, wake, _subscriber?.OpenSession()));
+            ApplyEffects();
+        }
+
+        _context.FailureDetector.Add(link, receivingLink.Probe);
+        return receivingLink;
+    }
+
+    /// <summary>Handles a control message. Unknown message kinds are ignored, so that later releases can add more.</summary>
+    public void OnMessage(SendingLink sendingLink, ReadOnlySpan<byte> bytes)
+    {
+        if (_subscriber is null || !sendingLink.IsAddressable || ControlMessage.Decode(bytes) is not { Kind: not ControlKind.Probe } message)
+            return;
+        lock (_lock)
+        {
+            var now = _context.Now;
+            if (message.Kind == ControlKind.Update)
+            {
+                sendingLink.Route.OnUpdate(message);
+            }
+            else if (message.Kind == ControlKind.LeaseGrant)
+            {
+                sendingLink.Route.OnGrant(message, now);
+            }
+            else if (_receivingLinks.FindLast(receivingLink => receivingLink.Link.RemoteId == sendingLink.Link.RemoteId) is { SenderSession: { } session })
+            {
+                _subscriber.OnMessage(session, message, now);
+            }
+
+            ApplyEffects();
+        }
+    }
+
+    /// <summary>Stops the timer and completes pending subscriptions, because no more messages will be received.</summary>
+    public void Close()
+    {
+        lock (_lock)
+        {
+            _isClosed = true;
+            _timer?.Dispose();
+            while (_waiters.TryDequeue(out var waiter, out _))
+                waiter.TrySetResult();
+        }
+    }
+
+    private List<TResult> SelectRecipients<TResult>(ReadOnlySpan<Topic> topics, Func<SendingLink, TResult> selector)
+    {
+        List<TResult> results = [];
+        lock (_lock)
+        {
+            var now = _context.Now;
+            foreach (var sendingLink in _sendingLinks)
+            {
+                if (sendingLink.Route.MustSend(topics, now))
+                    results.Add(selector(sendingLink));
+            }
+
+            var wasIdle = now >= _renewLeasesUntil;
+            _renewLeasesUntil = now + LeaseRenewalWindow;
+            if (wasIdle)
+                RenewLeases(now);
+        }
+
+        return results;
+    }
+
+    private void OnTick()
+    {
+        lock (_lock)
+        {
+            _isTicking = false;
+            Subscriber.OnTick(_context.Now);
+            RenewLeases(_context.Now);
+        }
+    }
+
+    private void RenewLeases(TimeSpan now)
+    {
+        if (now < _renewLeasesUntil)
+            _sendingLinks.ForEach(sendingLink => sendingLink.Route.RenewLease(now));
+        ApplyEffects();
+    }
+
+    /// <summary>
+    /// Wakes the writers that have a control message, completes confirmed subscriptions and starts the timer. The caller must hold the
+    /// lock.
+    /// </summary>
+    private void ApplyEffects()
+    {
+        if (_subscriber is null || _isClosed)
+            return;
+        foreach (var receivingLink in _receivingLinks)
+        {
+            if (receivingLink.SenderSession?.HasMessage == true)
+                receivingLink.Wake.Set();
+        }
+
+        foreach (var sendingLink in _sendingLinks)
+        {
+            if (sendingLink.Route.HasMessage)
+                _receivingLinks.FindLast(receivingLink => receivingLink.Link.RemoteId == sendingLink.Link.RemoteId)?.Wake.Set();
+        }
+
+        while (_waiters.TryPeek(out _, out var version) && version <= _subscriber.ConfirmedVersion)
+            _waiters.Dequeue().TrySetResult();
+        if (!_isTicking && (_context.Now < _renewLeasesUntil || _subscriber.NeedsTicks))
+            _isTicking = _timer?.Change(TickInterval, Timeout.InfiniteTimeSpan) == true;
+    }
+
+    private ControlMessage? TakeMessage(ReceivingLink receivingLink)
+    {
+        lock (_lock)
+        {
+            return receivingLink.SenderSession is null ? null
+                : _sendingLinks.Find(sendingLink => sendingLink.Route.HasMessage && sendingLink.Link.RemoteId == receivingLink.Link.RemoteId)?.Route.TakeMessage(_context.Now)
+                    ?? Subscriber.TakeMessage(receivingLink.SenderSession);
+        }
+    }
+
+    private void Remove(ReceivingLink receivingLink)
+    {
+        _context.FailureDetector.Remove(receivingLink.Link);
+        lock (_lock)
+        {
+            _receivingLinks.Remove(receivingLink);
+            if (receivingLink.SenderSession is { } session)
+                Subscriber.CloseSession(session, _context.Now);
+            ApplyEffects();
+        }
+    }
+
+    /// <summary>A connection on which this node sends.</summary>
+    internal sealed record SendingLink(Link Link, Backlog Backlog, bool IsAddressable, RouteCore Route);
+
+    /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>
+    private sealed class ReceivingLink(BroadcastRouter router, Link link, Signal wake, SubscriberCore.SenderSession? session) : IBackChannel
+    {
+        private int _isProbePending;
+
+        public Link Link => link;
+
+        public Signal Wake => wake;
+
+        public SubscriberCore.SenderSession? SenderSession => session;
+
+        public void Probe()
+        {
+            Volatile.Write(ref _isProbePending, 1);
+            wake.Set();
+        }
+
+        public byte[]? TakeMessage() =>
+            (Interlocked.Exchange(ref _isProbePending, 0) != 0 ? new ControlMessage(ControlKind.Probe, 0, 0) : router.TakeMessage(this))?.Encode();
+
+        public void OnClosed() => router.Remove(this);
+    }
+}

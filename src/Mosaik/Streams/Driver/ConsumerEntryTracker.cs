@@ -1,0 +1,68 @@
+using Mosaik.Discovery;
+using Mosaik.Discovery.Driver;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Driver;
+
+/// <summary>
+/// Propagates updates of the consumers' peer entries to a producer's channels, so that channel conditions evaluate current data.
+/// Thread-safe.
+/// </summary>
+/// <param name="context">The node's stream context.</param>
+/// <param name="channels">The producer's channels.</param>
+/// <param name="signal">Signaled when <see cref="ApplyUpdates"/> has updates to apply.</param>
+internal sealed class ConsumerEntryTracker(StreamContext context, ChannelSet channels, Signal signal) : IDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly PeerUpdateSubscription _peerFeed = context.Discovery.CreatePeerSubscription(signal);
+    private readonly Dictionary<PeerId, ChannelInfo[]> _channelsByPeer = [];
+
+    /// <summary>Starts tracking the peer entry of a channel's consumer.</summary>
+    public void Add(ChannelInfo channel)
+    {
+        var peer = channel.ConsumerId;
+        lock (_lock)
+        {
+            _channelsByPeer[peer] = [.. _channelsByPeer.GetValueOrDefault(peer, []), channel];
+            _peerFeed.Subscribe(peer);
+        }
+
+        if (context.FindPeer(peer) is { } peerInfo)
+            channels.UpdatePeer(channel, peerInfo.Entry); // the entry may have changed since the handshake
+    }
+
+    /// <summary>Stops tracking a terminated channel.</summary>
+    public void Remove(ChannelInfo channel)
+    {
+        var peer = channel.ConsumerId;
+        lock (_lock)
+        {
+            if (Array.FindAll(_channelsByPeer.GetValueOrDefault(peer, []), c => c != channel) is [_, ..] remainingChannels)
+                _channelsByPeer[peer] = remainingChannels;
+            else if (_channelsByPeer.Remove(peer))
+                _peerFeed.Unsubscribe(peer);
+        }
+    }
+
+    /// <summary>Applies the pending peer entry updates to the channels. Calls must not overlap.</summary>
+    public void ApplyUpdates()
+    {
+        while (_peerFeed.TryTake(out var update))
+        {
+            if (update.Entry is not { } entry)
+                continue;
+            foreach (var channel in GetChannels(entry))
+                channels.UpdatePeer(channel, entry);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _peerFeed.Dispose();
+
+    private ChannelInfo[] GetChannels(PeerEntry entry)
+    {
+        lock (_lock)
+            return _channelsByPeer.GetValueOrDefault(entry.Id, []);
+    }
+}

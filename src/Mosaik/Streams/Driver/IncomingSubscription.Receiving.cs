@@ -1,0 +1,292 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
+using Mosaik.Diagnostics;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Driver;
+
+/// <content>The receive path: decodes and delivers messages, and reports losses.</content>
+internal sealed partial class IncomingSubscription<T>
+{
+    /// <summary>
+    /// Decoding this many bytes takes about as long as waking a thread. If more bytes are buffered, the application's reader is woken on
+    /// another thread, so that it runs in parallel with decoding.
+    /// </summary>
+    private const int SmallBatchBytes = 4 * 1024;
+
+    /// <summary>The maximum number of messages queued per lock acquisition. A batch also stops at <see cref="SmallBatchBytes"/>.</summary>
+    private const int MaxBatchCount = 64;
+
+    /// <summary>The time within which a producer must acknowledge a liveness check.</summary>
+    private static readonly TimeSpan LivenessTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly List<Delivery<T>> _batch = [];
+    private readonly Signal _sendSignal; // set when there is a message for the producer
+    private int _isLivenessCheckPending;
+    private int _isProgressReportPending;
+    private long _undecodableCount;
+    private int _waitSequence; // incremented before and after each wait for queue space, so it is odd during a wait
+    private int _reportedWaitSequence;
+
+    /// <summary>
+    /// Notifies the producer that the application is still reading, if received messages had to wait for queue space. Without the report,
+    /// the producer would see no progress until enough data had been read to extend the flow control window. Only the consumer's loop calls
+    /// this method.
+    /// </summary>
+    public void ReportProgress()
+    {
+        var waitSequence = Volatile.Read(ref _waitSequence);
+        if (!_acceptsProgressReports || (waitSequence == _reportedWaitSequence && waitSequence % 2 == 0))
+            return; // the producer does not accept reports, or no message has waited since the last report
+        _reportedWaitSequence = waitSequence;
+        Volatile.Write(ref _isProgressReportPending, 1);
+        _sendSignal.Set();
+    }
+
+    /// <summary>
+    /// Starts checking that the connected producer process is still alive. If it is not, the subscription reconnects immediately. Returns
+    /// false if there is no connection.
+    /// </summary>
+    public bool TryCheckLiveness()
+    {
+        if (_disconnectSignal is null)
+            return false;
+        Volatile.Write(ref _isLivenessCheckPending, 1);
+        _sendSignal.Set();
+        return true;
+    }
+
+    /// <summary>Receives until the link closes, and sends control messages concurrently.</summary>
+    private async ValueTask ReceiveAsync(Link link, ChannelInfo channel)
+    {
+        using var receiveCancellation = new CancellationTokenSource();
+        var backChannel = _consumer.Options.ReceiveHooks?.OnConnected(link, _sendSignal);
+        var controlTask = _context.Scheduler.Start(() => SendControlAsync(link, backChannel, receiveCancellation.Token));
+        var tooSlowWatcher = WatchForTooSlowAsync(link, channel, receiveCancellation.Token);
+        try
+        {
+            await ReceiveAsync(link.Receiver, channel).ConfigureAwait(false);
+        }
+        finally
+        {
+            backChannel?.OnClosed();
+            receiveCancellation.Cancel();
+            await controlTask.ConfigureAwait(false);
+            await tooSlowWatcher.ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Reports a TooSlow disconnect immediately. Otherwise, the application would learn of it only after reading all buffered messages.
+    /// </summary>
+    private async Task WatchForTooSlowAsync(Link link, ChannelInfo channel, CancellationToken receiveCancellation)
+    {
+        try
+        {
+            if ((await link.Connection.WaitClosedAsync(receiveCancellation).ConfigureAwait(false)).RemoteCode != CloseCode.TooSlow)
+                return;
+            _hasReportedTooSlow = true;
+            _consumer.SetState(channel, ChannelState.Connecting);
+            ReportTooSlow();
+        }
+        catch (OperationCanceledException)
+        {
+            // The receive loop finished first, and reports the reason.
+        }
+    }
+
+    private async Task SendControlAsync(Link link, IBackChannel? backChannel, CancellationToken receiveCancellation)
+    {
+        var isCheckingLiveness = false;
+        try
+        {
+            while (await _sendSignal.WaitAsync(receiveCancellation).ConfigureAwait(false))
+            {
+                while (backChannel?.TakeMessage() is { } message)
+                    await link.SendRawAsync(message, receiveCancellation).ConfigureAwait(false);
+                isCheckingLiveness = Interlocked.Exchange(ref _isLivenessCheckPending, 0) != 0;
+                if (Interlocked.Exchange(ref _isProgressReportPending, 0) == 0 && !isCheckingLiveness)
+                    continue;
+                await link.SendRawAsync(ReadOnlyMemory<byte>.Empty, receiveCancellation).ConfigureAwait(false);
+                if (!isCheckingLiveness)
+                    continue;
+                using var deadline = new Deadline(
+                    _context.TimeProvider, LivenessTimeout, "Checking liveness", ProducerId, cancellationToken: receiveCancellation);
+                await link.WaitAllAcknowledgedAsync(deadline.Token).ConfigureAwait(false);
+                isCheckingLiveness = false;
+            }
+        }
+        catch (Exception error) when (error is OperationCanceledException or MosaikException)
+        {
+            // The link closed, or the liveness check timed out.
+            _livenessCheckFailed = isCheckingLiveness;
+            link.Abort(CloseCode.Cancelled);
+        }
+    }
+
+    /// <summary>Decodes and delivers messages until the link closes. A full queue pauses reading.</summary>
+    private async ValueTask ReceiveAsync(LinkReceiver receiver, ChannelInfo channel)
+    {
+        receiver.MaxPayload = _consumer.MaxMessageBytes;
+        if (_consumer.Options.SkipUndecodable)
+            receiver.OversizedMessageSkipped = OnTooLarge;
+        while (true)
+        {
+            var payload = await receiver.ReceiveAsync(_stop.Token).ConfigureAwait(false);
+            try
+            {
+                DecodeBatch(receiver, channel, payload);
+                for (var i = _consumer.Queue.PostMany(CollectionsMarshal.AsSpan(_batch), receiver.BufferedBytes <= SmallBatchBytes); i < _batch.Count; i++)
+                {
+                    if (_consumer.TryDeliver(_batch[i], _readsAhead))
+                        continue;
+                    receiver.ReleasePayload(); // the wait for the application may be long
+                    Volatile.Write(ref _waitSequence, _waitSequence + 1);
+                    if (!await _consumer.DeliverAsync(_batch[i], _stop.Token).ConfigureAwait(false))
+                        return;
+                    Volatile.Write(ref _waitSequence, _waitSequence + 1);
+                    _consumer.OnQueueSpaceFreed();
+                }
+            }
+            finally
+            {
+                _batch.Clear();
+            }
+        }
+    }
+
+    /// <summary>Decodes a message and the buffered messages after it, up to the queue's free space.</summary>
+    private void DecodeBatch(LinkReceiver receiver, ChannelInfo channel, ReadOnlyMemory<byte> payload)
+    {
+        var (limit, count, bytes) = (Math.Min(MaxBatchCount, _consumer.Queue.FreeCapacity), 0, 0L);
+        try
+        {
+            do
+            {
+                _receivedCount++;
+                count++;
+                bytes += payload.Length;
+                if (TryDecode(receiver, payload.Span, out var message) && _filter?.Matches(message) != false)
+                    _batch.Add(new Delivery<T>(message, payload.Length));
+            }
+            while (count < limit && bytes < SmallBatchBytes && receiver.TryReceive(out payload));
+        }
+        catch
+        {
+            FlushBatch();
+            throw;
+        }
+        finally
+        {
+            channel.RecordBatch(count, bytes);
+            _context.Metrics.RecordArrived(_consumer.Labels, count, bytes);
+        }
+    }
+
+    /// <summary>
+    /// Queues the messages decoded so far. Called before a loss or an error is reported, so that earlier messages are still delivered, and
+    /// are queued before the report.
+    /// </summary>
+    private void FlushBatch()
+    {
+        foreach (var delivery in _batch)
+            _consumer.Queue.TryPostBeyond(delivery);
+        _batch.Clear();
+    }
+
+    /// <summary>Decodes a message. On failure, returns false if SkipUndecodable is set, and otherwise closes the link and throws.</summary>
+    private bool TryDecode(LinkReceiver receiver, ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T message)
+    {
+        Exception? failure = null;
+        try
+        {
+            if (_codec.TryDecode(payload, out message))
+                return true;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            failure = error; // the codec should have returned false; treat this as a decoding failure, not a crash
+        }
+
+        message = default;
+        _undecodableCount++;
+        FlushBatch();
+        if (!_consumer.Options.SkipUndecodable)
+        {
+            var reason = DescribeDecodeFailure(failure, payload);
+            _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, reason);
+            throw receiver.AbortUndecodable(new DecodeError(reason, 0));
+        }
+
+        _context.Metrics.RecordUndecodable(_consumer.Labels);
+        var shouldLog = _logLimiter.ShouldLog(nameof(TryDecode), out var suppressed);
+        if (!shouldLog && _consumer.Options.OnLoss is null)
+            return false;
+        var problem = DescribeDecodeFailure(failure, payload);
+        if (shouldLog)
+        {
+            StreamsLog.UndecodableSkipped(_context.Logger, _consumer.Name, ProducerId, problem, _undecodableCount, _receivedCount, suppressed);
+            RecordUndecodable();
+        }
+
+        _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, problem);
+        return false;
+    }
+
+    private void RecordUndecodable() => _context.RecordEvent(
+        new NodeEvent(NodeEventKind.Undecodable, ProducerId) { Subject = _consumer.StreamId, SubjectName = _consumer.StreamId.Name ?? "" });
+
+    /// <summary>Describes why a message could not be decoded, using the codec's own explanation if it has one.</summary>
+    private string DescribeDecodeFailure(Exception? failure, ReadOnlySpan<byte> payload) =>
+        failure is not null ? $"the codec failed with {failure.GetType().Name}: {failure.Message}"
+        : _consumer.Codec is PostcardDatumCodec<T> postcard
+            ? $"{postcard.DescribeFailure(payload)} The producer and the consumer probably have incompatible versions of the type."
+        : _consumer.Codec is JsonDatumCodec<T> json && json.Decode(payload, out _) is { } error ? error.Message
+        : $"{_consumer.Codec.GetType().GetDisplayName()} could not decode it.";
+
+    private void OnTooLarge(uint size)
+    {
+        var problem = $"it is {size} bytes, but this consumer accepts at most {_consumer.MaxMessageBytes}. Raise MaxDatumBytes.";
+        _context.Metrics.RecordUndecodable(_consumer.Labels);
+        if (_logLimiter.ShouldLog(nameof(OnTooLarge), out var suppressed))
+            StreamsLog.TooLargeSkipped(_context.Logger, _consumer.Name, ProducerId, problem, suppressed);
+        _consumer.ReportLoss(ProducerId, DatumLossCause.TooLarge, problem);
+        if (_consumer.Options.ReceiveHooks is { } hooks)
+            EnqueueMarker(hooks.CreateLossMarker(ProducerId));
+    }
+
+    private void ReportTooSlow()
+    {
+        const string problem = "The producer disconnected this consumer because it read too slowly. Messages sent before it "
+            + "resubscribes are lost. Read faster, raise QueueSize or MaxReadAheadBytes, or make the producer wait "
+            + "(LagPolicy.SlowProducer).";
+        if (_logLimiter.ShouldLog(nameof(ReportTooSlow), out _))
+            StreamsLog.DroppedAsTooSlow(_context.Logger, _consumer.Name, ProducerId);
+        _consumer.ReportLoss(ProducerId, DatumLossCause.TooSlow, problem);
+    }
+
+    /// <summary>Called when an established connection has closed and all messages received on it are queued.</summary>
+    private void OnDisconnected(CloseCode? code)
+    {
+        if (_consumer.Options.ReceiveHooks is { } hooks)
+            EnqueueMarker(hooks.CreateDisconnectMarker(ProducerId));
+
+        // TooSlow is reported separately.
+        if (_consumer.Options.ReportDisconnects && code != CloseCode.GracefulShutdown && code != CloseCode.TooSlow && !_consumer.IsStopping)
+        {
+            _consumer.ReportLoss(
+                ProducerId, DatumLossCause.Disconnected,
+                    "The connection to the producer was lost. Messages that it sends before this consumer reconnects are lost.");
+        }
+    }
+
+    /// <summary>
+    /// Queues a marker even if the queue is full. Markers cannot pile up, because the producer's next message waits for space.
+    /// </summary>
+    private void EnqueueMarker(T marker) => _consumer.Queue.TryPostBeyond(new Delivery<T>(marker, 0));
+}

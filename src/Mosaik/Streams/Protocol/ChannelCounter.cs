@@ -1,0 +1,81 @@
+using System.Collections.Immutable;
+using Mosaik.Discovery;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Protocol;
+
+/// <summary>
+/// Incrementally counts the connected channels that match one condition. A channel change costs O(1), because the predicates run only once
+/// per channel and peer entry.
+/// </summary>
+/// <remarks>Not thread-safe: the owner of the channels must serialize the calls.</remarks>
+internal sealed class ChannelCounter
+{
+    private readonly int _minCount;
+    private readonly bool _isInverted;
+    private readonly ImmutableArray<Func<PeerEntry, bool>> _predicates;
+    private readonly Dictionary<long, bool?> _results = [];
+    private int _matchCount;
+    private int _errorCount;
+
+    public ChannelCounter(int minCount, bool inverted, ImmutableArray<Func<PeerEntry, bool>> predicates) =>
+        (_minCount, _isInverted, _predicates) = (minCount, inverted, predicates);
+
+    /// <summary>Whether the condition is met. It is false while a predicate throws for a connected channel.</summary>
+    public bool IsMet => _errorCount == 0 && _matchCount >= _minCount != _isInverted;
+
+    /// <summary>The last exception that a user's predicate threw.</summary>
+    public Exception? Error { get; private set; }
+
+    public void OnConnected(ChannelInfo channel) => AdjustCount(channel, 1);
+
+    public void OnDisconnected(ChannelInfo channel) => AdjustCount(channel, -1);
+
+    /// <summary>Re-evaluates a channel after its peer entry changed.</summary>
+    public void OnPeerUpdated(ChannelInfo channel)
+    {
+        if (channel.IsConnected)
+            AdjustCount(channel, -1); // subtract the cached result
+        _results.Remove(channel.Generation);
+        if (channel.IsConnected)
+            AdjustCount(channel, 1);
+    }
+
+    /// <summary>Discards the cached result of a removed channel, which must already be disconnected.</summary>
+    public void OnRemoved(ChannelInfo channel) => _results.Remove(channel.Generation);
+
+    private void AdjustCount(ChannelInfo channel, int delta)
+    {
+        if (_predicates.IsEmpty)
+        {
+            _matchCount += delta;
+            Invariant.Holds(_matchCount >= 0);
+            return;
+        }
+
+        if (!_results.TryGetValue(channel.Generation, out var matches))
+            _results[channel.Generation] = matches = Evaluate(channel.CurrentPeer);
+        if (matches is null)
+            _errorCount += delta;
+        else if (matches.Value)
+            _matchCount += delta;
+        Invariant.Holds(_matchCount >= 0 && _errorCount >= 0 && _matchCount + _errorCount <= _results.Count);
+    }
+
+    /// <summary>Returns whether all predicates match, or null if one throws.</summary>
+    private bool? Evaluate(PeerEntry peer)
+    {
+        try
+        {
+            foreach (var predicate in _predicates)
+                if (!predicate(peer))
+                    return false;
+            return true;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            Error = error;
+            return null;
+        }
+    }
+}

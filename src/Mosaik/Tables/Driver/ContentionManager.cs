@@ -1,0 +1,128 @@
+using Mosaik.Collections.Protocol;
+using Mosaik.Groups.Driver;
+using Mosaik.Tables.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Tables.Driver;
+
+/// <summary>
+/// Reduces wasted retries and starvation among optimistic transactions on a hot key. It only delays transactions, and never changes their
+/// results.
+/// </summary>
+/// <remarks>
+/// On one node, transactions that have conflicted on a key wait in a per-key queue and retry together as a chain. Across nodes, the leader would
+/// always win, because it sees each commit first. Every node therefore watches the log for rejected transactions, and pauses its own
+/// transactions in favor of a transaction that has had more conflicts.
+/// </remarks>
+internal sealed class ContentionManager(GroupsContext context)
+{
+    private const int StarvationThreshold = 3, MaxStarvingTransactions = 16;
+
+    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(1), MaxPause = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<byte[], LinkedList<Waiter>> _queues = new(EncodedKeyComparer.Instance);
+    private readonly List<(ReadCondition Keys, uint Conflicts, TimeSpan Until)> _starvingTransactions = [];
+
+    public void OnRejected(Proposal proposal, ReadCondition condition, TimeSpan roundTrip)
+    {
+        if (proposal.Conflicts < StarvationThreshold)
+            return;
+        var pause = Math.Min(Math.Clamp(roundTrip.Ticks, MinPause.Ticks, MaxPause.Ticks) * proposal.Conflicts, MaxPause.Ticks);
+        lock (_lock)
+        {
+            if (_starvingTransactions.Count == MaxStarvingTransactions)
+                _starvingTransactions.RemoveAt(0);
+            _starvingTransactions.Add((condition, proposal.Conflicts, context.Now + new TimeSpan(pause)));
+        }
+    }
+
+    /// <summary>
+    /// Returns a key on which a transaction should yield to other transactions, and how long to pause. Returns null if the transaction can
+    /// be submitted now.
+    /// </summary>
+    public (byte[] Key, TimeSpan Pause)? FindContendedKey(Proposal proposal, bool isQueued)
+    {
+        lock (_lock)
+        {
+            if (_queues.Count + _starvingTransactions.Count == 0 || proposal.Conditions.Length == 0)
+                return null;
+            var now = context.Now;
+            _starvingTransactions.RemoveAll(other => other.Until <= now);
+            foreach (var write in proposal.Writes)
+            {
+                if (!isQueued && _queues.ContainsKey(write.SortKey))
+                    return (write.SortKey, TimeSpan.Zero);
+                if (_starvingTransactions.FindLastIndex(other => other.Conflicts > proposal.Conflicts && other.Keys.Covers(write.SortKey)) is >= 0 and var index)
+                    return (write.SortKey, _starvingTransactions[index].Until - now);
+            }
+
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Adds a transaction to a key's queue. The caller must call <see cref="LeaveQueue"/> afterwards. A transaction joins at most one queue,
+    /// which rules out deadlocks.
+    /// </summary>
+    public Waiter JoinQueue(byte[] key, Func<TableState, Proposal?> attempt, CancellationToken cancellationToken)
+    {
+        lock (_lock)
+        {
+            if (!_queues.TryGetValue(key, out var queue))
+                _queues[key] = queue = [];
+            var waiter = new Waiter(key, attempt, context.Scheduler, cancellationToken);
+            queue.AddLast(waiter.Node);
+            if (queue.Count == 1)
+                waiter.Turn.TrySetResult(null);
+            return waiter;
+        }
+    }
+
+    /// <summary>Returns the waiting transactions that could be chained to the first transaction in a queue.</summary>
+    public Waiter[] GetChainCandidates(Waiter first)
+    {
+        lock (_lock)
+            return [.. _queues[first.Key].Where(static waiter => !waiter.Turn.IsCompleted).Take(TransactionChain.MaxTransactions - 1)];
+    }
+
+    /// <summary>Keeps a transaction in its queue until <see cref="LeaveQueue"/> has been called one more time.</summary>
+    public void Retain(Waiter waiter)
+    {
+        lock (_lock)
+            waiter.ReferenceCount++;
+    }
+
+    public void LeaveQueue(Waiter waiter)
+    {
+        lock (_lock)
+        {
+            if (--waiter.ReferenceCount > 0)
+                return;
+            var queue = _queues[waiter.Key];
+            queue.Remove(waiter.Node);
+            if (queue.First is { } next)
+                next.Value.Turn.TrySetResult(null);
+            else
+                _queues.Remove(waiter.Key);
+        }
+    }
+
+    /// <summary>A transaction's entry in a key's queue.</summary>
+    internal sealed class Waiter(byte[] key, Func<TableState, Proposal?> attempt, TaskScheduler scheduler, CancellationToken cancellationToken)
+    {
+        public byte[] Key => key;
+
+        public bool IsCanceled => cancellationToken.IsCancellationRequested;
+
+        /// <summary>Runs the transaction's function on the pending state of a chain.</summary>
+        public Func<TableState, Proposal?> Attempt => attempt;
+
+        /// <summary>Completes with null when the entry reaches the front, or with a revision if a chain has committed the transaction.</summary>
+        public Completion<ulong?> Turn { get; } = new(scheduler);
+
+        public LinkedListNode<Waiter> Node => field ??= new(this);
+
+        public int ReferenceCount { get; set; } = 1;
+    }
+}

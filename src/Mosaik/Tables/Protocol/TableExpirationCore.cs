@@ -1,0 +1,71 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>Decides when the leader expires rows and leases (docs/protocol/tables.md#expiration).</summary>
+internal sealed class TableExpirationCore
+{
+    // MinInterval lets one command cover rows that expire in quick succession. MaxInterval limits how long a wall-clock jump goes
+    // unnoticed.
+    private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(10), MaxInterval = TimeSpan.FromSeconds(5);
+
+    private readonly LeaseTracker _leaseTracker = new(session: 0, TableLimits.LeaseDuration);
+    private TimeSpan _nextSweepAt;
+    private ulong? _term;
+
+    public TtlTracker Ttls { get; set; } = new();
+
+    /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
+    public void SetSoleHolder(ulong? session) => _leaseTracker.SoleHolder = session;
+
+    /// <summary>
+    /// Restarts all lease timeouts at the next <see cref="GetNextCommand"/> call. Used while the table rejects writes, because owners cannot
+    /// renew their leases during that time.
+    /// </summary>
+    public void ResetLeaseTimeouts() => _term = null;
+
+    /// <summary>The command that the leader should execute now, or null.</summary>
+    /// <param name="table">The leader's replica.</param>
+    /// <param name="term">The leader's term.</param>
+    /// <param name="timestamp">The timestamp that the leader would assign to a command now.</param>
+    /// <param name="now">The leader's monotonic time.</param>
+    /// <param name="nextCheckAt">When to call this method again if the table does not change.</param>
+    public TableCommand? GetNextCommand(TableCore table, ulong term, long timestamp, TimeSpan now, out TimeSpan nextCheckAt)
+    {
+        // Restart all lease timeouts in a new term, because no process could renew its lease while there was no leader.
+        if (_term != term)
+            _leaseTracker.Clear();
+        _term = term;
+
+        // The tracker expects a renewal time, but receives the owner's batch number. That is sufficient, because these leases are not used
+        // for mutual exclusion.
+        foreach (var (owner, renewal) in table.Leases)
+            _leaseTracker.OnRenewed(owner, new TimeSpan((long)renewal), TableLimits.LeaseDuration, now);
+        nextCheckAt = now;
+        foreach (var (owner, renewal) in _leaseTracker.GetExpired(now).ToArray())
+        {
+            if (table.Leases.ContainsKey(owner))
+                return new TableCommand.Revoke(owner, (ulong)renewal.Ticks);
+            _leaseTracker.Remove(owner);
+        }
+
+        if (Ttls.NextDeadline <= now)
+            return new TableCommand.ExpireRows(Ttls.GetOverdueRows(now));
+        if (timestamp != AgreedClock.ClearRewindFlag(timestamp))
+            return new TableCommand.Expire(); // the table's clock must be set back, which only a command's timestamp can do
+        nextCheckAt = Ttls.NextDeadline < _leaseTracker.NextExpiration ? Ttls.NextDeadline : _leaseTracker.NextExpiration;
+        if (table.NextExpiry == long.MaxValue)
+            return null;
+        var remainingMs = table.NextExpiry - timestamp;
+        if (table.NextExpiry <= table.Time || (remainingMs <= 0 && now >= _nextSweepAt))
+        {
+            _nextSweepAt = now + MinInterval;
+            return new TableCommand.Expire();
+        }
+
+        var sweepAt = remainingMs <= 0 ? _nextSweepAt : now + TimeSpan.FromMilliseconds(Math.Min(remainingMs, MaxInterval.TotalMilliseconds));
+        nextCheckAt = sweepAt < nextCheckAt ? sweepAt : nextCheckAt;
+        return null;
+    }
+}

@@ -1,0 +1,205 @@
+using System.Buffers.Binary;
+using Mosaik.Codecs.Protocol;
+using Mosaik.Collections.Protocol;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>
+/// Converts postcard-encoded table keys to sort keys: byte strings that sort in the same order as the keys
+/// (docs/protocol/tables.md#sort-keys).
+/// </summary>
+/// <remarks>
+/// Sort keys are persisted, so they must be the same on all nodes. They are therefore derived from the key's layout (schema), which the
+/// nodes verify, instead of from the .NET type as in <see cref="SortKeyEncoders"/>. This also lets the CLI write keys without having their .NET
+/// types.
+/// </remarks>
+internal sealed class TableKeyEncoder
+{
+    private const int MaxNodes = 256;
+
+    private readonly Field[] _fields;
+    private readonly List<PostcardConverter?>? _converters;
+    private int _nodeCount;
+
+    /// <exception cref="NotSupportedException">The type cannot be ordered.</exception>
+    public TableKeyEncoder(Layout layout, int typeIndex, List<PostcardConverter?>? converters = null)
+    {
+        _converters = converters;
+        _fields = CreateFields(layout, typeIndex);
+    }
+
+    private delegate bool Transcoder(ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnumOffsets);
+
+    /// <summary>
+    /// Whether the key contains an enum with negative values. Readers must then correct the stored order with
+    /// <see cref="SignedEnumOrder"/>.
+    /// </summary>
+    public bool HasSignedEnums { get; private set; }
+
+    /// <summary>Whether the key is a single string or byte array. A prefix can then match part of the string instead of whole fields.</summary>
+    private bool IsSingleString => _fields is [{ Name: "string" or "bytes" }];
+
+    /// <exception cref="NotSupportedException">The type cannot be ordered.</exception>
+    public static TableKeyEncoder Create<T>()
+    {
+        if (EncoderCache<T>.Instance is { } encoder)
+            return encoder;
+        var builder = new LayoutBuilder();
+        var layout = builder.Build([("key", LayoutUse.Key, PostcardSerializer.Default.GetConverter<T>())]);
+        return EncoderCache<T>.Instance = new(layout, layout.Roles[0].Type, builder.Converters);
+    }
+
+    /// <summary>Creates the key order for the first type that a layout describes.</summary>
+    public static TableKeyEncoder Create(Layout layout) => new(layout, layout.Roles[0].Type);
+
+    /// <exception cref="ArgumentException">The bytes are not a key of the type.</exception>
+    public byte[] EncodeSortKey(ReadOnlySpan<byte> key) => EncodeBound(key).SortKey;
+
+    /// <inheritdoc cref="EncodeSortKey"/>
+    public KeyBound EncodeBound(ReadOnlySpan<byte> key)
+    {
+        var signedEnumOffsets = HasSignedEnums ? new List<int>() : null;
+        scoped var reader = new PostcardReader(key);
+        var writer = new PostcardWriter(stackalloc byte[128]);
+        try
+        {
+            return Write(_fields, ref reader, ref writer, signedEnumOffsets) && reader.IsAtEnd
+                ? new(writer.Written.ToArray(), signedEnumOffsets?.ToArray() ?? [])
+                : throw new ArgumentException("The key must be a valid value of the table's key type.", nameof(key));
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
+
+    /// <summary>Returns the range of sort keys that start with a prefix.</summary>
+    public (KeyBound From, KeyBound To) GetPrefixRange<TPrefix>(TPrefix prefix)
+    {
+        if (prefix is null)
+            throw new ArgumentNullException(nameof(prefix));
+        var encoder = Create<TPrefix>();
+        if (encoder != this && !FormatFieldNames(_fields).StartsWith(FormatFieldNames(encoder._fields), StringComparison.Ordinal))
+        {
+            throw new ArgumentException(
+                $"The prefix must have the types of the key's first members. The key is {FormatFieldNames(_fields)}, and the prefix is {FormatFieldNames(encoder._fields)}.",
+                nameof(prefix));
+        }
+
+        var (lowerBound, signedEnumOffsets) = encoder.EncodeBound(CanonicalCodec<TPrefix>.Instance.Converter.Encode(in prefix));
+        lowerBound = IsSingleString ? lowerBound[..^2] : lowerBound;
+
+        // Append 0xff to get the upper bound, because no encoded field starts with 0xff. This leaves the prefix's enum bytes unchanged.
+        if (signedEnumOffsets.Length > 0)
+            return (new(lowerBound, signedEnumOffsets), new([.. lowerBound, byte.MaxValue], signedEnumOffsets));
+
+        // Increment the prefix to get the upper bound. For an empty prefix, use 0xff, which is greater than every sort key.
+        var incrementIndex = lowerBound.AsSpan().LastIndexOfAnyExcept(byte.MaxValue);
+        return (new(lowerBound, []), new(incrementIndex < 0 ? [byte.MaxValue] : [.. lowerBound.AsSpan(0, incrementIndex), (byte)(lowerBound[incrementIndex] + 1)], []));
+    }
+
+    private static string FormatFieldNames(Field[] fields) => string.Concat(fields.Select(static field => $"[{field.Name}]"));
+
+    private static bool Write(Field[] fields, ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnumOffsets)
+    {
+        foreach (var field in fields)
+        {
+            if (field.IsSignedEnum)
+                signedEnumOffsets?.Add(writer.Written.Length);
+            if (!field.Write(ref reader, ref writer, signedEnumOffsets))
+                return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// Writes one byte with the sign and length, and then only the significant bytes. Small numbers stay short, so more fields fit into the
+    /// first eight bytes of the sort key, which the index compares first.
+    /// </summary>
+    private static bool WriteNumber(ref PostcardWriter writer, UInt128 bits, bool isNegative)
+    {
+        var length = 16 - ((int)UInt128.LeadingZeroCount(isNegative ? ~bits : bits) / 8);
+        Span<byte> bytes = stackalloc byte[16];
+        BinaryPrimitives.WriteUInt128BigEndian(bytes, bits);
+        writer.WriteByte((byte)(isNegative ? 0x7f - length : 0x80 + length));
+        writer.WriteRaw(bytes[^length..]);
+        return true;
+    }
+
+    private static bool WriteNumber(ref PostcardWriter writer, Int128 number) => WriteNumber(ref writer, (UInt128)number, number < 0);
+
+    /// <summary>
+    /// Writes a byte string, terminated by two zero bytes. The bytes 0x00, 0xfe and 0xff are escaped in a way that preserves the order and
+    /// ensures that the result never starts with 0xff.
+    /// </summary>
+    private static bool WriteBytes(ref PostcardWriter writer, scoped ReadOnlySpan<byte> bytes)
+    {
+        foreach (var value in bytes)
+        {
+            writer.WriteByte(Math.Min(value, (byte)0xfe));
+            if (value is 0 or >= 0xfe)
+                writer.WriteByte(Math.Max(value, (byte)1));
+        }
+
+        writer.WriteRaw([0, 0]);
+        return true;
+    }
+
+    private static Field CreateStringField(string name) => new(name, static (ref r, ref w, _) => r.TryReadBytes(out var bytes) && WriteBytes(ref w, bytes));
+
+    private static Field CreateNumberField<T>(string name, Func<T, Int128> toInteger)
+        where T : struct => new(name, (ref r, ref w, _) => CanonicalCodec<T>.Instance.Converter.TryRead(ref r, out var value) && WriteNumber(ref w, toInteger(value)));
+
+    private static Field CreateIdField<T>(string name, Func<T, byte[]> toBytes)
+        where T : struct => new(name, (ref r, ref w, _) => CanonicalCodec<T>.Instance.Converter.TryRead(ref r, out var value) && WriteBytes(ref w, toBytes(value)));
+
+    private static Field CreateOptionalField(Field[] inner) => new(
+        $"nullable {FormatFieldNames(inner)}", (ref r, ref w, enums) => r.TryReadOption(out var isSome) && WriteNumber(ref w, isSome ? 1 : 0) && (!isSome || Write(inner, ref r, ref w, enums)));
+
+    private Field[] CreateFields(Layout layout, int typeIndex)
+    {
+        if (++_nodeCount > MaxNodes)
+            throw new NotSupportedException("The type is recursive, or has more than 256 members.");
+        var node = layout.Nodes[typeIndex];
+        if (node.Kind == NodeKind.Record)
+            return [.. node.Members.SelectMany(member => CreateFields(layout, member.Type))];
+        var field = (node.Kind, node.Name) switch
+        {
+            (NodeKind.Signed, _) => CreateNumberField<Int128>("integer", static number => number),
+            (NodeKind.Unsigned or NodeKind.Enum or NodeKind.Flags, _) => new Field(
+                node.IsEnum ? "enum" : "integer", static (ref r, ref w, _) => r.TryReadUInt128(out var number) && WriteNumber(ref w, number, isNegative: false)),
+            (NodeKind.Option, _) => CreateOptionalField(CreateFields(layout, node.Members[0].Type)),
+            (NodeKind.Sequence, _) when layout.Nodes[node.Members[0].Type] is { Kind: NodeKind.Scalar, Name: "byte" } => CreateStringField("bytes"),
+            (NodeKind.Scalar, "string" or "char") => CreateStringField("string"),
+            (NodeKind.Scalar, "bool") => CreateNumberField<bool>(node.Name, static value => value ? 1 : 0),
+            (NodeKind.Scalar, "byte") => CreateNumberField<byte>("integer", static number => number),
+            (NodeKind.Scalar, "sbyte") => CreateNumberField<sbyte>("integer", static number => number),
+            (NodeKind.Scalar, "timestamp") => CreateNumberField<DateTimeOffset>(node.Name, static time => time.UtcTicks),
+            (NodeKind.Scalar, nameof(TimeSpan)) => CreateNumberField<TimeSpan>(node.Name, static time => time.Ticks),
+            (NodeKind.Scalar, nameof(DateOnly)) => CreateNumberField<DateOnly>(node.Name, static date => date.DayNumber),
+            (NodeKind.Scalar, nameof(TimeOnly)) => CreateNumberField<TimeOnly>(node.Name, static time => time.Ticks),
+            (NodeKind.Scalar, nameof(Guid)) => CreateIdField<Guid>(node.Name, static id => id.ToByteArray(bigEndian: true)),
+            (NodeKind.Scalar, "id") => CreateIdField<UniqueId>(node.Name, static id => id.AsSpan().ToArray()),
+            _ => throw new NotSupportedException(
+                $"{(node.Name is [_, ..] name ? name : "A collection")} has no order in a table. Use strings, integers, enums, Guids, dates, times "
+                + "or byte arrays, or a tuple or record of those."),
+        };
+
+        // A layout does not record whether an enum is signed. Treat a value with the top bit set as negative, unless the .NET type is known
+        // to be ulong-based.
+        var isSigned = node.IsEnum && node.Members.Any(static member => member.Tag > long.MaxValue) && Type.GetTypeCode(_converters?[typeIndex]?.Type) != TypeCode.UInt64;
+        HasSignedEnums |= isSigned;
+        return [field with { IsSignedEnum = isSigned }];
+    }
+
+    private sealed record Field(string Name, Transcoder Write, bool IsSignedEnum = false);
+
+    private static class EncoderCache<T>
+    {
+        public static TableKeyEncoder? Instance { get; set; }
+    }
+}
