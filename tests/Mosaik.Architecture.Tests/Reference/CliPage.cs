@@ -22,7 +22,7 @@ internal static class CliPage
         yield return Markdown.FormatHeader("Variable", "Option");
         foreach (var table in (string[])["CommonVariables", "BootstrapVariables"])
         {
-            foreach (var variable in ReadField<IEnumerable>("Commands.OptionVariables", table))
+            foreach (var variable in ReadField<IEnumerable>("Commands.EnvironmentOptions", table))
                 yield return $"| `{ReadProperty<string>(variable, "Name")}` | `{ReadProperty<Option>(variable, "Option").Name}` |";
         }
     }
