@@ -209,7 +209,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         DataFolder? dataDirectory = null;
         try
         {
-            dataDirectory = DataFolder.Open(options.DataDirectory, options.Disk, networkId, options.SecretKey, options.Random, options.Scheduler);
+            dataDirectory = DataFolder.Open(
+                options.DataDirectory, options.Disk, networkId, options.SecretKey, options.Random, options.Scheduler, options.TimeProvider, options.LoggerFactory);
             return new Network(networkId, options, metrics, dataDirectory);
         }
         catch

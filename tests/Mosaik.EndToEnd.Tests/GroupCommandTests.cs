@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Globalization;
+using System.IO.Compression;
 using System.Net;
 using System.Security.Cryptography;
 using System.Text.Json;
@@ -29,6 +30,20 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     {
         await StopAsync();
         _root.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task Commands_see_the_writes_that_a_power_failure_left_in_the_redo_log()
+    {
+        var data = PathOf("a");
+        await ZipFile.ExtractToDirectoryAsync(Repository.Vectors("data-format-2-redo.zip"), data);
+        var files = ContentOf(data);
+        var inspected = await SucceedAsync("group", "inspect", "map1", "--data", data);
+        Assert.Equal(files, ContentOf(data));
+
+        Assert.Equal(0, (await ToolCall.RunAsync("group", "recover", "map0", "--data", data, "--yes")).ExitCode);
+        Assert.False(File.Exists(Path.Combine(data, "redo")));
+        Assert.Equal(inspected, await SucceedAsync("group", "inspect", "map1", "--data", data));
     }
 
     [Fact]

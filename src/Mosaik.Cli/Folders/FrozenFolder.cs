@@ -1,6 +1,7 @@
 using Mosaik.FileSystem;
 using Mosaik.FileSystem.Driver;
 using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Persistence.Protocol.Redo;
 
 namespace Mosaik.Cli.Folders;
 
@@ -21,7 +22,9 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     public string Path => path;
 
     /// <summary>Captures a view of a directory. All files are opened up front, so they remain readable if the node deletes them.</summary>
-    public static FrozenFolder Capture(string path)
+    /// <param name="path">The group's directory.</param>
+    /// <param name="redo">The group's records in the node's redo log, which the view applies in memory.</param>
+    public static FrozenFolder Capture(string path, IEnumerable<RedoRecord> redo)
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
@@ -29,7 +32,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             FrozenFolder? view = null;
             try
             {
-                if ((view = TryCapture(path, openFiles)) is not null)
+                if ((view = TryCapture(path, redo, openFiles)) is not null)
                     return view;
             }
             catch (FileNotFoundException) when (attempt + 1 < MaxAttempts)
@@ -98,7 +101,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             source.Dispose();
     }
 
-    private static FrozenFolder? TryCapture(string path, List<IDisposable> openFiles)
+    private static FrozenFolder? TryCapture(string path, IEnumerable<RedoRecord> redo, List<IDisposable> openFiles)
     {
         // Read the metadata before listing the segments. The node creates the first segment before the metadata, so this order ensures that
         // a view with metadata also has a segment.
@@ -117,6 +120,14 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             return null;
         if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } activeSegment)
             files[activeSegment] = CopyActiveSegment(files[activeSegment]);
+        foreach (var records in redo.GroupBy(static record => JournalFiles.GetSegmentName(record.Segment)).Where(records => files.ContainsKey(records.Key)))
+        {
+            var bytes = files[records.Key].ReadAll();
+            foreach (var record in RedoRecord.SelectMatching(records, files[records.Key]))
+                record.Batch.CopyTo(bytes.AsMemory(record.Position));
+            files[records.Key] = new FrozenFile(bytes);
+        }
+
         if (metadata is not null)
             files[StoredGroup.MetadataFileName] = metadata;
         return new FrozenFolder(path, files, openFiles);

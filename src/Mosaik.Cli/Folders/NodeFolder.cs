@@ -1,11 +1,12 @@
 using Mosaik.FileSystem.Driver;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Persistence.Protocol.Redo;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>Inspects a node's data directory (docs/protocol/storage.md). It creates or changes no file except the lock file.</summary>
+/// <summary>Inspects a node's data directory (docs/protocol/storage.md). Only <see cref="Lock"/> changes files.</summary>
 /// <param name="Path">The directory.</param>
 /// <param name="Peer">The node that owns the directory.</param>
 /// <param name="Network">The node's network.</param>
@@ -58,10 +59,25 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
 
     public string GetGroupPath(GroupId group) => System.IO.Path.Combine(Path, DataFolder.GroupsName, group.ToString());
 
-    /// <summary>Locks the directory, which prevents the node from starting.</summary>
-    public IDisposable Lock() =>
-        new SystemDisk(Path).TryLock() ?? throw new ToolException(
-            $"'{Path}' is in use by a running node; stop it first");
+    /// <summary>Captures a read-only view of a group's files, including the writes that a crash has left in the redo log only.</summary>
+    public FrozenFolder CaptureGroup(GroupId group) => FrozenFolder.Capture(GetGroupPath(group), ReadRedoLog().Where(record => record.Group == group));
+
+    /// <summary>Prepares the directory for modification: locks it, which prevents the node from starting, and replays its redo log.</summary>
+    public IDisposable Lock()
+    {
+        var root = new SystemDisk(Path);
+        var directoryLock = root.TryLock() ?? throw new ToolException($"'{Path}' is in use by a running node; stop it first");
+        try
+        {
+            RedoReplay.Recover(root, root.Open(DataFolder.GroupsName));
+            return directoryLock;
+        }
+        catch
+        {
+            directoryLock.Dispose();
+            throw;
+        }
+    }
 
     /// <summary>Returns the single group that matches an id prefix, a name or a state machine type.</summary>
     public GroupId ResolveGroup(string text)
@@ -90,6 +106,16 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
         {
             return null;
         }
+    }
+
+    private List<RedoRecord> ReadRedoLog()
+    {
+        using var root = FrozenFolder.CaptureTextFile(Path, RedoFence.NodeName);
+        if (!RedoFence.IsSet(root) || IsInUse)
+            return []; // a running node writes every batch to its segment as well
+        var path = System.IO.Path.Combine(Path, RedoLog.FileName);
+        using var file = File.Exists(path) ? new SystemFile(path, FileAccess.Read) : null;
+        return RedoReplay.Read(file);
     }
 
     private static bool IsId(string text) => text.Length == 2 * UniqueId.Length && text.All(char.IsAsciiHexDigitLower);

@@ -55,7 +55,7 @@ internal static class BackupAllCommand
     /// <returns>The result message to print, or null if the group was skipped because it has no log entries.</returns>
     private static string? BackUpGroup(NodeFolder node, GroupId id, string target, CancellationToken cancellation)
     {
-        using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
+        using var folder = node.CaptureGroup(id);
         if (folder.List().Count == 0 || GroupCommands.ReadGroup(folder, id) is not { Log.Last.Index.IsZero: false } group)
             return null;
 

@@ -28,7 +28,7 @@ internal static class BackupCommand
     {
         var (node, id) = GroupCommands.ResolveGroup(parseResult);
         var migrationsBeforeCapture = ReadMigrations(node, id, cancellation);
-        using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
+        using var folder = node.CaptureGroup(id);
 
         // A partly copied collection that is restored without its source would open as if it were complete.
         if (ReadMigrations(node, id, cancellation).Exists(record => !record.IsComplete || !migrationsBeforeCapture.Contains(record)))
@@ -48,7 +48,7 @@ internal static class BackupCommand
         var prefix = $"{node.TryReadMetadata(target)?.Name}.migration-";
         foreach (var id in node.GroupIds.Where(id => node.TryReadMetadata(id)?.Name?.StartsWith(prefix, StringComparison.Ordinal) == true))
         {
-            using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
+            using var folder = node.CaptureGroup(id);
             var register = new Replica(new RegisterCore(null), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero);
             foreach (var item in ExportCommand.RebuildItems(GroupCommands.ReadGroup(folder, id), register, cancellation))
             {

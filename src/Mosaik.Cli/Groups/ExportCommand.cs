@@ -33,7 +33,7 @@ internal static class ExportCommand
     private static void Run(ParseResult parseResult, CancellationToken cancellation)
     {
         var (node, id) = GroupCommands.ResolveGroup(parseResult);
-        using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
+        using var folder = node.CaptureGroup(id);
         var group = GroupCommands.ReadGroup(folder, id);
         var shape = CollectionShape.Parse(GroupFile.DescriptionOf(group.Metadata.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");

@@ -36,7 +36,7 @@ internal static class InspectCommand
     private static int Run(ParseResult parseResult)
     {
         var ((node, id), output) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Output);
-        using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
+        using var folder = node.CaptureGroup(id);
         var checks = FileCheck.CheckAll(folder).ToList();
         var table = new TextTable(("FILE", 0), ("BYTES", 0), ("CONTENT", 0));
         foreach (var check in checks)

@@ -75,7 +75,7 @@ internal static class ListCommand
         long bytes = 0;
         try
         {
-            using var folder = FrozenFolder.Capture(node.GetGroupPath(id));
+            using var folder = node.CaptureGroup(id);
             bytes = folder.List().Sum(name => folder[name].Length);
             if (folder.List().Count == 0)
                 return (null, 0, "empty");

@@ -31,7 +31,7 @@ internal static class RecoverCommand
         var ((node, id), stderr) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Error);
         using var directoryLock = node.Lock();
         StoredGroup group;
-        using (var folder = FrozenFolder.Capture(node.GetGroupPath(id)))
+        using (var folder = node.CaptureGroup(id))
             group = GroupCommands.ReadGroup(folder, id);
         if (!group.HasVoterSet)
             throw new ToolException(

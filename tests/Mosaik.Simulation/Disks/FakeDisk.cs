@@ -32,6 +32,9 @@ internal sealed class FakeDisk(RandomSource random)
     /// <summary>The total size of all writes.</summary>
     public long BytesWritten { get; set; }
 
+    /// <summary>The number of fsyncs of files.</summary>
+    public int Flushes { get; set; }
+
     /// <summary>Bytes of all files.</summary>
     public long Used => _folders.Sum(folder => folder.Used);
 

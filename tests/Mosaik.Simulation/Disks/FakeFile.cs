@@ -41,6 +41,7 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
     public void Flush()
     {
         disk.Step();
+        disk.Flushes++;
         if (disk.TakeFailure())
         {
             _dirty.Clear();

@@ -1,13 +1,18 @@
 namespace Mosaik.Simulation.Journal;
 
 /// <summary>The world <c>journal</c>: the files of one group, on a disk that loses power, fails and is read again.</summary>
-internal sealed class JournalWorldKind : IWorld
+/// <param name="hasRedoLog">Whether to run the <see cref="RedoWorld"/>, which has several groups.</param>
+internal sealed class JournalWorldKind(bool hasRedoLog = false) : IWorld
 {
-    public string Name => "journal";
+    public string Name => hasRedoLog ? "journal/redo" : "journal";
 
     public int Plan => 1;
 
-    public string Summary => "the journal of a group on a disk with kills, power cuts, failed flushes and flipped bits";
+    public string Summary => hasRedoLog
+        ? "the journals of several groups that share fsyncs, with a crash at every disk operation"
+        : "the journal of a group on a disk with kills, power cuts, failed flushes and flipped bits";
+
+    public int SeedsAmongAll(int seeds) => hasRedoLog ? 1 + (seeds / 1000) : seeds;
 
     public RunResult Run(ulong seed, RunOptions options)
     {
@@ -15,7 +20,10 @@ internal sealed class JournalWorldKind : IWorld
         Violation? violation = null;
         try
         {
-            new JournalWorld(loop).Run();
+            if (hasRedoLog)
+                RedoWorld.Run(loop);
+            else
+                new JournalWorld(loop).Run();
         }
         catch (InvariantViolationException e)
         {

@@ -1,6 +1,10 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Mosaik.Diagnostics;
 using Mosaik.FileSystem;
 using Mosaik.FileSystem.Driver;
 using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Persistence.Protocol.Redo;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -16,7 +20,7 @@ internal sealed class DataFolder : IDisposable
 
     private const string Property = "NetworkOptions.DataDirectory";
     private const string KeyName = "key";
-    private const string NodeName = "node";
+    private const string NodeName = RedoFence.NodeName;
 
     private readonly Lock _lock = new();
     private readonly IDisposable _folderLock;
@@ -30,7 +34,6 @@ internal sealed class DataFolder : IDisposable
     {
         (Groups, _folderLock, Key, Limits, _scheduler) = (groups, folderLock, key, setup.Limits, scheduler);
         Index = new FolderIndex(groups);
-        Workers = new DiskWorkers(scheduler, setup.Latency);
     }
 
     /// <summary>The node's identity.</summary>
@@ -43,7 +46,9 @@ internal sealed class DataFolder : IDisposable
 
     public FolderIndex Index { get; }
 
-    public DiskWorkers Workers { get; }
+    public required DiskWorkers Workers { get; init; }
+
+    public required SharedFlusher Flusher { get; init; }
 
     public JournalLimits Limits { get; }
 
@@ -54,10 +59,13 @@ internal sealed class DataFolder : IDisposable
     /// <param name="key">The configured key. If null, the directory's key is used, or a new one is created.</param>
     /// <param name="random">The source of a new key.</param>
     /// <param name="scheduler">The node's scheduler.</param>
+    /// <param name="time">The node's clock, or null for the system clock.</param>
+    /// <param name="loggers">The node's logger factory, if it has one.</param>
     /// <exception cref="MosaikConfigurationException">The directory is in use, or belongs to another node or network.</exception>
     /// <exception cref="StorageException">The directory cannot be read or written.</exception>
     public static DataFolder? Open(
-        string? path, DiskSetup setup, NetworkId network, SecretKey? key, RandomSource random, TaskScheduler scheduler)
+        string? path, DiskSetup setup, NetworkId network, SecretKey? key, RandomSource random, TaskScheduler scheduler,
+        TimeProvider? time = null, ILoggerFactory? loggers = null)
     {
         IDisposable? held = null;
         var disk = setup.Disk;
@@ -70,15 +78,19 @@ internal sealed class DataFolder : IDisposable
                 + "data directory");
             key = LoadOrCreateIdentity(disk, network, key, random);
             var groups = disk.Open(GroupsName);
-            disk.FlushDirectory(); // a killed process may have created the directory without an fsync
-            var folder = new DataFolder(groups, held, key, setup, scheduler) { Root = disk };
+            RedoReplay.Recover(disk, groups); // also fsyncs the directory, which a killed process may have changed without an fsync
+            var workers = new DiskWorkers(scheduler, setup.Latency);
+            var logger = new GuardedLogger(loggers?.CreateLogger("Mosaik.Groups") ?? NullLogger.Instance);
+            var flusher = new SharedFlusher(disk, setup.Limits, workers.Start, time ?? TimeProvider.System, random, logger);
+            var folder = new DataFolder(groups, held, key, setup, scheduler) { Root = disk, Workers = workers, Flusher = flusher };
             held = null;
             return folder;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             var isFull = error is IOException io && disk?.IsFull(io) == true;
-            throw new StorageException(disk?.Path ?? path!, isFull ? StorageProblem.Full : StorageProblem.Failed, error); // disk or path is set
+            var problem = isFull ? StorageProblem.Full : error is JournalDamagedException ? StorageProblem.Damaged : StorageProblem.Failed;
+            throw new StorageException(disk?.Path ?? path!, problem, error); // disk or path is set
         }
         finally
         {

@@ -8,19 +8,22 @@ internal sealed class DiskJob(Action body)
 
     public Exception? Error { get; private set; }
 
-    /// <summary>Set by the group's event loop after <see cref="Run"/> has returned.</summary>
+    /// <summary>Set by the group's event loop after <see cref="Run()"/> has returned.</summary>
     public bool IsDone { get; set; }
 
     /// <summary>Runs the work, and stores its exception in <see cref="Error"/>.</summary>
-    public void Run()
+    public void Run() => Run(body);
+
+    /// <summary>Runs other work on behalf of this job, and stores the first exception in <see cref="Error"/>.</summary>
+    public void Run(Action work)
     {
         try
         {
-            body();
+            work();
         }
         catch (Exception error)
         {
-            Error = error;
+            Error ??= error;
         }
     }
 }

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Runtime.ExceptionServices;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;
@@ -19,6 +21,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
 
     private readonly ConcurrentQueue<DiskJob> _done = new();
     private readonly Signal _finished = new(context.Scheduler, context.TimeProvider);
+    private readonly Lock _flushLock = new();
     private TimeSpan? _waitingSince;
     private int _running;
 
@@ -32,6 +35,15 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
     {
         _running++;
         workers.Start(job, OnDone);
+    }
+
+    /// <summary>Starts a job that writes a batch, which may share its fsync with other groups.</summary>
+    public DiskJob StartBatch(SharedFlusher flusher, GroupId group, JournalWriter writer, JournalJob.Batch batch)
+    {
+        var request = new BatchRequest(group, writer, batch, _flushLock, OnDone);
+        _running++;
+        flusher.Start(request);
+        return request.Job;
     }
 
     /// <summary>Marks each finished job as done, and invokes <see cref="Completed"/> for it.</summary>

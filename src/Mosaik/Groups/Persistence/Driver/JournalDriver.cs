@@ -260,6 +260,8 @@ internal sealed class JournalDriver
             _journal?.Core.AbandonSnapshot();
             _journal?.Writer.Dispose();
             _reopened?.Files.Dispose();
+            if (_data.Flusher.IsActive)
+                await _data.Workers.RunAsync(_data.Flusher.Stop).ConfigureAwait(false);
             if (_journal is not null && _folder is { } folder && cause is StorageException { Problem: StorageProblem.OldCopy })
                 await _data.Workers.RunAsync(folder.MarkAsStaleRestore).ConfigureAwait(false);
         }
@@ -275,6 +277,7 @@ internal sealed class JournalDriver
 
     private OpenedJournal? Open(RaftSettings settings, GroupId? seed, bool converts)
     {
+        _data.Flusher.Detach(_id);
         var disk = _data.Groups.Open($"{_id}");
         _data.Groups.FlushDirectory(); // a killed process may have created the directory without an fsync
         if (_context.Layouts is { } layouts && !(layouts.CheckCompatibility(disk) && (seed is null || layouts.CheckCompatibility(_data.Groups.Open($"{seed}")))))
@@ -320,11 +323,12 @@ internal sealed class JournalDriver
     private void Start(JournalJob job)
     {
         var writer = Opened.Writer;
-        var work = new DiskJob(() => writer.Execute(job));
-        if (job is JournalJob.Batch)
-            _pendingFlush.Job = work;
+        DiskJob work;
+        if (job is JournalJob.Batch batch)
+            _pendingFlush.Job = work = _jobs.StartBatch(_data.Flusher, _id, writer, batch);
+        else
+            _jobs.Start(work = new DiskJob(() => writer.Execute(job)));
         _running.Add((job, work));
-        _jobs.Start(work);
     }
 
     private LogIndex? CompleteJobs()
@@ -381,6 +385,7 @@ internal sealed class JournalDriver
         // beforehand, because it may have filled the disk.
         var disk = _data.Groups.Open($"{_id}");
         disk.Delete(SnapshotWriter.Name);
+        _data.Flusher.Detach(_id);
         JournalFiles.PrepareSegment(disk, _data.Limits.Segments.Smallest);
         _reopened = _folder!.Open(new StoredLog(disk), mayQuarantine: false, _context.Random, _data.Limits.Segments); // Open has set it
         if (_reopened.Files.Incarnation != incarnation || _reopened.Log.Last.Index < flushed)

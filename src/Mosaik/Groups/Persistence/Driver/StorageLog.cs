@@ -50,6 +50,11 @@ internal static partial class StorageLog
         + "newer data on disk: {Missing}")]
     public static partial void WaitsForKnownPeers(ILogger logger, GroupId group, TimeSpan time, IEnumerable<string> missing);
 
+    [LoggerMessage(9400, LogLevel.Warning,
+        "The redo log in '{Folder}' could not be written or emptied. No data is lost, but each group now flushes its own log, which is slower. "
+        + "Check the disk.")]
+    public static partial void RedoLogFailed(ILogger logger, Exception error, string folder);
+
     [LoggerMessage(4106, LogLevel.Warning,
         "Group {Group:N}: the directory '{Folder}' is a stale copy and could not be marked as such. Delete it "
         + "before you restart the node.")]

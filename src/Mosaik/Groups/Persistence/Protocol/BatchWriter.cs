@@ -4,7 +4,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Writes a batch into a segment, padded to whole blocks and without an fsync. Both methods fill in the header's body length.</summary>
+/// <summary>Writes a batch into a segment, padded to whole blocks and without an fsync. All methods fill in the header's body length.</summary>
 internal static class BatchWriter
 {
     /// <summary>Writes with one system call, and returns the size of the batch.</summary>
@@ -13,13 +13,7 @@ internal static class BatchWriter
         var buffer = ArrayPool<byte>.Shared.Rent(checked((int)BatchHeader.SizeOfBatch(batch.MaxBytes)));
         try
         {
-            var writer = new PostcardWriter(buffer.AsSpan(BatchHeader.Length));
-            batch.Write(ref writer);
-            var bytes = buffer.AsSpan(0, (int)BatchHeader.SizeOfBatch(writer.Position));
-            bytes[(BatchHeader.Length + writer.Position)..].Clear();
-            (header with { BodyLength = writer.Position }).Write(bytes);
-            file.Write(position, bytes);
-            return bytes.Length;
+            return JournalBlock.RoundUp(Write(file, position, batch, header, buffer));
         }
         finally
         {
@@ -27,7 +21,19 @@ internal static class BatchWriter
         }
     }
 
-    /// <summary>Produces the same output as <see cref="Write"/>, using a buffer of only about <paramref name="chunkBytes"/> bytes.</summary>
+    /// <summary>Serializes the batch into <paramref name="buffer"/> and writes it from there. Returns its length without the padding.</summary>
+    public static int Write(IDiskFile file, long position, JournalBatch batch, BatchHeader header, Span<byte> buffer)
+    {
+        var writer = new PostcardWriter(buffer[BatchHeader.Length..]);
+        batch.Write(ref writer);
+        var bytes = buffer[..(int)BatchHeader.SizeOfBatch(writer.Position)];
+        bytes[(BatchHeader.Length + writer.Position)..].Clear();
+        (header with { BodyLength = writer.Position }).Write(bytes);
+        file.Write(position, bytes);
+        return BatchHeader.Length + writer.Position;
+    }
+
+    /// <summary>Produces the same output as a single write, using a buffer of only about <paramref name="chunkBytes"/> bytes.</summary>
     /// <remarks>
     /// The body is serialized twice: first to write it and measure its length, then to compute the checksum, which covers the header's
     /// length field before the body. A buffer for the whole batch would be slower because of page faults, and the array pool would keep

@@ -157,7 +157,12 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
             if (isNew && found is not null)
                 throw new JournalDamagedException("all log segments are missing");
             if (isNew)
+            {
+                // Many groups never fill their first segment, so its space is only reserved. If that fails, Write fills the file with zeros.
+                _ = disk.TryReserveFile(JournalFiles.PreallocatedName, sizes.Smallest);
                 files.Write(new JournalBatch(), Term.Zero, null, LogIndex.Zero);
+            }
+
             var journal = new OpenedJournal(files, log, restored, restored.HardState)
             {
                 VoterSet = VoterSetOf(restored),

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// (docs/protocol/storage.md).
 /// </summary>
 /// <remarks>
-/// <para>One fsync makes one batch durable. A batch starts at a block boundary, and is written only after the previous one was fsynced. Only the last
+/// <para>One fsync makes one batch durable. A batch starts at a block boundary, and is written only after the previous one is durable. Only the last
 /// batch can therefore be a torn write, and an invalid batch that is followed by a valid one is corruption.</para>
 /// <para>A snapshot is a separate file. A checkpoint publishes it and starts a new segment, whose first batch has all entries after the snapshot, so
 /// that no older file is needed. The log can be replayed from either of the two newest snapshots, so one corrupted snapshot loses no data.</para>
@@ -104,9 +104,7 @@ internal sealed partial class JournalFiles : IDisposable
             ? BatchWriter.Write(file, _position, batch, header)
             : BatchWriter.WriteInChunks(file, _position, batch, header, _sizes.ChunkBytes);
         file.Flush();
-        (_position, Size, _nextBatch) = (_position + size, Size + size, header.Next);
-        if (_position > _length / 2 && !HasLargeBatches)
-            NextSegmentBytes ??= _sizes.NextLength(_length);
+        Advance(size);
     }
 
     /// <summary>Publishes a snapshot, and starts a new segment after it.</summary>
@@ -154,6 +152,13 @@ internal sealed partial class JournalFiles : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => _file?.Dispose();
+
+    private void Advance(long size)
+    {
+        (_position, Size, _nextBatch) = (_position + size, Size + size, _nextBatch + 1);
+        if (_position > _length / 2 && !HasLargeBatches)
+            NextSegmentBytes ??= _sizes.NextLength(_length);
+    }
 
     private static string NameOf(ulong number, string extension) =>
         string.Create(CultureInfo.InvariantCulture, $"{number:x16}{extension}");

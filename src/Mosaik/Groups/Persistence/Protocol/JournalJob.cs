@@ -42,7 +42,7 @@ internal abstract record JournalJob
     public abstract record Snapshot : JournalJob;
 
     /// <summary>Appends chunks to the snapshot file, and fsyncs the file after the last chunk.</summary>
-    public sealed record WritePieces(IReadOnlyList<byte[]> Pieces, bool IsLast) : Snapshot;
+    public sealed record WritePieces(IReadOnlyList<ArraySegment<byte>> Pieces, bool IsLast) : Snapshot;
 
     /// <summary>Deletes an unfinished snapshot.</summary>
     public sealed record Discard : Snapshot;

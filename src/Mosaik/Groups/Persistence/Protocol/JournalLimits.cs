@@ -25,6 +25,15 @@ internal sealed record JournalLimits
     /// </summary>
     public TimeSpan IdleAfter { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>The number of overlapping batches per second at which the groups of a node start to share fsyncs.</summary>
+    public int SharedFlushThreshold { get; init; } = 200;
+
+    /// <summary>The length of the node's redo log.</summary>
+    public int RedoLogBytes => (int)JournalBlock.RoundUp(Segments.Largest / 2);
+
+    /// <summary>The size of the largest batch that uses the redo log. Writing a larger batch twice would cost more than its own fsync.</summary>
+    public int MaxSharedBatchBytes => Math.Min(32 << 10, RedoLogBytes / 4);
+
     /// <summary>The delay before a failed snapshot is retried.</summary>
     public TimeSpan SnapshotRetryDelay { get; init; } = TimeSpan.FromSeconds(30);
 }

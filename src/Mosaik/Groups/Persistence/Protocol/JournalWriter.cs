@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Mosaik.Groups.Persistence.Protocol.Redo;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
@@ -15,6 +16,9 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
 
     /// <summary>The journal's disk usage after the last successful batch.</summary>
     public JournalUsage Usage { get; private set; } = opened.Usage;
+
+    /// <inheritdoc cref="JournalFiles.AppendableBytes"/>
+    public long AppendableBytes => _files.AppendableBytes;
 
     /// <exception cref="IOException">The disk has failed. After a failed batch, the journal must be opened again before the next write.</exception>
     public void Execute(JournalJob job)
@@ -49,6 +53,16 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
                 throw new UnreachableException();
         }
     }
+
+    /// <inheritdoc cref="JournalFiles.WriteUnflushed"/>
+    public void WriteUnflushed(JournalJob.Batch batch, RedoLog redo)
+    {
+        _files.WriteUnflushed(batch.Changes, batch.HardState, redo);
+        Usage = _files.UsageWith(Usage.SnapshotBytes);
+    }
+
+    /// <inheritdoc cref="JournalFiles.Flush"/>
+    public void Flush() => _files.Flush();
 
     /// <summary>Closes the files. No job may be running.</summary>
     public void Dispose()

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
+using Mosaik.FileSystem;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
@@ -33,6 +34,14 @@ internal readonly record struct SegmentHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(block[80..], Salt);
         BinaryPrimitives.WriteInt32LittleEndian(block[88..], Length);
         BinaryPrimitives.WriteUInt64LittleEndian(block[ChecksumOffset..], XxHash3.HashToUInt64(block[..ChecksumOffset]));
+    }
+
+    /// <summary>Reads the checksum of a segment's header without verifying it.</summary>
+    public static ulong ReadChecksum(IDiskFile segment)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        segment.Read(ChecksumOffset, bytes);
+        return BinaryPrimitives.ReadUInt64LittleEndian(bytes);
     }
 
     /// <summary>Returns false if the block is corrupted or is not a segment header.</summary>

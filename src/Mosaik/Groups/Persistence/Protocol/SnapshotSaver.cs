@@ -1,3 +1,4 @@
+using System.Buffers;
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Sync;
 
@@ -15,6 +16,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
     private const int BytesPerJob = 1 << 20;
     private const int PiecesPerJob = 1024;
 
+    private readonly Stack<byte[]> _rented = new();
     private ISnapshotReader? _pieces = pieces;
     private JournalJob.Snapshot? _lastJob;
     private bool _isJobRunning;
@@ -69,13 +71,15 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
     public void OnCompleted(Exception? error)
     {
         _isJobRunning = false;
+        while (_rented.TryPop(out var buffer))
+            ArrayPool<byte>.Shared.Return(buffer);
         if (error is not null && !_isAbandoned)
             Fail(error);
     }
 
     private JournalJob.WritePieces? TakePieces()
     {
-        List<byte[]> taken = _lastJob is null && point.VoterSet is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
+        List<ArraySegment<byte>> taken = _lastJob is null && point.VoterSet is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
         for (var bytes = 0; _pieces is not null && bytes < BytesPerJob && taken.Count < PiecesPerJob;)
         {
             var found = _pieces.ReadNext(out var piece);
@@ -84,11 +88,21 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
             else if (found == SnapshotReadResult.End)
                 ReleasePieces();
             else
-                taken.Add(piece.ToArray()); // The state machine may reuse the memory for the next piece.
+                taken.Add(Copy(piece.Span)); // The state machine may reuse the memory for the next piece.
             bytes += piece.Length;
         }
 
         return _isAbandoned ? null : new JournalJob.WritePieces(taken, IsLast: _pieces is null);
+    }
+
+    private ArraySegment<byte> Copy(ReadOnlySpan<byte> piece)
+    {
+        if (piece.Length > BytesPerJob)
+            return piece.ToArray(); // the pool would keep a huge buffer alive
+        var buffer = ArrayPool<byte>.Shared.Rent(piece.Length);
+        _rented.Push(buffer);
+        piece.CopyTo(buffer);
+        return new(buffer, 0, piece.Length);
     }
 
     private void Fail(Exception error)

@@ -1,5 +1,6 @@
 using System.Text;
 using Mosaik.FileSystem;
+using Mosaik.Groups.Persistence.Protocol.Redo;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
@@ -49,7 +50,7 @@ internal static class TextFile
 
         if (!uint.TryParse(values.GetValueOrDefault(Format), provider: null, out var format))
             throw InvalidLineError(name, Format);
-        if (format != JournalBlock.Format)
+        if (format != JournalBlock.Format && !text.StartsWith(RedoFence.Prefix, StringComparison.Ordinal))
             throw new JournalFormatException(format);
         foreach (var key in required)
         {

@@ -1,0 +1,25 @@
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Persistence.Driver;
+
+/// <summary>A batch that a group passes to the <see cref="SharedFlusher"/>.</summary>
+/// <param name="Group">The group's id.</param>
+/// <param name="Writer">The group's journal.</param>
+/// <param name="Batch">The batch.</param>
+/// <param name="FlushLock">
+/// Serializes the fsyncs of the group's segments, because an operating system may report a write error to only one of two concurrent fsyncs.
+/// </param>
+/// <param name="Done">Called on a disk thread when the batch is durable or has failed.</param>
+internal sealed record BatchRequest(GroupId Group, JournalWriter Writer, JournalJob.Batch Batch, Lock FlushLock, Action<DiskJob> Done)
+{
+    /// <summary>Writes the batch with its own fsync. The job also holds the outcome of a batch that was written through the redo log.</summary>
+    public DiskJob Job { get; } = new(() =>
+    {
+        lock (FlushLock)
+            Writer.Execute(Batch);
+    });
+
+    /// <summary>An upper bound for the size of the batch on disk.</summary>
+    public long MaxBytes => BatchHeader.SizeOfBatch(Batch.Changes.MaxBytes);
+}

@@ -1,0 +1,300 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.FileSystem;
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Persistence.Protocol.Redo;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Persistence.Driver;
+
+/// <summary>
+/// Writes the journal batches of all groups of a node. While several groups are busy, one thread writes their small batches and fsyncs
+/// only the <see cref="RedoLog"/> (docs/protocol/storage.md#redo-log). Thread-safe.
+/// </summary>
+/// <remarks>
+/// Whenever the redo log is being created or emptied, or has failed, each group fsyncs its own segment. Batches therefore do not queue
+/// behind that work.
+/// </remarks>
+/// <param name="root">The data directory.</param>
+/// <param name="limits">The sizes and thresholds.</param>
+/// <param name="run">Starts a job on a disk thread, like <see cref="DiskWorkers.Start"/>.</param>
+/// <param name="time">The node's clock.</param>
+/// <param name="random">The source of the redo log's salts.</param>
+/// <param name="logger">Receives failures of the redo log.</param>
+internal sealed class SharedFlusher(
+    IDisk root, JournalLimits limits, Action<DiskJob, Action<DiskJob>> run, TimeProvider time, RandomSource random, ILogger logger)
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30);
+
+    // _logLock is held during all I/O on the redo log. _lock protects the fields, is acquired last, and is never held during I/O.
+    private readonly Lock _logLock = new(), _lock = new();
+    private readonly SharingPolicy _policy = new(limits.SharedFlushThreshold);
+    private readonly long _createdAt = time.GetTimestamp();
+
+    // Each group has at most one batch in flight, which bounds the queue and the round.
+    private readonly Queue<BatchRequest> _queue = new();
+    private readonly List<BatchRequest> _round = [];
+
+    // The groups that have records in the redo log, each with its BatchRequest.FlushLock.
+    private readonly Dictionary<GroupId, Lock> _dependents = [];
+    private RedoLog? _log;
+    private ITimer? _idleTimer;
+    private Mode _mode;
+    private bool _isDraining;
+
+    private enum Mode
+    {
+        Direct,
+        Preparing,
+        Shared,
+    }
+
+    /// <summary>Whether <see cref="Stop"/> has work to do.</summary>
+    public bool IsActive
+    {
+        get
+        {
+            lock (_lock)
+                return _mode != Mode.Direct || _log is not null;
+        }
+    }
+
+    private TimeSpan Now => time.GetElapsedTime(_createdAt);
+
+    /// <summary>Starts writing a batch.</summary>
+    public void Start(BatchRequest request)
+    {
+        if (request.Batch is not JournalJob.Append || request.MaxBytes > Math.Min(request.Writer.AppendableBytes, limits.MaxSharedBatchBytes))
+        {
+            run(request.Job, request.Done);
+            return;
+        }
+
+        Action? work = null;
+        bool isQueued;
+        lock (_lock)
+        {
+            var now = Now;
+            _policy.OnBatchStarted(now);
+            isQueued = _mode == Mode.Shared;
+            if (isQueued)
+                _queue.Enqueue(request);
+            if (isQueued && !_isDraining)
+                (_isDraining, work) = (true, Drain);
+            else if (_mode == Mode.Direct && _policy.ShouldShare(now))
+                (_mode, work) = (Mode.Preparing, Prepare);
+        }
+
+        if (!isQueued)
+            StartDirect(request);
+        if (work is not null)
+            RunInBackground(work);
+    }
+
+    /// <summary>
+    /// Makes a group's files independent of the redo log. This must precede reopening the journal, which might otherwise miss a batch after
+    /// a failed fsync and reuse its position. The call blocks.
+    /// </summary>
+    public void Detach(GroupId group)
+    {
+        lock (_lock)
+        {
+            if (!_dependents.ContainsKey(group))
+                return;
+        }
+
+        DeleteLog();
+    }
+
+    /// <summary>
+    /// Makes all journals independent of the redo log, and deletes it. No file is accessed afterwards until another batch starts, so the
+    /// last group that closes leaves a directory that every release can open. A failure is logged, and leaves the redo log for the next
+    /// attempt or the next startup. The call blocks.
+    /// </summary>
+    public void Stop()
+    {
+        try
+        {
+            DeleteLog();
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            OnFailed(error);
+        }
+    }
+
+    private void DeleteLog()
+    {
+        SwitchToDirect(SharingPolicy.Window); // ends the rounds of Drain, which could otherwise keep the lock indefinitely
+        lock (_logLock)
+        {
+            SwitchToDirect(SharingPolicy.Window); // sharing may have restarted during the wait
+            if (_log is not { } log)
+                return;
+            log.Dispose();
+            Empty(log);
+            root.Delete(RedoLog.FileName);
+            lock (_lock)
+                _log = null;
+        }
+    }
+
+    private void StartDirect(BatchRequest request) => run(request.Job, _ => Complete(request));
+
+    private void Complete(BatchRequest request)
+    {
+        lock (_lock)
+            _policy.OnBatchCompleted();
+        request.Done(request.Job);
+    }
+
+    private void RunInBackground(Action work) => run(new DiskJob(work), job =>
+    {
+        if (job.Error is { } error)
+            OnFailed(error);
+    });
+
+    private void OnFailed(Exception error)
+    {
+        SwitchToDirect(RetryDelay);
+        StorageLog.RedoLogFailed(logger, error, root.Path);
+    }
+
+    private void SwitchToDirect(TimeSpan pause)
+    {
+        BatchRequest[] waiting;
+        lock (_lock)
+        {
+            _policy.Pause(Now + pause);
+            _idleTimer?.Dispose();
+            (_mode, _idleTimer, waiting) = (Mode.Direct, null, [.. _queue]);
+            _queue.Clear();
+        }
+
+        Array.ForEach(waiting, StartDirect);
+    }
+
+    private void Prepare()
+    {
+        lock (_logLock)
+        {
+            RedoLog log;
+            lock (_lock)
+            {
+                if (_mode != Mode.Preparing)
+                    return;
+                log = _log ??= new RedoLog(root, limits.RedoLogBytes);
+            }
+
+            try
+            {
+                Empty(log);
+                log.Begin(random.NextUInt64());
+            }
+            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            {
+                OnFailed(error);
+                Stop();
+            }
+
+            lock (_lock)
+            {
+                if (_mode != Mode.Preparing)
+                    return;
+                _mode = Mode.Shared;
+                _idleTimer ??= time.StartTimer(_ => OnIdleTimer(), null, SharingPolicy.Window, SharingPolicy.Window);
+            }
+        }
+    }
+
+    private void OnIdleTimer()
+    {
+        lock (_lock)
+        {
+            if (_mode != Mode.Shared || _policy.ShouldShare(Now))
+                return;
+            _idleTimer?.Dispose();
+        }
+
+        RunInBackground(() =>
+        {
+            lock (_logLock)
+            {
+                if (_mode != Mode.Direct) // otherwise the node may have released the directory
+                    Stop();
+            }
+        });
+    }
+
+    private void Empty(RedoLog log)
+    {
+        foreach (var (folder, records) in RedoReplay.GroupByFolder(root.Open(DataFolder.GroupsName), log.Records))
+        {
+            lock (_dependents[records.First().Group])
+                RedoReplay.Apply(folder, records);
+        }
+
+        log.End();
+        lock (_lock)
+            _dependents.Clear();
+    }
+
+    private void Drain()
+    {
+        while (true)
+        {
+            lock (_logLock)
+            {
+                if (TakeRound(out var overflow) is not { } log)
+                    return;
+                Array.ForEach(overflow, StartDirect);
+                WriteRound(log);
+                if (overflow.Length > 0)
+                    RunInBackground(Prepare);
+            }
+        }
+    }
+
+    /// <summary>Moves the queued batches that fit into the redo log to the round. Returns the log, or null if no batch is queued.</summary>
+    private RedoLog? TakeRound(out BatchRequest[] overflow)
+    {
+        overflow = [];
+        _round.Clear();
+        lock (_lock)
+        {
+            _isDraining = _queue.Count > 0;
+            if (!_isDraining || _log is not { } log)
+                return null;
+            for (long free = log.FreeSpace.Length; _queue.TryPeek(out var next) && next.MaxBytes <= free; free -= next.MaxBytes + RedoRecord.HeaderLength)
+            {
+                _dependents[next.Group] = next.FlushLock;
+                _round.Add(_queue.Dequeue());
+            }
+
+            if (_queue.Count > 0)
+                (_mode, overflow) = (Mode.Preparing, [.. _queue]);
+            _queue.Clear();
+            return log;
+        }
+    }
+
+    private void WriteRound(RedoLog log)
+    {
+        foreach (var request in _round)
+            request.Job.Run(() => request.Writer.WriteUnflushed(request.Batch, log));
+        try
+        {
+            log.Flush();
+        }
+        catch (Exception error)
+        {
+            OnFailed(error);
+            _round.ForEach(static request => request.Job.Run(request.Writer.Flush));
+            Stop();
+        }
+
+        foreach (var request in _round)
+            Complete(request);
+    }
+}

@@ -1,0 +1,35 @@
+using Mosaik.Groups.Persistence.Protocol.Redo;
+using Mosaik.Groups.Protocol.Raft.Durability;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+// Writes batches that become durable through the node's redo log instead of an fsync of the segment (docs/protocol/storage.md#redo-log).
+internal sealed partial class JournalFiles
+{
+    private (ulong Segment, ulong Value) _headerChecksum;
+
+    /// <summary>The size of the largest batch that needs neither a new segment nor a new marker file.</summary>
+    public long AppendableBytes => _markedSegment == _segment.Number ? FreeBytes : 0;
+
+    public static string GetSegmentName(ulong number) => NameOf(number, SegmentExtension);
+
+    /// <summary>
+    /// Appends a batch of at most <see cref="AppendableBytes"/> to the segment and to the redo log. The caller must flush one of the two
+    /// before the next write.
+    /// </summary>
+    public void WriteUnflushed(JournalBatch batch, in HardState state, RedoLog redo)
+    {
+        var file = _file!; // without a file, AppendableBytes is 0
+        if (_headerChecksum.Segment != _segment.Number)
+            _headerChecksum = (_segment.Number, SegmentHeader.ReadChecksum(file));
+        var header = new BatchHeader(_segment.Salt, _nextBatch, BatchCount: 1, BodyLength: 0, state.Term, state.Vote, state.CommitIndex);
+        var length = BatchWriter.Write(file, _position, batch, header, redo.FreeSpace.Span);
+        redo.Add(new RedoRecord(_group, _segment.Number, _headerChecksum.Value, (int)_position, redo.FreeSpace[..length]));
+        var size = JournalBlock.RoundUp(length);
+        AddToMean(size);
+        Advance(size);
+    }
+
+    /// <summary>Fsyncs the current segment.</summary>
+    public void Flush() => _file?.Flush();
+}

@@ -1,0 +1,43 @@
+using Mosaik.FileSystem;
+
+namespace Mosaik.Groups.Persistence.Protocol.Redo;
+
+/// <summary>
+/// Marks a data directory whose journals may be incomplete without the <see cref="RedoLog"/>. The mark is a newer format number in the file
+/// <c>node</c>, so releases that cannot replay the redo log refuse the directory. Without the mark, the redo log is ignored.
+/// </summary>
+internal static class RedoFence
+{
+    public const string NodeName = "node";
+
+    /// <summary>The first lines of a fenced file. The original lines follow, except for the format line.</summary>
+    public const string Prefix = "format: 2\nredo: required\n";
+
+    // The original file is kept under this name, so that removing the fence needs no free disk space.
+    private const string OriginalName = "node.unfenced";
+
+    public static bool IsSet(IDisk root) => TextFile.ReadText(root, NodeName)?.StartsWith(Prefix, StringComparison.Ordinal) == true;
+
+    public static void Set(IDisk root) =>
+        TextFile.WriteText(root, NodeName, Prefix + string.Concat(SaveOriginal(root).Select(static line => $"{line.Name}: {line.Value}\n")));
+
+    public static void Remove(IDisk root)
+    {
+        if (IsSet(root))
+        {
+            if (!root.List().Contains(OriginalName, StringComparer.Ordinal))
+                SaveOriginal(root);
+            root.Rename(OriginalName, NodeName);
+        }
+
+        root.FlushDirectory(); // also needed without a fence, because an earlier attempt may have stopped after the rename
+    }
+
+    private static (string Name, string Value)[] SaveOriginal(IDisk root)
+    {
+        var node = TextFile.Read(root, NodeName, "peer", "network") ?? throw new FileNotFoundException($"The file '{NodeName}' is missing.");
+        (string, string)[] lines = [("peer", node["peer"]), ("network", node["network"])];
+        TextFile.Write(root, OriginalName, lines);
+        return lines;
+    }
+}

@@ -1,0 +1,81 @@
+using Mosaik.FileSystem;
+
+namespace Mosaik.Groups.Persistence.Protocol.Redo;
+
+/// <summary>
+/// Writes the node's redo log, which makes the batches of many journals durable with one fsync (docs/protocol/storage.md#redo-log). The file
+/// has the format of a segment, and the body of each of its batches is a sequence of <see cref="RedoRecord"/>s. Not thread-safe.
+/// </summary>
+/// <param name="root">The data directory.</param>
+/// <param name="length">The length of the file.</param>
+internal sealed class RedoLog(IDisk root, int length) : IDisposable
+{
+    public const string FileName = "redo";
+
+    // The whole log is also kept in memory, because the file cannot be trusted after a failed fsync.
+    private readonly byte[] _content = new byte[length];
+    private readonly List<RedoRecord> _records = [];
+    private IDiskFile? _file;
+    private BatchHeader _header;
+    private int _position;
+
+    /// <summary>The records that were added since <see cref="Begin"/>.</summary>
+    public IReadOnlyList<RedoRecord> Records => _records;
+
+    /// <summary>The unused space. The caller serializes a batch at its start, and then calls <see cref="Add"/>.</summary>
+    public Memory<byte> FreeSpace => _content.AsMemory(Math.Min(BodyEnd + RedoRecord.HeaderLength, _content.Length));
+
+    private int BodyEnd => _position + BatchHeader.Length + _header.BodyLength;
+
+    /// <summary>Empties the log and fences the directory, which must not be fenced yet. The new salt invalidates the file's old batches.</summary>
+    public void Begin(ulong salt)
+    {
+        if (_file is null)
+        {
+            JournalFiles.PrepareSegment(root, _content.Length);
+            root.Rename(JournalFiles.PreallocatedName, FileName);
+            root.FlushDirectory();
+            _file = root.OpenFile(FileName);
+        }
+
+        (_header, _position) = (new BatchHeader { Salt = salt, Number = 1, BatchCount = 1 }, JournalBlock.Size);
+        new SegmentHeader { FirstBatch = 1, Salt = salt, Length = _content.Length }.Write(_content);
+        _file.Write(0, _content.AsSpan(0, JournalBlock.Size));
+        _file.Flush();
+        RedoFence.Set(root);
+    }
+
+    /// <summary>Adds a record whose batch is at the start of <see cref="FreeSpace"/>.</summary>
+    public void Add(RedoRecord record)
+    {
+        record.WriteHeader(_content.AsSpan(BodyEnd));
+        _header = _header with { BodyLength = _header.BodyLength + RedoRecord.HeaderLength + record.Batch.Length };
+        _records.Add(record);
+    }
+
+    /// <summary>Makes the added records durable. After an exception, no record may be added until the next <see cref="Begin"/>.</summary>
+    public void Flush()
+    {
+        if (_header.BodyLength == 0 || _file is not { } log)
+            return;
+        var bytes = _content.AsSpan(_position, (int)BatchHeader.SizeOfBatch(_header.BodyLength));
+        _header.Write(bytes);
+        log.Write(_position, bytes);
+        log.Flush();
+        (_header, _position) = (_header with { Number = _header.Next, BodyLength = 0 }, _position + bytes.Length);
+    }
+
+    /// <summary>Removes the fence. All <see cref="Records"/> must be durable in their segments.</summary>
+    public void End()
+    {
+        RedoFence.Remove(root);
+        _records.Clear();
+    }
+
+    /// <summary>Closes the file. A later <see cref="Begin"/> creates a new file.</summary>
+    public void Dispose()
+    {
+        _file?.Dispose();
+        _file = null;
+    }
+}

@@ -1,0 +1,56 @@
+using System.Buffers.Binary;
+using Mosaik.FileSystem;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Persistence.Protocol.Redo;
+
+/// <summary>The copy of one journal batch in the <see cref="RedoLog"/>.</summary>
+/// <param name="Group">The group that wrote the batch.</param>
+/// <param name="Segment">The number of the segment that contains the batch.</param>
+/// <param name="SegmentChecksum">
+/// The checksum of the segment's header. It distinguishes the segment from a recreated or restored segment with the same number.
+/// </param>
+/// <param name="Position">The offset of the batch in the segment.</param>
+/// <param name="Batch">The header and body of the batch, without padding.</param>
+internal readonly record struct RedoRecord(GroupId Group, ulong Segment, ulong SegmentChecksum, int Position, ReadOnlyMemory<byte> Batch)
+{
+    public const int HeaderLength = 56;
+
+    public static bool TryRead(ReadOnlyMemory<byte> bytes, out RedoRecord record)
+    {
+        record = default;
+        var span = bytes.Span;
+        if (span.Length < HeaderLength)
+            return false;
+        var (position, length) = (BinaryPrimitives.ReadInt32LittleEndian(span[48..]), BinaryPrimitives.ReadInt32LittleEndian(span[52..]));
+        if (position < JournalBlock.Size || length < BatchHeader.Length || length > span.Length - HeaderLength)
+            return false;
+        record = new RedoRecord(
+            GroupId.FromRaw(span[..UniqueId.Length]),
+            BinaryPrimitives.ReadUInt64LittleEndian(span[32..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(span[40..]),
+            position,
+            bytes.Slice(HeaderLength, length));
+        return true;
+    }
+
+    /// <summary>
+    /// Returns the records that belong in a segment file. Records beyond the end of a truncated file are omitted, because extending the
+    /// file would hide the truncation from the journal.
+    /// </summary>
+    public static IEnumerable<RedoRecord> SelectMatching(IEnumerable<RedoRecord> records, IDiskFile segment)
+    {
+        var (checksum, length) = (SegmentHeader.ReadChecksum(segment), segment.Length);
+        return records.Where(record => record.SegmentChecksum == checksum && record.Position <= length - record.Batch.Length);
+    }
+
+    /// <summary>Writes the fields that precede <see cref="Batch"/>.</summary>
+    public void WriteHeader(Span<byte> bytes)
+    {
+        Group.CopyTo(bytes);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes[32..], Segment);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes[40..], SegmentChecksum);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes[48..], Position);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes[52..], Batch.Length);
+    }
+}

@@ -1,0 +1,85 @@
+using Mosaik.FileSystem;
+
+namespace Mosaik.Groups.Persistence.Protocol.Redo;
+
+/// <summary>Copies the records of the <see cref="RedoLog"/> into the journals. Repeating an interrupted replay is harmless.</summary>
+internal static class RedoReplay
+{
+    /// <summary>Completes the journals after a crash, and deletes the redo log. The caller must hold the directory's lock.</summary>
+    /// <exception cref="JournalDamagedException">The redo log is needed, but is missing or corrupted.</exception>
+    public static void Recover(IDisk root, IDisk groups)
+    {
+        if (RedoFence.IsSet(root))
+        {
+            using var file = root.List().Contains(RedoLog.FileName, StringComparer.Ordinal) ? root.OpenFile(RedoLog.FileName) : null;
+            foreach (var (folder, records) in GroupByFolder(groups, Read(file)))
+                Apply(folder, records);
+        }
+
+        RedoFence.Remove(root);
+        foreach (var name in root.List().Where(static name => name is RedoLog.FileName or JournalFiles.PreallocatedName))
+            root.Delete(name);
+    }
+
+    /// <summary>Reads the redo log of a fenced directory. The argument is null if the file is missing.</summary>
+    /// <exception cref="JournalDamagedException">The file is missing or corrupted.</exception>
+    public static List<RedoRecord> Read(IDiskFile? file)
+    {
+        var bytes = new byte[Math.Min(file?.Length ?? 0, new SegmentSizes().Largest)];
+        file?.Read(0, bytes);
+        if (!SegmentHeader.TryRead(bytes, out var header))
+            throw CreateDamageError();
+        List<RedoRecord> records = [];
+        var reader = new SegmentReader(bytes, header);
+        for (var at = reader.Position; reader.TryRead(out var batch, out _); at = reader.Position)
+        {
+            var body = bytes.AsMemory((int)at + BatchHeader.Length, batch.BodyLength);
+            for (; RedoRecord.TryRead(body, out var record); body = body[(RedoRecord.HeaderLength + record.Batch.Length)..])
+                records.Add(record);
+            if (!body.IsEmpty)
+                throw new JournalFormatException($"batch {batch.Number} of {RedoLog.FileName}");
+        }
+
+        return reader.IsTruncated() || reader.HasLaterBatch() ? throw CreateDamageError() : records;
+    }
+
+    /// <summary>Returns each group's directory with its records. Omits the groups whose directories have been deleted.</summary>
+    public static IEnumerable<(IDisk Folder, IEnumerable<RedoRecord> Records)> GroupByFolder(IDisk groups, IEnumerable<RedoRecord> records)
+    {
+        var existing = groups.ListFolders().ToHashSet(StringComparer.Ordinal);
+        return records.GroupBy(static record => record.Group).Where(group => existing.Contains($"{group.Key}"))
+            .Select(group => (groups.Open($"{group.Key}"), group.AsEnumerable()));
+    }
+
+    /// <summary>
+    /// Makes one group's records durable in its segments. A batch is rewritten even if the segment already contains it, because a failed
+    /// fsync may have marked its pages as clean.
+    /// </summary>
+    public static void Apply(IDisk folder, IEnumerable<RedoRecord> records)
+    {
+        foreach (var segment in records.GroupBy(static record => record.Segment))
+        {
+            using var file = TryOpen(folder, JournalFiles.GetSegmentName(segment.Key));
+            if (file is null)
+                continue;
+            foreach (var record in RedoRecord.SelectMatching(segment, file))
+                file.Write(record.Position, record.Batch.Span);
+            file.Flush();
+        }
+    }
+
+    private static IDiskFile? TryOpen(IDisk folder, string name)
+    {
+        try
+        {
+            return folder.OpenFile(name);
+        }
+        catch (FileNotFoundException)
+        {
+            return null; // compaction deletes segments at any time, and the journal detects a missing segment that it still needs
+        }
+    }
+
+    private static JournalDamagedException CreateDamageError() =>
+        new($"the file '{RedoLog.FileName}', which holds the latest writes of all groups, is missing or unreadable");
+}
