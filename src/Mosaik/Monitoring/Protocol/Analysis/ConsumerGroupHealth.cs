@@ -38,7 +38,7 @@ internal static class ConsumerGroupHealth
         {
             yield return new Finding(
                 "queue-full", FindingLevel.Degraded, $"{subject} is full or nearly full.", $"It uses {Phrases.FormatCount(group.Bytes)} of {Phrases.FormatCount(group.MaxBytes)} bytes.",
-                "Enqueuing a job for this consumer group waits and then fails when there is no room.", "Add workers, remove dead letters, or raise WorkerOptions.MaxBytes.");
+                "Enqueuing a job for this consumer group fails immediately when there is no room.", "Add workers, remove dead letters, or raise WorkerOptions.MaxBytes.");
         }
 
         var hasJobs = group.Waiting + group.Delayed + group.Running + group.DeadLetters > 0;
