@@ -120,7 +120,7 @@ public static class MosaikCachingExtensions
         ArgumentException.ThrowIfNullOrEmpty(name);
         services.AddOutputCache(configure ?? (static _ => { }));
         services.Decorate<IOutputCacheStore, MosaikOutputCacheStore>(nameof(AddMosaikOutputCache), (provider, inner) =>
-            new MosaikOutputCacheStore(inner, new EvictionBroadcaster(provider, nameof(AddMosaikOutputCache), $"output-cache/1/{name}")));
+            new MosaikOutputCacheStore(inner, new EvictionBroadcaster(provider, inner, $"output-cache/1/{name}")));
         return services.AddSingleton<IStartupFilter>(static provider => provider.GetRequiredService<MosaikOutputCacheStore>());
     }
 }

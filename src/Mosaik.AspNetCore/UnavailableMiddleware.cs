@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Mvc;
 using Microsoft.Extensions.DependencyInjection;
@@ -67,18 +67,8 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
 
         // Write the JSON manually, because a Native AOT application has no serializer for ProblemDetails unless it registers one.
         context.Response.ContentType = "application/problem+json";
-        var json = new Utf8JsonWriter(context.Response.BodyWriter);
-        await using (json.ConfigureAwait(false))
-        {
-            json.WriteStartObject();
-            json.WriteString("title", Title);
-            json.WriteNumber("status", context.Response.StatusCode);
-            json.WriteString("detail", detail);
-            json.WriteBoolean(SafeToRepeatProperty, isSafeToRepeat);
-            json.WriteEndObject();
-        }
-
-        await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
+        var json = new JsonObject { ["title"] = Title, ["status"] = context.Response.StatusCode, ["detail"] = detail, [SafeToRepeatProperty] = isSafeToRepeat };
+        await context.Response.WriteAsync(json.ToJsonString(), context.RequestAborted).ConfigureAwait(false);
     }
 
     [LoggerMessage(7101, LogLevel.Information, "Responded to a request with 503 Service Unavailable: {Reason}")]

@@ -8,7 +8,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli;
 
 /// <summary>The local node of a CLI command. It shuts down gracefully when the command finishes.</summary>
-internal sealed class Node
+internal sealed class Node(Network network, ILoggerFactory logging, ParseResult parseResult, NodeSettings settings)
 {
     private const string DataDirectoryOptionName = "NetworkOptions.DataDirectory";
 
@@ -18,25 +18,16 @@ internal sealed class Node
     /// <summary>How long to wait for a relay connection before printing the address, and how often to check.</summary>
     private static readonly TimeSpan RelayTimeout = TimeSpan.FromSeconds(5), PollInterval = TimeSpan.FromMilliseconds(20);
 
-    private Node(Network network, ILoggerFactory logging, ParseResult parseResult, NodeSettings settings, CancellationToken stop)
-    {
-        Network = network;
-        Logging = logging;
-        ParseResult = parseResult;
-        Settings = settings;
-        AddressPrinted = PrintAddressAsync(stop);
-    }
+    public Network Network => network;
 
-    public Network Network { get; }
+    public ILoggerFactory Logging => logging;
 
-    public ILoggerFactory Logging { get; }
+    public ParseResult ParseResult => parseResult;
 
-    public ParseResult ParseResult { get; }
-
-    public NodeSettings Settings { get; }
+    public NodeSettings Settings => settings;
 
     /// <summary>Completes when the node's address is ready to be shared and, if the command shows the address, has been printed.</summary>
-    public Task AddressPrinted { get; }
+    public Task AddressPrinted { get; } = PrintAddressAsync(network.Local, parseResult, settings);
 
     public StreamId Stream => ParseResult.GetRequiredValue(NodeOptions.Stream);
 
@@ -52,31 +43,15 @@ internal sealed class Node
         try
         {
             using var logging = Cli.Logging.Create(settings.LogLevel, settings.QuietCategories);
-            var options = new NetworkOptions
+            var options = settings.Options with
             {
-                Name = settings.Name,
                 DefaultName = $"{GetTopLevelName(parseResult.CommandResult.Command)}@{Environment.MachineName}",
-                SecretKey = settings.Secret is { } secret ? SecretKey.FromText(secret) : null,
-                Key = settings.NetworkKey,
-                PreviousKey = settings.PreviousKey,
-                DataDirectory = settings.DataDirectory,
-                BindAddresses = settings.BindAddresses,
-                Peers = settings.BootstrapPeers,
                 OnlineTimeout = TimeSpan.Zero, // an unreachable relay must not delay direct connections
-                Discovery = settings.Discovery,
-                Mdns = settings.Mdns,
-                DhtNodes = settings.DhtNodes,
-                DhtScheme = settings.DhtScheme,
-                Relay = settings.Relay,
-                RelayToken = settings.RelayToken,
-                RelayOnly = settings.RelayOnly,
-                PortMapping = settings.PortMapping,
-                PortGuessing = settings.PortGuessing,
                 AllowKeyLogFromEnvironment = true,
                 LoggerFactory = logging,
             };
             await using var network = await Network.StartAsync(settings.Network, options, cancellation).ConfigureAwait(false);
-            var node = new Node(network, logging, parseResult, settings, network.Local.Termination);
+            var node = new Node(network, logging, parseResult, settings);
             return await RunCommandAsync(network, token => command(node, token), cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -100,18 +75,17 @@ internal sealed class Node
     private static string GetTopLevelName(Command command) =>
         command.Parents.OfType<Command>().FirstOrDefault() is { } parent and not RootCommand ? GetTopLevelName(parent) : command.Name;
 
-    private async Task PrintAddressAsync(CancellationToken stop)
+    private static async Task PrintAddressAsync(LocalNode node, ParseResult parseResult, NodeSettings settings)
     {
-        var startedAt = TimeProvider.System.GetTimestamp();
-        while (Settings.Relay.Urls.Count > 0 && !Network.Local.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(startedAt) < RelayTimeout)
+        var (startedAt, stop) = (TimeProvider.System.GetTimestamp(), node.Termination);
+        while (settings.Options.Relay.Urls.Count > 0 && !node.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(startedAt) < RelayTimeout)
         {
             await Task.Delay(PollInterval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (stop.IsCancellationRequested)
                 return;
         }
-
-        if (Settings.ShowsAddress)
-            await ParseResult.InvocationConfiguration.Error.WriteLineAsync(PeerText.Format(Network.Local.Address)).ConfigureAwait(false);
+        if (settings.ShowsAddress)
+            await parseResult.InvocationConfiguration.Error.WriteLineAsync(PeerText.Format(node.Address)).ConfigureAwait(false);
     }
 
     /// <summary>

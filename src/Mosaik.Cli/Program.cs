@@ -53,7 +53,7 @@ internal static class Program
             await stderr.WriteLineAsync(UntrustedText.SanitizeLine($"{command}: {wrong.Message.TrimEnd('.')} (see '{command} --help')"));
             return ExitCode.Usage;
         }
-        catch (IOException error) when (StandardOutput.IsOutputClosedError(error))
+        catch (IOException error) when (SystemConsole.Current.IsOutputClosedError(error))
         {
             return ExitCode.Success; // the reader closed the pipe, as `head` does
         }

@@ -20,12 +20,12 @@ internal static class SeedDiagnostics
     /// <summary>The message has the probe result for each <c>--peer</c>, or explains how to add a seed node.</summary>
     public static async Task<ToolException> CreateNoPeersErrorAsync(Node node, TimeSpan waitTime, CancellationToken cancellation)
     {
-        var settings = node.Settings;
-        var reasons = await Task.WhenAll(settings.BootstrapPeers.Select(peer => PeerSetting.ParseDnsHost(peer) is { } host
+        var options = node.Settings.Options;
+        var reasons = await Task.WhenAll(options.Peers.Select(peer => PeerSetting.ParseDnsHost(peer) is { } host
             ? ProbeDnsNameAsync(node.Network, peer, host, cancellation)
             : ProbePeerAsync(node.Network, peer, cancellation)));
         var details = reasons.Length > 0 ? $": {string.Join("; ", reasons)}"
-            : settings.Mdns || settings.DhtNodes.Count > 0 ? "; increase --wait, or give a seed node with --peer"
+            : options.Mdns || options.DhtNodes.Count > 0 ? "; increase --wait, or give a seed node with --peer"
             : "; give a seed node with --peer, or search the local network with --mdns";
         return new ToolException($"no peer was found within {DurationText.Format(waitTime)}{details}");
     }

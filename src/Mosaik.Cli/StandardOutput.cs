@@ -35,8 +35,6 @@ internal static class StandardOutput
             Console.SetOut(new StreamWriter(Open(), new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true, NewLine = "\n" });
     }
 
-    public static bool IsOutputClosedError(Exception error) => error is IOException failure && SystemConsole.Current.IsOutputClosedError(failure);
-
     /// <summary>
     /// Opens stdout if it is a pipe, and otherwise returns null. Regular files are excluded because a <see cref="FileStream"/> tracks its
     /// own position, and would overwrite data that other programs append to the same file.

@@ -117,7 +117,7 @@ public sealed partial class MosaikBuilder
         Services.AddSingleton(provider => existingKeys.Length == 0 ? Resolve(provider) : throw new InvalidOperationException(
             $"More than one {typeof(T).GetDisplayName()} is registered. Select one with [FromKeyedServices(\"its name\")]."));
         var component = new NodeComponent(kind, name, typeof(T), Resolve);
-        _registration.Add(customize?.Invoke(component, Resolve) ?? component);
+        _registration.Components.Add(customize?.Invoke(component, Resolve) ?? component);
         return this;
 
         T Resolve(IServiceProvider provider) => provider.GetRequiredKeyedService<T>(key);

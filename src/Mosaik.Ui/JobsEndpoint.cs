@@ -59,8 +59,8 @@ internal static class JobsEndpoint
     private static JsonTree FindJob(DashboardRequest request, JobDriver queue)
     {
         var (id, number, group) = (request.GetQueryText("id"), request.GetQueryNumber("job"), request.GetQueryText("group"));
-        var job = number is { } jobNumber ? queue.Read(table => JobQueries.FindCopies(table, jobNumber).FirstOrDefault(copy => group is null || copy.ConsumerGroup == group))
-            : id is not null ? queue.Read(table => JobQueries.FindStatus(table, id))
+        var job = number is { } jobNumber ? queue.Read(replica => JobQueries.FindCopies(replica, jobNumber).FirstOrDefault(copy => group is null || copy.ConsumerGroup == group))
+            : id is not null ? queue.Read(replica => JobQueries.FindStatus(replica, id))
             : throw new BadHttpRequestException("The request must have the parameter 'job' or 'id'.");
         return job is null ? ToJson(queue) : ToJson(queue).Add("job", ToJson(job)
             .Add("error", job.LastError).Add("payload", ItemRenderer.Truncate(FormatPayload(queue, job))).Add("bytes", job.Payload.Length).Add("orderingKey", job.Key)
@@ -76,7 +76,7 @@ internal static class JobsEndpoint
             .AddList("rows", rows.Skip(start).Take(PageSize).Select(static row => ToJson(row.Queue, row.Schedule)));
     }
 
-    private static bool IsOffline(JobDriver queue) => !queue.Group.IsOnline || queue.Read(static table => table.IsUnloaded);
+    private static bool IsOffline(JobDriver queue) => !queue.Group.IsOnline || queue.Read(static replica => replica.IsUnloaded);
 
     // A job that has left the queue has no consumer group and no payload.
     private static string FormatPayload(JobDriver queue, JobStatus job) => job.ConsumerGroup is null ? "" : ItemRenderer.FormatCell(queue.PayloadFormatter, job.Payload.ToArray());
@@ -84,7 +84,7 @@ internal static class JobsEndpoint
     private static JsonTree ToJson(JobDriver queue)
     {
         var statistics = queue.GetStatistics();
-        return new JsonTree().Add("name", queue.Name).Add("isOffline", IsOffline(queue)).Add("level", queue.Read(static table => table.Level))
+        return new JsonTree().Add("name", queue.Name).Add("isOffline", IsOffline(queue)).Add("level", queue.Read(static replica => replica.Level))
             .Add("isPaused", statistics.IsPaused).Add("concurrencyLimit", statistics.ConcurrencyLimit).Add("bytes", statistics.Bytes).Add("maxBytes", statistics.MaxBytes)
             .AddList("groups", statistics.ConsumerGroups.Select(ToJson));
     }
@@ -99,6 +99,6 @@ internal static class JobsEndpoint
         .Add("attempts", job.Attempts).Add("time", job.Time).Add("node", job.Node);
 
     private static JsonTree ToJson(JobDriver queue, JobSchedule schedule) => new JsonTree()
-        .Add("queue", queue.Name).Add("level", queue.Read(static table => table.Level)).Add("name", schedule.Name).Add("cron", schedule.Cron).Add("zone", schedule.TimeZone)
+        .Add("queue", queue.Name).Add("level", queue.Read(static replica => replica.Level)).Add("name", schedule.Name).Add("cron", schedule.Cron).Add("zone", schedule.TimeZone)
         .Add("isPaused", schedule.IsPaused).Add("isDeclared", schedule.IsDeclared).Add("lastRun", schedule.LastRun).Add("nextRun", schedule.NextRun);
 }

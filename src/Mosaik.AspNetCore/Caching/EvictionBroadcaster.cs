@@ -1,5 +1,6 @@
 using System.Numerics;
 using System.Threading.Channels;
+using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -37,20 +38,18 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly Signal _gapDetected, _shardDelay;
     private readonly CancellationTokenSource _stopping = new();
-    private Func<string, ValueTask> _evictLocally = static _ => default;
-    private Task _loops = Task.CompletedTask;
+    private readonly IOutputCacheStore _store;
+    private readonly Task _loops;
     private int _remainingShardCount;
 
-    /// <summary>Joins the broadcast.</summary>
-    /// <param name="provider">The host's services.</param>
-    /// <param name="registrationMethod">The name of the registration method, for error messages.</param>
-    /// <param name="broadcastName">The name of the broadcast.</param>
-    public EvictionBroadcaster(IServiceProvider provider, string registrationMethod, string broadcastName)
+    /// <summary>Joins the broadcast, and starts to apply the evictions of other servers to the local store.</summary>
+    public EvictionBroadcaster(IServiceProvider provider, IOutputCacheStore store, string broadcastName)
     {
-        var time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
+        _store = store;
         _logger = provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
-        (_gapDetected, _shardDelay) = (new Signal(), new Signal(timeProvider: time));
-        _broadcast = provider.RequireNode(registrationMethod).Streams.Broadcast<string>(broadcastName, new BroadcastOptions { Format = DatumFormat.Postcard });
+        (_gapDetected, _shardDelay) = (new Signal(), new Signal(timeProvider: provider.Clock));
+        _broadcast = provider.RequireNode(nameof(MosaikCachingExtensions.AddMosaikOutputCache)).Streams.Broadcast<string>(broadcastName, new BroadcastOptions { Format = DatumFormat.Postcard });
+        _loops = Task.WhenAll(TaskScheduler.Default.StartApplicationCode(ListenAsync), TaskScheduler.Default.StartApplicationCode(EvictShardsAsync));
     }
 
     public EvictionTracker Tracker { get; } = new();
@@ -65,21 +64,13 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         return tags is null ? shard : [.. tags, shard[0]];
     }
 
-    /// <summary>Starts to receive evictions.</summary>
-    /// <param name="evictLocally">Applies another server's eviction to the local store.</param>
-    public void Start(Func<string, ValueTask> evictLocally)
-    {
-        _evictLocally = evictLocally;
-        _loops = Task.WhenAll(TaskScheduler.Default.StartApplicationCode(ListenAsync), TaskScheduler.Default.StartApplicationCode(EvictShardsAsync));
-    }
-
     /// <summary>Evicts a tag locally and notifies the other servers, even after a failure, which may be partial.</summary>
-    public async ValueTask EvictAsync(string tag, Func<ValueTask> evict)
+    public async ValueTask EvictAsync(string tag, CancellationToken cancellationToken)
     {
         Tracker.Record(tag);
         try
         {
-            await evict().ConfigureAwait(false);
+            await _store.EvictByTagAsync(tag, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -163,7 +154,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         try
         {
             // An unresponsive store must not block the host's shutdown.
-            await _evictLocally(tag).AsTask().WaitAsync(_stopping.Token).ConfigureAwait(false);
+            await _store.EvictByTagAsync(tag, CancellationToken.None).AsTask().WaitAsync(_stopping.Token).ConfigureAwait(false);
         }
         catch (Exception e)
         {

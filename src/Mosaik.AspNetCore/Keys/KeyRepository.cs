@@ -254,7 +254,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         while (!HasKeys && !map.When.Online().IsMet)
         {
             // Fail fast during a rollout. Waiting for more replicas would block the host's startup, and afterwards one thread per request.
-            if (NodeHealthCheck.IsAwaitingReplicas(map))
+            if (map.IsAwaitingReplicas)
                 throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
             if (TimeProvider.System.GetElapsedTime(startedAt) >= _timeout)
                 throw new TimeoutException($"The map \"{name}\" contains no Data Protection keys and has had no leader for {_timeout}. {map.MissingVoters}".TrimEnd());

@@ -11,30 +11,19 @@ namespace Mosaik.AspNetCore.RateLimits;
 /// the cached state has too few permits, the request is therefore rejected locally, and a flood of requests puts no load on the group.
 /// While the group is unavailable, permits are also granted from the cached state.
 /// </remarks>
-internal sealed class SharedLimiter : RateLimiter
+internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit limit, int queueLimit) : RateLimiter
 {
     private readonly Lock _lock = new();
-    private readonly PermitBatcher _batcher;
-    private readonly TimeProvider _time;
-    private readonly BucketKey _key;
-    private readonly Limit _limit;
-    private readonly int _queueLimit;
+    private readonly TimeProvider _time = batcher.Time;
     private readonly LinkedList<Signal> _queue = [];
-    private Decision _lastDecision;
-    private long _decidedAt;
-    private long _lastUsedAt;
+    private Decision _lastDecision = new(default, batcher.Time.GetUtcNow().UtcTicks, 0);
+    private long _decidedAt = batcher.Time.GetTimestamp();
+    private long _lastUsedAt = batcher.Time.GetTimestamp();
     private bool _isLocalDecision;
     private int _activeCallCount;
     private long _queuedPermits;
     private (long Granted, long Refused) _leaseCounts;
     private volatile bool _isDisposed;
-
-    public SharedLimiter(PermitBatcher batcher, BucketKey key, Limit limit, int queueLimit)
-    {
-        (_batcher, _time, _key, _limit, _queueLimit) = (batcher, batcher.Time, key, limit, queueLimit);
-        _lastDecision = new Decision(default, _time.GetUtcNow().UtcTicks, 0);
-        _lastUsedAt = _decidedAt = _time.GetTimestamp();
-    }
 
     /// <summary>
     /// How long the limiter has been idle, or null if it is in use. It is also in use until all locally granted permits are replenished,
@@ -58,7 +47,7 @@ internal sealed class SharedLimiter : RateLimiter
         {
             return new RateLimiterStatistics
             {
-                CurrentAvailablePermits = _limit.GetAvailablePermits(_lastDecision.Bucket, Now),
+                CurrentAvailablePermits = limit.GetAvailablePermits(_lastDecision.Bucket, Now),
                 CurrentQueuedCount = _queuedPermits,
                 TotalSuccessfulLeases = _leaseCounts.Granted,
                 TotalFailedLeases = _leaseCounts.Refused,
@@ -93,9 +82,9 @@ internal sealed class SharedLimiter : RateLimiter
     private void ValidateRequest(int permits)
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
-        if (permits > _limit.Permits)
+        if (permits > limit.Permits)
             throw new ArgumentOutOfRangeException(nameof(permits), permits,
-                $"The permit count must not exceed the limit of {_limit.Permits} permits.");
+                $"The permit count must not exceed the limit of {limit.Permits} permits.");
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -129,14 +118,14 @@ internal sealed class SharedLimiter : RateLimiter
     {
         lock (_lock)
         {
-            if (_limit.Acquire(_lastDecision.Bucket, permits, Now).Wait is > 0 and var waitTicks)
+            if (limit.Acquire(_lastDecision.Bucket, permits, Now).Wait is > 0 and var waitTicks)
                 return waitTicks;
         }
 
-        var groupDecision = await _batcher.TryDecideAsync(new Take(_key, _limit, permits), cancellationToken).ConfigureAwait(false);
+        var groupDecision = await batcher.TryDecideAsync(new Take(key, limit, permits), cancellationToken).ConfigureAwait(false);
         lock (_lock)
         {
-            _lastDecision = groupDecision ?? _limit.Acquire(_lastDecision.Bucket, permits, Now);
+            _lastDecision = groupDecision ?? limit.Acquire(_lastDecision.Bucket, permits, Now);
             (_decidedAt, _isLocalDecision) = (_time.GetTimestamp(), groupDecision is null);
             return _lastDecision.Wait;
         }
@@ -146,7 +135,7 @@ internal sealed class SharedLimiter : RateLimiter
     {
         lock (_lock)
         {
-            if (_queuedPermits + Math.Max(permits, 1) > _queueLimit)
+            if (_queuedPermits + Math.Max(permits, 1) > queueLimit)
                 return null;
             _queuedPermits += Math.Max(permits, 1);
             var waiter = _queue.AddLast(new Signal(timeProvider: _time));
@@ -189,6 +178,6 @@ internal sealed class SharedLimiter : RateLimiter
     private long EstimateRetryDelay(int permits)
     {
         lock (_lock)
-            return Math.Max(_limit.Acquire(_lastDecision.Bucket, permits, Now).Wait, TimeSpan.TicksPerMillisecond);
+            return Math.Max(limit.Acquire(_lastDecision.Bucket, permits, Now).Wait, TimeSpan.TicksPerMillisecond);
     }
 }

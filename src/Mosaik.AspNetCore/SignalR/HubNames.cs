@@ -1,7 +1,6 @@
-using System.Buffers;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
-using System.Text;
+using Mosaik.AspNetCore.Caching;
 using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.AspNetCore.SignalR;
@@ -12,22 +11,10 @@ internal static class HubNames
     private const int MaxLength = 32 * 1024;
 
     /// <summary>Replaces a name with its digest if it is too long or has an unpaired surrogate, which UTF-8 cannot encode.</summary>
-    public static string Normalize(string name) => name.Length <= MaxLength && IsWellFormed(name)
+    public static string Normalize(string name) => name.Length <= MaxLength && CacheText.IsWellFormed(name)
         ? name
         : "\uFFFF" + Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
 
     /// <summary>Returns the broadcast topic for a normalized connection, group or user name.</summary>
     public static Topic GetTopic(HubDatumKind kind, string name) => Topic.FromName((byte)kind, name);
-
-    private static bool IsWellFormed(ReadOnlySpan<char> text)
-    {
-        while (text.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var index)
-        {
-            if (Rune.DecodeFromUtf16(text[index..], out _, out var length) != OperationStatus.Done)
-                return false;
-            text = text[(index + length)..];
-        }
-
-        return true;
-    }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Cli.Bench;
 

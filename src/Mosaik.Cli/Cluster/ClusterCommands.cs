@@ -25,7 +25,7 @@ internal static class ClusterCommands
     public static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption(
         "--wait", "The longest time to wait for the nodes to be found, and for a change to take effect. Default: 30s, but 1h for copying restored data.");
 
-    private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };
+    public static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };
 
     public static Command Create() => new("cluster", "Recovers a running cluster from a lost quorum or a split brain.")
     {

@@ -37,7 +37,7 @@ internal static class CollectionCommands
         HelpName = "available|majority:N[:MEMBERS]|strict:ID,ID",
         Description = "The safety mode of the collection, which must match that of its members. "
             + "N is the number of voters (Mosaik:Replicas). Default: the members' mode, or available with --member.",
-        CustomParser = ParseSafety,
+        CustomParser = static result => NodeOptions.ParseValue(result, result.Tokens[0].Value, SafetyText.Parse),
     };
 
     private static readonly Option<ulong?> Capacity = StreamOptions.CreateIntegerOption<ulong>(
@@ -206,7 +206,7 @@ internal static class CollectionCommands
         else if (verb == Dump)
             printer.PrintAll();
         else
-            return printer.PrintItem(values.FirstOrDefault(""));
+            printer.PrintItem(values.FirstOrDefault(""));
         return ExitCode.Success;
     }
 
@@ -239,7 +239,7 @@ internal static class CollectionCommands
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            if (node.Settings.BootstrapPeers.Count > 0 && node.Network.Discovery.Catalog.PeersCount == 0)
+            if (node.Settings.Options.Peers.Count > 0 && node.Network.Discovery.Catalog.PeersCount == 0)
                 throw await SeedDiagnostics.CreateNoPeersErrorAsync(node, maxWait, cancellation).ConfigureAwait(false);
             if (search.Mismatch?.StartsWith("work-queue", StringComparison.Ordinal) == true)
                 throw new ToolException($"the members do not have the {title}, but a work queue of that name; use 'mosaik jobs'");
@@ -286,19 +286,6 @@ internal static class CollectionCommands
     {
         var (option, defaultType) = GetTypeOption(argument);
         return argument == "INDEX" ? TextType.ListIndex : TextType.Find(result.GetResult(option)?.Tokens is [var name] ? name.Value : defaultType);
-    }
-
-    private static Safety? ParseSafety(ArgumentResult result)
-    {
-        try
-        {
-            return SafetyText.Parse(result.Tokens[0].Value); // the option requires one value
-        }
-        catch (FormatException error)
-        {
-            result.AddError($"--safety: {error.Message}");
-            return null;
-        }
     }
 
     private static Option<string> CreateTypeOption(string name, string alias, string description, string defaultType, params string[] excludedTypes)

@@ -29,21 +29,16 @@ internal sealed record CollectionOpener(NetworkCollections Collections, string N
     private sealed record MapKeyVisitor(CollectionOpener Opener, TextType Value, bool IsTable) : ITextTypeVisitor
     {
         public TextCollection Visit<T>(TextType<T> type)
-            where T : notnull => Value.Accept(IsTable ? new TableValueVisitor<T>(Opener, type) : new MapValueVisitor<T>(Opener, type));
+            where T : notnull => Value.Accept(new MapValueVisitor<T>(Opener, type, IsTable));
     }
 
-    private sealed record TableValueVisitor<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITextTypeVisitor
+    private sealed record MapValueVisitor<TKey>(CollectionOpener Opener, TextType<TKey> Key, bool IsTable) : ITextTypeVisitor
         where TKey : notnull
     {
         public TextCollection Visit<T>(TextType<T> type)
-            where T : notnull => new TextTableRows<TKey, T>(Opener.Collections.Table<TKey, T>(Opener.Name, Opener.Options), Key, type, Opener);
-    }
-
-    private sealed record MapValueVisitor<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITextTypeVisitor
-        where TKey : notnull
-    {
-        public TextCollection Visit<T>(TextType<T> type)
-            where T : notnull => new TextMap<TKey, T>(Opener.Collections.Map<TKey, T>(Opener.Name, Opener.Options), Key, type);
+            where T : notnull => IsTable
+            ? new TextTableRows<TKey, T>(Opener.Collections.Table<TKey, T>(Opener.Name, Opener.Options), Key, type, Opener)
+            : new TextMap<TKey, T>(Opener.Collections.Map<TKey, T>(Opener.Name, Opener.Options), Key, type);
     }
 
     private sealed record QueuePriorityVisitor(CollectionOpener Opener, TextType Key, TextType Value) : ITextTypeVisitor

@@ -13,14 +13,13 @@ internal sealed class CollectionPrinter(Node node, string title, TextCollection 
     }
 
     /// <summary>Prints one item, or throws if it does not exist.</summary>
-    public int PrintItem(string key)
+    public void PrintItem(string key)
     {
         if (collection.Find(key) is not { } row)
             throw new ToolException(key.Length > 0 ? $"the {title} does "
                 + $"not contain '{key}'" : $"the {title} has no value");
         var value = (Array.Find(row.Fields, static column => column.Name is "value" or $"value{RawType.Base64Suffix}") ?? row.Fields[^1]).Text;
         Console.WriteLine(node.IsJsonOutput ? FormatRow(row) : Console.IsOutputRedirected ? value : UntrustedText.Sanitize(value));
-        return ExitCode.Success;
     }
 
     /// <summary>Prints all items and then every change, until the command is stopped.</summary>

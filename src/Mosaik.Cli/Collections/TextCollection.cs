@@ -1,5 +1,6 @@
 using System.Globalization;
 using Mosaik.Collections;
+using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Tables.Protocol;
 
@@ -68,4 +69,7 @@ internal sealed record TextField(string Name, string Text, string Json)
 internal sealed record TextChange(string Kind, TextRow Row)
 {
     public static TextChange Create(bool isNew, bool exists, TextRow row) => new(isNew ? "added" : exists ? "changed" : "removed", row);
+
+    public static TextChange Create<T>(Optional<T> oldValue, Optional<T> newValue, Func<T, TextRow> createRow) =>
+        Create(!oldValue.HasValue, newValue.HasValue, createRow(newValue.HasValue ? newValue.Value : oldValue.Value!)); // a change has at least one value
 }

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
@@ -26,14 +25,9 @@ internal sealed class TextMap<TKey, TValue>(Map<TKey, TValue> map, TextType<TKey
         items => map.SetManyAsync(items, cancellation),
         cancellation);
 
-    public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
-    {
-        await foreach (var update in map.WatchAsync(cancellation).ConfigureAwait(false))
-        {
-            foreach (var (key, oldValue, newValue) in update.Changes)
-                yield return TextChange.Create(!oldValue.HasValue, newValue.HasValue, CreateRow(key, newValue.HasValue ? newValue.Value : oldValue.Value!)); // a change has at least one value
-        }
-    }
+    public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
+        map.WatchAsync(cancellation).SelectMany(static update => update.Changes)
+            .Select(change => TextChange.Create(change.Old, change.New, value => CreateRow(change.Key, value)));
 
     private TextRow CreateRow(TKey key, TValue value) => new(keyType.ToField("key", key), valueType.ToField("value", value));
 }

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
@@ -25,14 +24,9 @@ internal sealed class TextQueue<TPriority, TKey, TValue>(
         items => queue.SetManyAsync(items, cancellation),
         cancellation);
 
-    public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
-    {
-        await foreach (var update in queue.WatchAsync(cancellation).ConfigureAwait(false))
-        {
-            foreach (var (_, oldEntry, newEntry) in update.Changes)
-                yield return TextChange.Create(!oldEntry.HasValue, newEntry.HasValue, CreateRow(newEntry.HasValue ? newEntry.Value : oldEntry.Value));
-        }
-    }
+    public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
+        queue.WatchAsync(cancellation).SelectMany(static update => update.Changes)
+            .Select(change => TextChange.Create(change.Old, change.New, CreateRow));
 
     private TextRow CreateRow(PriorityEntry<TPriority, TKey, TValue> entry) =>
         new(priorityType.ToField("priority", entry.Priority), keyType.ToField("key", entry.Key), valueType.ToField("value", entry.Value));

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
@@ -18,14 +17,9 @@ internal sealed class TextSet<T>(Set<T> set, TextType<T> elementType) : TextColl
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["element"], item => elementType.Read(item, "element"), items => set.AddManyAsync(items, cancellation), cancellation);
 
-    public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
-    {
-        await foreach (var update in set.WatchAsync(cancellation).ConfigureAwait(false))
-        {
-            foreach (var (element, isAdded) in update.Changes)
-                yield return TextChange.Create(isAdded, isAdded, CreateRow(element));
-        }
-    }
+    public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
+        set.WatchAsync(cancellation).SelectMany(static update => update.Changes)
+            .Select(change => TextChange.Create(change.IsAdded, change.IsAdded, CreateRow(change.Element)));
 
     private TextRow CreateRow(T element) => new(elementType.ToField("element", element));
 }

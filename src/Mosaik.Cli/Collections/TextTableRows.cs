@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Mosaik.Codecs.Json;
 using Mosaik.Collections;
@@ -71,15 +70,10 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
         },
         cancellation);
 
-    public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
-    {
-        await foreach (var change in table.WatchAsync(default, cancellation).ConfigureAwait(false))
-        {
-            yield return change.Row is { } row ? new TextChange("set", CreateRow(row))
-                : change.Kind == TableChangeKind.Reset ? new TextChange("reset", new TextRow())
-                : new TextChange(change.Kind == TableChangeKind.Expired ? "expired" : "removed", new TextRow(keyType.ToField("key", change.Key)));
-        }
-    }
+    public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
+        table.WatchAsync(default, cancellation).Select(change => change.Row is { } row ? new TextChange("set", CreateRow(row))
+            : change.Kind == TableChangeKind.Reset ? new TextChange("reset", new TextRow())
+            : new TextChange(change.Kind == TableChangeKind.Expired ? "expired" : "removed", new TextRow(keyType.ToField("key", change.Key))));
 
     private static RowLifetime ReadLifetime(JsonElement item) =>
         !item.TryGetProperty(TextField.ExpiryFieldName, out var json) || json.ValueKind == JsonValueKind.Null ? default

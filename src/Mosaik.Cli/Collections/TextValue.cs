@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
@@ -30,15 +29,9 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> valueType)
             cancellation);
     }
 
-    public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
-    {
-        await foreach (var update in reader.WatchAsync(cancellation).ConfigureAwait(false))
-        {
-            var (oldValue, newValue) = (update.Old, update.Value);
-            if (oldValue != newValue)
-                yield return TextChange.Create(!oldValue.HasValue, newValue.HasValue, CreateRow(newValue.HasValue ? newValue.Value : oldValue.Value!)); // a change has at least one value
-        }
-    }
+    public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
+        reader.WatchAsync(cancellation).Where(static update => update.Old != update.Value)
+            .Select(update => TextChange.Create(update.Old, update.Value, CreateRow));
 
     private static async ValueTask<Revision> WriteAsync(Once<T> once, T value, CancellationToken cancellation)
     {

@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Net;
 using Mosaik.Cli.Bench;
 using Mosaik.Hosting.Settings;
-using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 
@@ -58,28 +57,20 @@ internal static class BenchStreamsCommand
                 result.AddError(
                     "--relay requires a remote receiver; start one with --receive and pass its address to --peer");
         });
-        command.SetAction((parseResult, cancellation) => parseResult.GetValue(Receive)
-            ? Node.RunAsync(parseResult, CreateSettings(parseResult, showsAddress: true), ReceiveAsync, cancellation)
-            : Node.RunAsync(parseResult, CreateSettings(parseResult, showsAddress: false), SendAsync, cancellation));
+        command.SetAction((parseResult, cancellation) =>
+            Node.RunAsync(parseResult, CreateSettings(parseResult), parseResult.GetValue(Receive) ? ReceiveAsync : SendAsync, cancellation));
         return new Command("bench", "Runs benchmarks on this host or between two hosts.") { command };
     }
 
-    private static NodeSettings CreateSettings(ParseResult parseResult, bool showsAddress) => new()
+    private static NodeSettings CreateSettings(ParseResult parseResult)
     {
-        Network = NetworkId.From(parseResult.GetRequiredValue(Network)),
+        var (options, isReceiver) = (NodeSettings.ReadOptions(parseResult), parseResult.GetValue(Receive));
+
         // With a local receiver, listen only on loopback.
-        BindAddresses = parseResult.GetValue(NodeOptions.Listen) is { Length: > 0 } endPoints ? endPoints
-            : parseResult.GetValue(NodeOptions.Peers) is { Length: > 0 } || parseResult.GetValue(Receive) ? []
-            : [new IPEndPoint(IPAddress.Loopback, 0)],
-        BootstrapPeers = parseResult.GetValue(NodeOptions.Peers) ?? [],
-        Relay = RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
-        RelayToken = NodeOptions.GetRelayToken(parseResult),
-        RelayOnly = parseResult.GetValue(NodeOptions.RelayOnly),
-        PortMapping = !parseResult.GetValue(NodeOptions.NoPortMapping),
-        PortGuessing = !parseResult.GetValue(NodeOptions.NoPortGuessing),
-        ShowsAddress = showsAddress,
-        CompletionText = "the benchmark finished",
-    };
+        if (!isReceiver && options is { BindAddresses: [], Peers: [] })
+            options = options with { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
+        return new(NetworkId.From(parseResult.GetRequiredValue(Network)), options) { ShowsAddress = isReceiver, CompletionText = "the benchmark finished" };
+    }
 
     private static async Task<int> ReceiveAsync(Node node, CancellationToken cancellation)
     {
@@ -164,17 +155,14 @@ internal static class BenchStreamsCommand
     {
         var program = Environment.ProcessPath
             ?? throw new ToolException("cannot start a local receiver; start one with --receive and pass it to --peer");
-        var startInfo = new ProcessStartInfo(program)
+        string[] arguments = ["bench", "streams", "--receive", "--json", "--listen", "127.0.0.1:0", "--network", parseResult.GetRequiredValue(Network)];
+        var startInfo = new ProcessStartInfo(program, arguments)
         {
-            UseShellExecute = false,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
         if (Path.GetFileNameWithoutExtension(program) == "dotnet")
-            startInfo.ArgumentList.Add(Environment.GetCommandLineArgs()[0]);
-        string[] arguments = ["bench", "streams", "--receive", "--json", "--listen", "127.0.0.1:0", "--network", parseResult.GetRequiredValue(Network)];
-        foreach (var argument in arguments)
-            startInfo.ArgumentList.Add(argument);
+            startInfo.ArgumentList.Insert(0, Environment.GetCommandLineArgs()[0]);
         return Process.Start(startInfo) ?? throw new ToolException("the receiver process could not be started");
     }
 }

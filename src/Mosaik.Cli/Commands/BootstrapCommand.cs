@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
@@ -16,23 +15,18 @@ internal static class BootstrapCommand
         CustomParser = NodeOptions.ParseName,
     };
 
-    public static readonly Option<string[]> Peers = new("--peers", "--peer", "-p")
+    public static readonly ListOption<string> Peers = new("--peers", "--peer", "-p")
     {
         HelpName = NodeOptions.PeerSyntax,
         Description = NodeOptions.PeersHelp,
         CustomParser = NodeOptions.ParsePeers,
-        DefaultValueFactory = _ => [],
-        Arity = ArgumentArity.OneOrMore,
-        AllowMultipleArgumentsPerToken = false,
     };
 
-    public static readonly Option<string[]> Tags = new("--tags", "--tag", "-t")
+    public static readonly ListOption<string> Tags = new("--tags", "--tag", "-t")
     {
         Description =
             "The tags of this node, which other nodes can use to select it. Can be repeated or comma-separated.",
         DefaultValueFactory = _ => ["bootstrap"],
-        Arity = ArgumentArity.OneOrMore,
-        AllowMultipleArgumentsPerToken = false,
         CustomParser = static result => [.. NodeOptions.SplitValues(result).Select(tag => NodeOptions.ParseValue(result, tag, SettingText.Read))],
     };
 
@@ -64,30 +58,14 @@ internal static class BootstrapCommand
         return command;
     }
 
-    private static NodeSettings CreateSettings(ParseResult parseResult) => new()
-    {
-        Network = parseResult.GetValue(Network) is { } network
-            ? NetworkId.From(network)
-            : (NetworkId)UniqueId.Random(RandomSource.Cryptographic),
-        Name = parseResult.GetValue(NodeOptions.Name),
-        Secret = NodeOptions.Secret.ReadValue(parseResult),
-        NetworkKey = NodeOptions.NetworkKeyOption.ReadValue(parseResult),
-        PreviousKey = NodeOptions.PreviousKey.ReadValue(parseResult),
-        DataDirectory = parseResult.GetValue(NodeOptions.DataDirectory),
-        BindAddresses = parseResult.GetValue(NodeOptions.Listen) ?? [],
-        BootstrapPeers = parseResult.GetValue(Peers) ?? [],
-        Mdns = parseResult.GetValue(NodeOptions.Mdns),
-        DhtNodes = parseResult.GetValue(NodeOptions.Dht) ?? [],
-        DhtScheme = parseResult.GetValue(NodeOptions.Scheme),
-        Relay = parseResult.GetValue(NoRelay) ? RelayMode.Disabled : RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
-        RelayToken = NodeOptions.GetRelayToken(parseResult),
-        RelayOnly = parseResult.GetValue(NodeOptions.RelayOnly) && !parseResult.GetValue(NoRelay),
-        PortMapping = !parseResult.GetValue(NodeOptions.NoPortMapping),
-        PortGuessing = !parseResult.GetValue(NodeOptions.NoPortGuessing),
-        Discovery = NodeSettings.ReadDiscoveryOptions(parseResult) with
+    private static NodeSettings CreateSettings(ParseResult parseResult) => new(
+        parseResult.GetValue(Network) is { } network ? NetworkId.From(network) : (NetworkId)UniqueId.Random(RandomSource.Cryptographic),
+        NodeSettings.ReadOptions(parseResult) with
         {
-            Tags = [.. (parseResult.GetValue(Tags) ?? []).Select(Tag.From)],
-        },
+            Peers = parseResult.GetValue(Peers) ?? [],
+            Discovery = NodeSettings.ReadDiscoveryOptions(parseResult, Tags),
+        })
+    {
         LogLevel = Verbosity.GetLogLevel(parseResult),
         // The node's address must be the first line of output. These log categories would write before the address is printed, and the
         // startup messages contain the same information.
@@ -99,7 +77,7 @@ internal static class BootstrapCommand
     {
         var (network, parseResult, logger) = (node.Network, node.ParseResult, node.Logging.CreateLogger("Mosaik.Bootstrap"));
         await node.AddressPrinted.WaitAsync(cancellation).ConfigureAwait(false);
-        if (node.Settings is { Secret: null, DataDirectory: null })
+        if (node.Settings.Options is { SecretKey: null, DataDirectory: null })
             BootstrapLog.RandomKey(logger);
         if (parseResult.GetValue(Network) is null)
             BootstrapLog.RandomNetwork(logger);
@@ -107,7 +85,7 @@ internal static class BootstrapCommand
         BootstrapLog.PublicId(logger, network.Local.Id);
         BootstrapLog.Network(logger, network.NetworkId);
         BootstrapLog.Tags(logger, FormatList((parseResult.GetValue(Tags) ?? []).Select(t => $"{t} = {Tag.From(t)}")));
-        BootstrapLog.Peers(logger, FormatList(node.Settings.BootstrapPeers));
+        BootstrapLog.Peers(logger, FormatList(node.Settings.Options.Peers));
         BootstrapLog.Addresses(logger, FormatList(network.Local.Address.EndPoints.Select(static e => e.ToString())));
         BootstrapLog.Relays(logger, parseResult.GetValue(NoRelay) ? "disabled" : FormatList(network.Local.Address.Relays));
         await network.Completion.WaitAsync(cancellation).ConfigureAwait(false);

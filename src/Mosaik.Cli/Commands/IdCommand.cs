@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Commands;

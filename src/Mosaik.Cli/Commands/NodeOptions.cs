@@ -36,23 +36,18 @@ internal static class NodeOptions
         CustomParser = ParseName,
     };
 
-    public static readonly Option<string[]> Peers = new("--peer", "-p")
+    public static readonly ListOption<string> Peers = new("--peer", "-p")
     {
         HelpName = PeerSyntax,
         Description = PeersHelp,
         CustomParser = ParsePeers,
-        DefaultValueFactory = _ => [],
-        AllowMultipleArgumentsPerToken = false,
-        Arity = ArgumentArity.OneOrMore,
     };
 
-    public static readonly Option<IPEndPoint[]> Listen = new("--listen", "-l")
+    public static readonly ListOption<IPEndPoint> Listen = new("--listen", "-l")
     {
         HelpName = "IP:PORT",
         Description = "A local address to listen on. Can be repeated. Default: all interfaces and a free port.",
         CustomParser = ParseEndPoints,
-        DefaultValueFactory = _ => [],
-        Arity = ArgumentArity.OneOrMore,
     };
 
     public static readonly SecretOption Secret = new(
@@ -83,33 +78,28 @@ internal static class NodeOptions
         Description = "Discovers nodes on the local network with multicast DNS (mDNS), and advertises this node there.",
     };
 
-    public static readonly Option<string[]> Dht = new("--dht")
+    public static readonly ListOption<string> Dht = new("--dht")
     {
         HelpName = "HOST:PORT",
         Description = "Discovers nodes over the internet through this node of the Mainline DHT. "
             + "Use 'public' for the well-known DHT nodes. Can be repeated. Default: the DHT is not used.",
         CustomParser = ParseDhtNodes,
-        DefaultValueFactory = _ => [],
-        AllowMultipleArgumentsPerToken = false,
-        Arity = ArgumentArity.OneOrMore,
     };
 
     public static readonly Option<DhtScheme> Scheme = new("--dht-scheme")
     {
         HelpName = "shared|slots",
         Description = SchemeHelp,
-        CustomParser = ParseScheme,
+        CustomParser = static result =>
+            ParseChoice(result, SettingText.Trim(result.Tokens[0].Value), ("shared", DhtScheme.SharedRecord), ("slots", DhtScheme.SlotChain)),
     };
 
-    public static readonly Option<string[]> Relays = new("--relay")
+    public static readonly ListOption<string> Relays = new("--relay")
     {
         HelpName = "URL",
         Description = "A relay server for peers that cannot be reached directly, such as http://10.0.0.1:3340. "
             + "Use 'public' for the public relays run by n0. Can be repeated. Default: none.",
         CustomParser = ParseRelays,
-        DefaultValueFactory = _ => [],
-        AllowMultipleArgumentsPerToken = false,
-        Arity = ArgumentArity.OneOrMore,
     };
 
     public static readonly SecretOption RelayToken = new(
@@ -149,12 +139,9 @@ internal static class NodeOptions
     public static readonly Option<TimeSpan?> AnnounceInterval = CreateDurationOption(
         "--announce-interval", "The average time between this node's announcements to its peers. Default: 15s.");
 
-    public static readonly Option<string[]> Tags = new("--tag", "-t")
+    public static readonly ListOption<string> Tags = new("--tag", "-t")
     {
         Description = "A tag for this node, which other nodes can use to select it. Can be repeated.",
-        DefaultValueFactory = _ => [],
-        Arity = ArgumentArity.OneOrMore,
-        AllowMultipleArgumentsPerToken = false,
         CustomParser = ParseNames,
     };
 
@@ -266,7 +253,7 @@ internal static class NodeOptions
     public static string[] ParseNames(ArgumentResult result) => [.. result.Tokens.Select(token => ParseValue(result, token.Value, SettingText.Read))];
 
     /// <summary>Parses a value with <paramref name="parse"/>, and reports a format error to the command-line parser.</summary>
-    public static string ParseValue(ArgumentResult result, string text, Func<string, string> parse)
+    public static T ParseValue<T>(ArgumentResult result, string text, Func<string, T> parse)
     {
         try
         {
@@ -275,7 +262,7 @@ internal static class NodeOptions
         catch (FormatException error)
         {
             result.AddError($"{GetOptionName(result)}: {error.Message}");
-            return text;
+            return default!; // the parser discards the value after an error
         }
     }
 
@@ -301,21 +288,15 @@ internal static class NodeOptions
         return peers;
     }
 
-    private static string GetOptionName(ArgumentResult result) => ((OptionResult)result.Parent!).Option.Name; // these parsers are used only for options
-
-    private static DhtScheme ParseScheme(ArgumentResult result)
+    public static T? ParseChoice<T>(ArgumentResult result, string text, params (string Name, T Value)[] choices)
     {
-        switch (SettingText.Trim(result.Tokens[0].Value)) // the option requires one value
-        {
-            case "shared":
-                return DhtScheme.SharedRecord;
-            case "slots":
-                return DhtScheme.SlotChain;
-            case var text:
-                result.AddError($"--dht-scheme must be shared or slots, not '{text}'");
-                return default;
-        }
+        var names = Array.ConvertAll(choices, static choice => choice.Name);
+        if (!names.Contains(text, StringComparer.Ordinal))
+            result.AddError($"{GetOptionName(result)} must be {string.Join(", ", names[..^1])} or {names[^1]}, not '{text}'");
+        return Array.Find(choices, choice => choice.Name == text).Value;
     }
+
+    private static string GetOptionName(ArgumentResult result) => ((OptionResult)result.Parent!).Option.Name; // these parsers are used only for options
 
     private static string[] ParseDhtNodes(ArgumentResult result)
     {

@@ -1,11 +1,11 @@
 using System.Buffers;
 using System.CommandLine;
-using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text;
 using System.Text.Unicode;
 using System.Threading.Channels;
 using Mosaik.Cli.Consoles;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Streams;
 
 namespace Mosaik.Cli.Commands;
@@ -26,7 +26,8 @@ internal static class PubCommand
         HelpName = "slow|disconnect|skip",
         Description = "How to handle a subscriber that cannot keep up: 'slow' applies backpressure, "
             + "so that it receives every line; 'disconnect' disconnects it; 'skip' drops lines for it. Default: slow.",
-        CustomParser = ParseLagging,
+        CustomParser = static result => NodeOptions.ParseChoice(
+            result, result.Tokens[0].Value, ("slow", LagPolicy.SlowProducer), ("disconnect", LagPolicy.Disconnect), ("skip", LagPolicy.Skip)),
     };
 
     private static readonly Option<int?> Buffer = StreamOptions.CreateIntegerOption<int>(
@@ -75,22 +76,6 @@ internal static class PubCommand
                 : static (node, token) => PublishAsync(node, static line => line, token),
             cancellation));
         return command;
-    }
-
-    private static LagPolicy? ParseLagging(ArgumentResult result)
-    {
-        switch (result.Tokens[0].Value) // the option requires one value
-        {
-            case "slow":
-                return LagPolicy.SlowProducer;
-            case "disconnect":
-                return LagPolicy.Disconnect;
-            case "skip":
-                return LagPolicy.Skip;
-            case var text:
-                result.AddError($"--lagging must be slow, disconnect or skip, not '{text}'");
-                return null;
-        }
     }
 
     private static ProducerOptions<T> CreateProducerOptions<T>(Node node, ChannelWriter<T> undeliveredSink)

@@ -20,14 +20,12 @@ internal static class RelayCommand
 
     private static readonly RelayServerOptions Defaults = new();
 
-    private static readonly Option<IPEndPoint[]> Listen = new("--listen", "-l")
+    private static readonly ListOption<IPEndPoint> Listen = new("--listen", "-l")
     {
         HelpName = "IP:PORT",
         Description = "A local address to listen on. Can be repeated. "
             + $"Default: all interfaces, port {RelayServerOptions.DefaultPort}.",
         CustomParser = NodeOptions.ParseEndPoints,
-        DefaultValueFactory = _ => [],
-        Arity = ArgumentArity.OneOrMore,
     };
 
     private static readonly Option<string?> Certificate = new("--certificate")
@@ -46,14 +44,12 @@ internal static class RelayCommand
         Validators = { NodeOptions.ValidateNotEmpty },
     };
 
-    private static readonly Option<string[]> Allow = new("--allow")
+    private static readonly ListOption<string> Allow = new("--allow")
     {
         HelpName = "PEER",
         Description =
             "The id of a node that may use the relay. Can be repeated or comma-separated. Default: all nodes.",
         CustomParser = ParseAllowedPeers,
-        DefaultValueFactory = _ => [],
-        Arity = ArgumentArity.OneOrMore,
     };
 
     private static readonly Option<int?> StunPort = CreateIntegerOption(

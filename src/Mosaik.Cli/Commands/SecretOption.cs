@@ -7,40 +7,31 @@ namespace Mosaik.Cli.Commands;
 /// An option whose value is a secret and is never printed. Command lines are visible to all users of a host, so the value can also be read
 /// from a file (<c>--NAME-file</c>). Both the value and the file path can be set with environment variables.
 /// </summary>
-internal sealed class SecretOption
+/// <param name="name">The name of the option.</param>
+/// <param name="variable">The environment variable for the value. The variable for the file path adds <c>_FILE</c>.</param>
+/// <param name="parse">Validates and normalizes the value, or throws <see cref="FormatException"/>.</param>
+/// <param name="description">The help text.</param>
+/// <param name="aliases">Other names of the option.</param>
+internal sealed class SecretOption(string name, string variable, Func<string, string> parse, string description, params string[] aliases)
 {
     private const int MaxCharacters = 4096;
 
-    private readonly Func<string, string> _parse;
-
-    /// <param name="name">The name of the option.</param>
-    /// <param name="variable">The environment variable for the value. The variable for the file path adds <c>_FILE</c>.</param>
-    /// <param name="parse">Validates and normalizes the value, or throws <see cref="FormatException"/>.</param>
-    /// <param name="description">The help text.</param>
-    /// <param name="aliases">Other names of the option.</param>
-    public SecretOption(string name, string variable, Func<string, string> parse, string description, params string[] aliases)
+    public Option<string?> ValueOption { get; } = new(name, aliases)
     {
-        (VariableName, _parse) = (variable, parse);
-        ValueOption = new(name, aliases)
-        {
-            HelpName = "TEXT",
-            Description = $"{description} Other users can see the command line, so prefer {name}-file or the "
-                + $"environment variable {variable}.",
-            CustomParser = result => NodeOptions.ParseValue(result, result.Tokens[0].Value, parse), // the option requires one value
-        };
-        FileOption = new($"{name}-file")
-        {
-            HelpName = "FILE",
-            Description = $"A file that contains the value of {name}. Environment variable: {variable}_FILE.",
-            Validators = { NodeOptions.ValidateNotEmpty },
-        };
-    }
+        HelpName = "TEXT",
+        Description = $"{description} Other users can see the command line, so prefer {name}-file or the "
+            + $"environment variable {variable}.",
+        CustomParser = result => NodeOptions.ParseValue(result, result.Tokens[0].Value, parse), // the option requires one value
+    };
 
-    public Option<string?> ValueOption { get; }
+    public Option<string?> FileOption { get; } = new($"{name}-file")
+    {
+        HelpName = "FILE",
+        Description = $"A file that contains the value of {name}. Environment variable: {variable}_FILE.",
+        Validators = { NodeOptions.ValidateNotEmpty },
+    };
 
-    public Option<string?> FileOption { get; }
-
-    public string VariableName { get; }
+    public string VariableName => variable;
 
     public void AddTo(Command command)
     {
@@ -61,7 +52,7 @@ internal sealed class SecretOption
             return parseResult.GetValue(ValueOption);
         try
         {
-            var text = _parse(ReadFile(path));
+            var text = parse(ReadFile(path));
             return text.Any(static c => c is '\n' or '\r') ? throw new FormatException(
                 "The file must contain a single line.")
                 : text.Any(static c => c is '\0' or '\uFFFD') ? throw new FormatException(

@@ -10,12 +10,9 @@ namespace Mosaik.Cli.Commands;
 /// <summary>The options and the exit statistics that <c>pub</c> and <c>sub</c> share.</summary>
 internal static class StreamOptions
 {
-    public static readonly Option<string[]> PeerTags = new("--peer-tag")
+    public static readonly ListOption<string> PeerTags = new("--peer-tag")
     {
         Description = "Exchanges lines only with peers that have this tag. If repeated, peers must have all the tags.",
-        DefaultValueFactory = _ => [],
-        Arity = ArgumentArity.OneOrMore,
-        AllowMultipleArgumentsPerToken = false,
         CustomParser = NodeOptions.ParseNames,
     };
 

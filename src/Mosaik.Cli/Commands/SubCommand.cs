@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text;
 using System.Text.Unicode;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Streams;
@@ -22,12 +23,9 @@ internal static class SubCommand
         Description = "Drops the oldest lines when the output queue is full, instead of slowing down the publishers.",
     };
 
-    private static readonly Option<string[]> Equal = new("--equal")
+    private static readonly ListOption<string> Equal = new("--equal")
     {
         Description = "Prints only lines that equal this text. If repeated, a line must equal one of the values.",
-        DefaultValueFactory = _ => [],
-        Arity = ArgumentArity.OneOrMore,
-        AllowMultipleArgumentsPerToken = false,
     };
 
     private static readonly Option<string?> From = new("--from")

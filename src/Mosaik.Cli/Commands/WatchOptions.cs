@@ -12,13 +12,10 @@ internal static class WatchOptions
     private static readonly Option<TimeSpan?> Interval = NodeOptions.CreateTimeoutOption(
         "--interval", "How often each node is polled; at least 100ms. Default: 500ms.");
 
-    private static readonly Option<string[]> Names = new("--name")
+    private static readonly ListOption<string> Names = new("--name")
     {
         HelpName = "TEXT",
         Description = "The name of a stream, collection or tag that no node reports, to show instead of its id. Can be repeated.",
-        DefaultValueFactory = _ => [],
-        Arity = ArgumentArity.OneOrMore,
-        AllowMultipleArgumentsPerToken = false,
         CustomParser = NodeOptions.ParseNames,
     };
 

@@ -3,6 +3,7 @@ using Mosaik.Cli.Commands;
 using Mosaik.Cli.Folders;
 using Mosaik.Cli.Watching;
 using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Groups;

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Folders;
 using Mosaik.Groups.Persistence.Protocol;
 
@@ -11,8 +12,6 @@ internal static class RecoverCommand
         "Next, start this member, followed by the others, which set their files aside and fetch the data from it. "
         + "If they run a version without history ids, first move this group's directory out of their data directories.";
 
-    private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };
-
     public static Command Create()
     {
         var command = new Command(
@@ -20,7 +19,7 @@ internal static class RecoverCommand
             "Makes a stopped member the only voter of a group that has permanently lost its quorum. "
             + "Acknowledged writes may be lost.")
         {
-            GroupCommands.Group, GroupCommands.DataDirectory, Yes,
+            GroupCommands.Group, GroupCommands.DataDirectory, ClusterCommands.Yes,
         };
         command.SetAction(static (parseResult, cancellation) => GroupCommands.RunAsync("anything was changed", () => RunAsync(parseResult, cancellation)));
         return command;
@@ -43,7 +42,7 @@ internal static class RecoverCommand
                 + "back up this copy and restore the backup");
         Recovery.ValidateSoleVoter(group, node.Peer);
         await stderr.WriteLineAsync(FormatRisks(group, node));
-        if (!parseResult.GetValue(Yes))
+        if (!parseResult.GetValue(ClusterCommands.Yes))
         {
             await stderr.WriteLineAsync("To continue, type the id of the group:");
 

@@ -4,6 +4,7 @@ using Mosaik.Codecs.Json;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
+using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Cli.Jobs;
 
@@ -52,7 +53,7 @@ internal static partial class JobsCommand
 
     // The replica has just caught up with the leader, so a local read is current. Unlike a leader query, it does not raise the queue's
     // feature level.
-    private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(table => JobQueries.FindStatus(table, id))
+    private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(replica => JobQueries.FindStatus(replica, id))
         ?? throw new ToolException($"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
 
     private static async Task PrintPageAsync(Node node, JobDriver queue)

@@ -131,11 +131,9 @@ internal static partial class JobsCommand
     private static async Task PrintRunningOrDeadAsync(Node node, JobDriver queue, bool showsDeadLetters)
     {
         var (limit, group) = (node.ParseResult.GetValue(Limit) ?? 100, showsDeadLetters ? ValidateGroup(queue, node.ParseResult.GetValue(Group)) : null);
-        var rows = queue.Read(table => showsDeadLetters ? JobReports.GetDeadLetters(table, group, limit) : JobReports.GetLongestRunningJobs(table, limit));
-        var jobs = rows.Select(row => new JobStatus(
-            showsDeadLetters ? JobState.DeadLetter : JobState.Running, row.Group, row.Job with { DueAt = row.StateChangedAt.ToUnixTimeMilliseconds() }, showsDeadLetters ? null : row.Node, row.Error));
+        var jobs = queue.Read(replica => showsDeadLetters ? JobReports.GetDeadLetters(replica, group, limit) : JobReports.GetLongestRunningJobs(replica, limit));
         await PrintJobsAsync(node, queue, jobs, showsDeadLetters ? "there are no dead letters" : "no job is running");
-        if (rows.Length == limit)
+        if (jobs.Length == limit)
             await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync("there may be more jobs; raise --limit to see them");
     }
 
@@ -143,7 +141,7 @@ internal static partial class JobsCommand
     {
         var group = ValidateGroup(queue, node.ParseResult.GetRequiredValue(GroupToRemove)) ?? "";
         await TranslateErrorsAsync(queue.ExecuteOperationAsync(new QueueOperation(Verb.RemoveGroup, group, 0, ""), cancellation));
-        if (queue.Read(table => table.FindGroup(group) is not null))
+        if (queue.Read(replica => replica.FindGroup(group) is not null))
             await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
     }
 
@@ -161,7 +159,7 @@ internal static partial class JobsCommand
 
     private static string? ValidateGroup(JobDriver queue, string? group)
     {
-        var names = queue.Read(static table => table.Groups.Select(static consumerGroup => consumerGroup.Name).ToList());
+        var names = queue.Read(static replica => replica.Groups.Select(static consumerGroup => consumerGroup.Name).ToList());
         return group is null || names.Contains(group) ? group : throw new ToolException(
             $"the work queue '{queue.Name}' has no consumer group '{group}'; its groups are: {string.Join(", ", names.DefaultIfEmpty("none"))}");
     }

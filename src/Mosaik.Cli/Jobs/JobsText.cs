@@ -27,9 +27,10 @@ internal static class JobsText
                 ("failedPerSecond", row.Group.FailedPerSecond), ("queueBytes", row.Queue?.Bytes), ("maxBytes", row.Queue?.MaxBytes)));
         }
 
-        var table = new TextTable([.. JobColumns.Titles.Prepend("Queue").Select(static title => (title.ToUpperInvariant(), 0))]);
+        string[] titles = ["QUEUE", "GROUP", "WORKERS", "WAITING", "DELAYED", "RUNNING", "DEAD", "IN/S", "DONE/S", "FAILED/S", "OLDEST"];
+        var table = new TextTable([.. titles.Select(static title => (title, 0))]);
         foreach (var (name, _, group) in rows)
-            table.Add([name, .. JobColumns.FormatCells(group)]);
+            table.Add([name, .. FormatCells(group)]);
         return [.. table.RenderLines(int.MaxValue, int.MaxValue)];
     }
 
@@ -69,21 +70,31 @@ internal static class JobsText
         {
             return schedules.ConvertAll(static item => JsonLine.Format(
                 ("name", item.Name), ("cron", item.Cron), ("timeZone", item.TimeZone), ("declared", item.IsDeclared), ("paused", item.IsPaused),
-                ("missed", item.Missed.ToString()), ("overlap", item.Overlap.ToString()), ("lastRun", FormatTime(item.LastRun)), ("nextRun", FormatTime(item.NextRun))));
+                ("missed", item.Missed.ToString()), ("overlap", item.Overlap.ToString()), ("lastRun", OverviewJson.FormatTime(item.LastRun)), ("nextRun", OverviewJson.FormatTime(item.NextRun))));
         }
 
         var table = new TextTable([("NAME", 0), ("CRON", 0), ("ZONE", 0), ("KIND", 0), ("LAST RUN", 0), ("NEXT RUN", 0)]);
         foreach (var item in schedules)
         {
-            var nextRun = item.IsPaused ? "paused" : FormatTime(item.NextRun) ?? "unknown";
-            string[] cells = [item.Name, item.Cron, item.TimeZone, item.IsDeclared ? "declared" : "stored", FormatTime(item.LastRun) ?? "-", nextRun];
+            var nextRun = item.IsPaused ? "paused" : OverviewJson.FormatTime(item.NextRun) ?? "unknown";
+            string[] cells = [item.Name, item.Cron, item.TimeZone, item.IsDeclared ? "declared" : "stored", OverviewJson.FormatTime(item.LastRun) ?? "-", nextRun];
             table.Add([.. cells.Select(static cell => UntrustedText.SanitizeLine(cell))]);
         }
 
         return [.. table.RenderLines(int.MaxValue, int.MaxValue)];
     }
 
-    private static string? FormatTime(DateTimeOffset? time) => time is { } value ? OverviewJson.FormatTime(value) : null;
-
     private static string? AddPrefix(string prefix, string? text) => text is null ? null : prefix + text;
+
+    private static string[] FormatCells(ConsumerGroupStatistics group)
+    {
+        double[] numbers =
+            [group.Workers, group.Waiting, group.Delayed, group.Running, group.DeadLetters, group.EnqueuedPerSecond, group.CompletedPerSecond, group.FailedPerSecond];
+        return
+        [
+            group.Name.Length > 0 ? group.Name : "-",
+            .. numbers.Select(static number => number.ToString(number < 100 ? "0.##" : "0", CultureInfo.InvariantCulture)),
+            group.Waiting > 0 ? TimeSpan.FromSeconds((long)group.OldestAge.TotalSeconds).ToString("c", CultureInfo.InvariantCulture) : "-",
+        ];
+    }
 }

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Mosaik.Collections;
 using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
@@ -38,9 +37,6 @@ internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Net
         var result = network.CheckReadiness(component => component.Kind == kind && component.Name == name);
         return (GetHealthStatus(network, result), result.Reasons);
     });
-
-    /// <summary>Whether the collection cannot elect a leader yet because too few replicas have opened it.</summary>
-    public static bool IsAwaitingReplicas(CollectionReader collection) => collection.IsAwaitingReplicas;
 
     /// <inheritdoc/>
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

@@ -11,7 +11,6 @@ namespace Mosaik.Hosting.Driver;
 /// <param name="configure">Modifies the options that were read from the configuration.</param>
 internal sealed class NodeRegistration(string? key, string section, string? networkName, Func<NetworkOptions, NetworkOptions>? configure)
 {
-    private readonly List<NodeComponent> _components = [];
     private readonly List<Func<NetworkOptions, NetworkOptions>?> _callbacks = [configure];
 
     public string? Key => key;
@@ -37,7 +36,7 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
     public List<NodeRegistration> Nodes { get; } = [];
 
     /// <summary>The components that the node opens, in this order, when the host starts.</summary>
-    public IReadOnlyList<NodeComponent> Components => _components;
+    public List<NodeComponent> Components { get; } = [];
 
     /// <summary>The serialization format passed to <c>UseFormat</c>, or null to use the format from the configuration.</summary>
     public DatumFormat? Format { get; set; }
@@ -56,8 +55,6 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 
     public Network ResolveNetwork(IServiceProvider provider) =>
         key is null ? provider.GetRequiredService<Network>() : provider.GetRequiredKeyedService<Network>(key);
-
-    public void Add(NodeComponent component) => _components.Add(component);
 }
 
 /// <summary>A group, collection or stream of a node.</summary>

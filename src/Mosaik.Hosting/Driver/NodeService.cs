@@ -6,9 +6,7 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>Starts a node and opens its components when the host starts, and stops the host if the node fails.</summary>
 internal sealed class NodeService(IServiceProvider provider, NodeRegistration registration) : EagerBackgroundService
 {
-    private NodeStarter? _starter;
-
-    private NodeStarter Starter => _starter ??= provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey);
+    private NodeStarter Starter => field ??= provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey);
 
     /// <inheritdoc/>
     public override async Task StartAsync(CancellationToken cancellationToken)

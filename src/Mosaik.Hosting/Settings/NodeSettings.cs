@@ -9,7 +9,7 @@ using Mosaik.Quic;
 namespace Mosaik.Hosting.Settings;
 
 /// <summary>The settings of a node, as read from the configuration. docs/reference/configuration.md is generated from these comments.</summary>
-internal sealed record NodeSettings
+internal sealed class NodeSettings(SettingsSection section)
 {
     public static readonly string[] Names =
     [
@@ -23,166 +23,132 @@ internal sealed record NodeSettings
     /// <summary>
     /// The network name. It overrides the name in the program, so that staging and tests never join production. Default: the name in the program.
     /// </summary>
-    public string? Network { get; init; }
+    public string? Network { get; } = section.GetValue<string?>(nameof(Network), SettingText.Read, null);
 
     /// <summary>Exceptions to the safe defaults of <c>AddMosaikCluster</c>. See docs/guides/hosting.md#safe-defaults.</summary>
-    public Allowances Allow { get; init; }
+    public Allowances Allow { get; } = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next);
 
     /// <summary>The node's display name. Default: the host name.</summary>
-    public string? Name { get; init; }
+    public string? Name { get; } = section.GetValue<string?>(nameof(Name), ReadName, null);
 
     /// <summary>
     /// The node's identity key, which replicas must never share. 64 hexadecimal digits are used as the key; any other string is hashed. <c>mosaik
     /// id --secret TEXT</c> prints the resulting node id. Default: the key in the data directory, or a new key at each start.
     /// </summary>
-    public SecretKey? Secret { get; init; }
+    public SecretKey? Secret { get; } = section.GetValue(nameof(Secret), static text => SecretKey.FromText(text), null);
 
     /// <summary>
     /// The network key: at least 16 characters, and the same on all nodes. Without it, anyone who knows the network name and an address can join.
     /// </summary>
-    public string? Key { get; init; }
+    public string? Key { get; } = section.GetValue<string?>(nameof(Key), NetworkKey.Parse, null);
 
     /// <summary>The old network key during a key rotation.</summary>
-    public string? PreviousKey { get; init; }
+    public string? PreviousKey { get; } = section.GetValue<string?>(nameof(PreviousKey), NetworkKey.Parse, null);
 
     /// <summary>
     /// The number of voters. Every group and collection without its own <c>Safety</c> uses <c>Majority</c> of this many, including those that
     /// packages open. A group is bootstrapped when this many replicas have opened it. See docs/operations/deployments.md#changing-replicas.
     /// <c>AddMosaikCluster</c> requires it outside Development. With <c>AddMosaik</c>, the default is <c>Safety.Available</c>.
     /// </summary>
-    public int? Replicas { get; init; }
+    public int? Replicas { get; } = section.GetValue(nameof(Replicas), ReadReplicas, null);
 
     /// <summary>The availability zone or rack of this replica. See docs/operations/deployments.md#zones.</summary>
-    public string? Zone { get; init; }
+    public string? Zone { get; } = section.GetValue<string?>(nameof(Zone), ReadName, null);
 
     /// <summary>The id of the existing cluster. The replica never starts empty or becomes ready outside that cluster.</summary>
-    public string? ClusterId { get; init; }
+    public string? ClusterId { get; } = section.GetValue<string?>(nameof(ClusterId), ReadClusterId, null);
 
     /// <summary>The URL of the store that receives the continuous backup. See docs/operations/backup.md.</summary>
-    public string? Backup { get; init; }
+    public string? Backup { get; } = section.GetValue<string?>(nameof(Backup), SettingText.Read, null);
 
     /// <summary>The URL of the backup from which a cluster without data is restored. See docs/operations/backup.md#restoring-a-cluster.</summary>
-    public string? RestoreFrom { get; init; }
+    public string? RestoreFrom { get; } = section.GetValue<string?>(nameof(RestoreFrom), SettingText.Read, null);
 
     /// <summary>A random secret of at least 32 characters that encrypts the backup. By default, the backup is not encrypted.</summary>
-    public string? BackupKey { get; init; }
+    public string? BackupKey { get; } = section.GetValue<string?>(nameof(BackupKey), SettingText.Read, null);
 
     /// <summary>The old backup key, which decrypts objects that were written before a key rotation.</summary>
-    public string? PreviousBackupKey { get; init; }
+    public string? PreviousBackupKey { get; } = section.GetValue<string?>(nameof(PreviousBackupKey), SettingText.Read, null);
 
     /// <summary>How far back the backup can be restored, at least <c>1h</c>. The latest state never expires. Default: <c>7d</c>.</summary>
-    public TimeSpan? BackupRetention { get; init; }
+    public TimeSpan? BackupRetention { get; } = section.GetValue(nameof(BackupRetention), static text => (TimeSpan?)DurationText.Parse(text), null);
 
     /// <summary>
     /// The memory use at which writes that add data are refused: <c>50%</c>, <c>512MiB</c> or <c>off</c>. Default: 62% of the heap limit.
     /// </summary>
-    public string? MemoryQuota { get; init; }
+    public string? MemoryQuota { get; } = section.GetValue<string?>(nameof(MemoryQuota), ReadQuota, null);
 
     /// <summary>
     /// The disk use at which writes that add data are refused: <c>50%</c>, <c>512MiB</c> or <c>off</c>. Default: all available space.
     /// </summary>
-    public string? DiskQuota { get; init; }
+    public string? DiskQuota { get; } = section.GetValue<string?>(nameof(DiskQuota), ReadQuota, null);
 
     /// <summary>How values are serialized: <c>Json</c> or <c>Postcard</c>. Default: <c>Json</c>, but <c>Postcard</c> with <c>AddMosaik</c>.</summary>
-    public DatumFormat? Format { get; init; }
+    public DatumFormat? Format { get; } = section.GetValue(nameof(Format), FormatText.Parse, null);
 
     /// <summary>The addresses to bind. Default: all interfaces, any port.</summary>
-    public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
+    public IReadOnlyList<IPEndPoint> Listen { get; } = section.GetList(nameof(Listen), NetworkOptions.ParseBindAddress);
 
     /// <summary>
     /// Seed nodes: <c>ID@HOST:PORT</c>, or <c>dns:HOST:PORT</c> for the nodes at all addresses of a name. A node may list itself. Host names are
     /// resolved repeatedly while the node runs.
     /// </summary>
-    public IReadOnlyList<string> Peers { get; init; } = [];
+    public IReadOnlyList<string> Peers { get; } = section.GetList(nameof(Peers), ReadPeer, ListText.SplitPeers);
 
     /// <summary><c>true</c> enables discovery on the local network. Default: <c>false</c>.</summary>
-    public bool Mdns { get; init; }
+    public bool Mdns { get; } = section.GetValue(nameof(Mdns), SwitchText.Parse, false);
 
     /// <summary>
     /// Nodes of the Mainline DHT, as <c>HOST:PORT</c> or <c>public</c>, for discovery on the internet. Default: the DHT is not used.
     /// </summary>
-    public IReadOnlyList<string> DhtNodes { get; init; } = [];
+    public IReadOnlyList<string> DhtNodes { get; } = [.. section.GetList(nameof(DhtNodes), static text => text).SelectMany(
+        static text => text == "public" ? NetworkOptions.PublicDhtNodes : [text])];
 
     /// <summary>URLs of relays, or <c>public</c>, for peers that cannot be reached directly. Default: no relay is used.</summary>
-    public IReadOnlyList<string> Relays { get; init; } = [];
+    public IReadOnlyList<string> Relays { get; } = section.GetList(nameof(Relays), static text => text);
 
     /// <summary>The access token of private relays.</summary>
-    public string? RelayToken { get; init; }
+    public string? RelayToken { get; } = section.GetValue<string?>(nameof(RelayToken), TokenText.Read, null);
 
     /// <summary><c>true</c> sends all traffic through relays. Default: <c>false</c>.</summary>
-    public bool RelayOnly { get; init; }
+    public bool RelayOnly { get; } = section.GetValue(nameof(RelayOnly), SwitchText.Parse, false);
 
     /// <summary>Whether a node with relays asks its router to forward a port. Default: <c>true</c>.</summary>
-    public bool PortMapping { get; init; } = true;
+    public bool PortMapping { get; } = section.GetValue(nameof(PortMapping), SwitchText.Parse, true);
 
     /// <summary>Whether NAT traversal may guess ports. Default: <c>true</c>.</summary>
-    public bool PortGuessing { get; init; } = true;
+    public bool PortGuessing { get; } = section.GetValue(nameof(PortGuessing), SwitchText.Parse, true);
 
     /// <summary>The node's tags.</summary>
-    public IReadOnlyList<Tag> Tags { get; init; } = [];
+    public IReadOnlyList<Tag> Tags { get; } = section.GetList(nameof(Tags), static text => Tag.From(SettingText.Read(text)));
 
     /// <summary>
     /// The time limit for leaving the network. If it is not set, handing over votes may also use the host's timeout. Write <c>2.5s</c>,
     /// <c>500ms</c>, <c>00:00:05</c>, or a number of seconds. Default: 5 s.
     /// </summary>
-    public TimeSpan? ShutdownTimeout { get; init; }
+    public TimeSpan? ShutdownTimeout { get; } = section.GetValue(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null);
 
     /// <summary>How long a leader may be silent before it is replaced: more than 500 ms, and at most 30 s. Default: 1 s.</summary>
-    public TimeSpan? ElectionTimeout { get; init; }
-
-    /// <summary>The size of the largest datagram, in bytes. Default: 1452.</summary>
-    public int? MaxDatagramSize { get; init; }
-
-    /// <summary><c>Cubic</c>, or <c>Bbr</c> for high-latency and lossy links. Default: <c>Cubic</c>.</summary>
-    public CongestionControl? CongestionControl { get; init; }
+    public TimeSpan? ElectionTimeout { get; } = section.GetValue(nameof(ElectionTimeout), static text => (TimeSpan?)DurationText.Parse(text), null);
 
     /// <summary>
     /// Where the node persists its identity, groups and collections. A relative path starts at the content root. Default: none, so everything is in
     /// memory.
     /// </summary>
-    public string? DataDirectory { get; init; }
+    public string? DataDirectory { get; } = section.GetValue<string?>(nameof(DataDirectory), PathText.Read, null);
+
+    /// <summary><c>Cubic</c>, or <c>Bbr</c> for high-latency and lossy links. Default: <c>Cubic</c>.</summary>
+    public CongestionControl? CongestionControl { get; } = section.GetValue(nameof(CongestionControl), ReadCongestionControl, null);
+
+    /// <summary>The size of the largest datagram, in bytes. Default: 1452.</summary>
+    public int? MaxDatagramSize { get; } = section.GetValue(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null);
 
     /// <summary>Reads and checks the section.</summary>
     /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the key and the problem.</exception>
     public static NodeSettings Read(SettingsSection section)
     {
         section.RejectUnknownKeys(Names);
-        return new NodeSettings
-        {
-            Network = section.GetValue<string?>(nameof(Network), SettingText.Read, null),
-            Allow = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next),
-            Name = section.GetValue<string?>(nameof(Name), ReadName, null),
-            Secret = section.GetValue(nameof(Secret), static text => SecretKey.FromText(text), null),
-            Key = section.GetValue<string?>(nameof(Key), NetworkKey.Parse, null),
-            PreviousKey = section.GetValue<string?>(nameof(PreviousKey), NetworkKey.Parse, null),
-            Replicas = section.GetValue(nameof(Replicas), ReadReplicas, null),
-            Zone = section.GetValue<string?>(nameof(Zone), ReadName, null),
-            ClusterId = section.GetValue<string?>(nameof(ClusterId), ReadClusterId, null),
-            Backup = section.GetValue<string?>(nameof(Backup), SettingText.Read, null),
-            RestoreFrom = section.GetValue<string?>(nameof(RestoreFrom), SettingText.Read, null),
-            BackupKey = section.GetValue<string?>(nameof(BackupKey), SettingText.Read, null),
-            PreviousBackupKey = section.GetValue<string?>(nameof(PreviousBackupKey), SettingText.Read, null),
-            BackupRetention = section.GetValue(nameof(BackupRetention), static text => (TimeSpan?)DurationText.Parse(text), null),
-            MemoryQuota = section.GetValue<string?>(nameof(MemoryQuota), ReadQuota, null),
-            DiskQuota = section.GetValue<string?>(nameof(DiskQuota), ReadQuota, null),
-            Format = section.GetValue(nameof(Format), FormatText.Parse, null),
-            Listen = section.GetList(nameof(Listen), NetworkOptions.ParseBindAddress),
-            Peers = section.GetList(nameof(Peers), ReadPeer, ListText.SplitPeers),
-            Mdns = section.GetValue(nameof(Mdns), SwitchText.Parse, false),
-            DhtNodes = [.. section.GetList(nameof(DhtNodes), static text => text).SelectMany(
-                static text => text == "public" ? NetworkOptions.PublicDhtNodes : [text])],
-            Relays = section.GetList(nameof(Relays), static text => text),
-            RelayToken = section.GetValue<string?>(nameof(RelayToken), TokenText.Read, null),
-            RelayOnly = section.GetValue(nameof(RelayOnly), SwitchText.Parse, false),
-            PortMapping = section.GetValue(nameof(PortMapping), SwitchText.Parse, true),
-            PortGuessing = section.GetValue(nameof(PortGuessing), SwitchText.Parse, true),
-            Tags = section.GetList(nameof(Tags), static text => Tag.From(SettingText.Read(text))),
-            ShutdownTimeout = section.GetValue(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
-            ElectionTimeout = section.GetValue(nameof(ElectionTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
-            DataDirectory = section.GetValue<string?>(nameof(DataDirectory), PathText.Read, null),
-            CongestionControl = section.GetValue(nameof(CongestionControl), ReadCongestionControl, null),
-            MaxDatagramSize = section.GetValue(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null),
-        };
+        return new NodeSettings(section);
     }
 
     private static CongestionControl? ReadCongestionControl(string text) => text.ToUpperInvariant() switch

@@ -54,7 +54,7 @@ internal sealed class CoresWorld : LogWorld
             return;
         }
 
-        Ledger.CheckEnd([.. JobReports.GetDeadLetters(Table, null, int.MaxValue).Select(static row => (row.Group, BitConverter.ToInt32(row.Payload), row.Error.Length > 0))]);
+        Ledger.CheckEnd([.. JobReports.GetDeadLetters(Table, null, int.MaxValue).Select(static row => (row.ConsumerGroup!, BitConverter.ToInt32(row.Payload), (row.LastError ?? "").Length > 0))]);
         Check(Table.Level == 1, "an upgrade alone activates no level", Table.Level);
         Finish();
     }

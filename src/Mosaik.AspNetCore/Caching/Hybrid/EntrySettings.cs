@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Microsoft.Extensions.Caching.Hybrid;
+using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
@@ -15,13 +16,11 @@ internal readonly record struct EntrySettings(HybridCacheEntryFlags Flags, TimeS
     /// </summary>
     public static EntrySettings Resolve(HybridCacheEntryOptions? options, HybridCacheEntryOptions? defaults) => new(
         options?.Flags ?? defaults?.Flags ?? HybridCacheEntryFlags.None,
-        Min(options?.Expiration ?? defaults?.Expiration ?? DefaultExpiration, MaxExpiration),
-        Min(GetLocalExpiration(options) ?? GetLocalExpiration(defaults) ?? DefaultExpiration, MaxExpiration));
-
-    public static TimeSpan Min(TimeSpan first, TimeSpan second) => first < second ? first : second;
+        TimeMath.Min(options?.Expiration ?? defaults?.Expiration ?? DefaultExpiration, MaxExpiration),
+        TimeMath.Min(GetLocalExpiration(options) ?? GetLocalExpiration(defaults) ?? DefaultExpiration, MaxExpiration));
 
     public bool IsFlagClear(HybridCacheEntryFlags disableFlag) => (Flags & disableFlag) == HybridCacheEntryFlags.None;
 
     private static TimeSpan? GetLocalExpiration(HybridCacheEntryOptions? options) =>
-        options?.LocalCacheExpiration is { } localExpiration ? Min(localExpiration, options.Expiration ?? localExpiration) : options?.Expiration;
+        options?.LocalCacheExpiration is { } localExpiration ? TimeMath.Min(localExpiration, options.Expiration ?? localExpiration) : options?.Expiration;
 }

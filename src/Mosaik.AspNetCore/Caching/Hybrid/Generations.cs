@@ -79,13 +79,13 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <param name="ids">The keys and tags.</param>
     /// <param name="lifetime">How long the value will be cached.</param>
     public Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime) =>
-        Task.WhenAll(ids.Select(async id => new Dependency(id, await GetOrAddAsync(id, AllocateGeneration(), null, GetIdleLifetime(lifetime)).ConfigureAwait(false))));
+        Task.WhenAll(ids.Select(async id => new Dependency(id, await GetOrAddAsync(id, AllocateGeneration(), null, TimeMath.Max(lifetime, MinIdleLifetime)).ConfigureAwait(false))));
 
     public Dependency Create(ulong id, bool hasValue) => new(id, AllocateGeneration() | (hasValue ? 1UL : 0));
 
     /// <summary>Replaces a generation on this server immediately. The task completes when all servers have the new one.</summary>
     public async Task ReplaceAsync(Dependency newGeneration, TimeSpan lifetime) =>
-        await cache.SetAsync(newGeneration.Id, newGeneration.Generation, null, GetIdleLifetime(lifetime), CancellationToken.None).ConfigureAwait(false);
+        await cache.SetAsync(newGeneration.Id, newGeneration.Generation, null, TimeMath.Max(lifetime, MinIdleLifetime), CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>
     /// Agrees with the other servers on a time at which the tag's generation already existed. This time is later than all previous removals
@@ -132,8 +132,6 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
             return proposal;
         }
     }
-
-    private static TimeSpan GetIdleLifetime(TimeSpan lifetime) => lifetime > MinIdleLifetime ? lifetime : MinIdleLifetime;
 
     private ulong AllocateGeneration() => (seed + Interlocked.Increment(ref _allocatedCount)) << 1;
 }

@@ -1,4 +1,5 @@
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
@@ -135,7 +136,7 @@ internal sealed partial class MosaikHybridCache
             }
 
             var lifetime = TimeSpan.FromTicks(entry.ExpiresAt - NowTicks);
-            StoreLocal(request, new LocalEntry<T>(payload, load.Dependencies), entry.Value, EntrySettings.Min(request.Settings.LocalExpiration, lifetime));
+            StoreLocal(request, new LocalEntry<T>(payload, load.Dependencies), entry.Value, TimeMath.Min(request.Settings.LocalExpiration, lifetime));
             return payload;
         }
         catch (Exception e)

@@ -19,9 +19,6 @@ internal sealed partial class JobDriver
         return SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Job = job, Details = details, Origin = origin }, cancellationToken);
     }
 
-    public ValueTask<int> EnqueueAsync(NewJob job, CancellationToken cancellationToken) =>
-        SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Job = job }, cancellationToken);
-
     public ValueTask<int> ExecuteOperationAsync(QueueOperation operation, CancellationToken cancellationToken) =>
         SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Operation = operation }, cancellationToken);
 

@@ -12,9 +12,6 @@ internal sealed class JobScheduler(JobDriver driver)
     // Planning visits every schedule, so it runs at these intervals instead of after every command.
     private const long MinIntervalMs = 20, MaxIntervalMs = 1000;
 
-    // This operation matches no dead letter. It brings the local replica up to date without activating feature level 2 for a mistyped name.
-    private static readonly QueueOperation Barrier = new(Verb.Remove, "", -1, "");
-
     private readonly Lock _lock = new();
     private readonly ScheduleCore _core = new(Hash(driver.Context.LocalId), driver.Context.Policy.ApplicationTime?.GetUtcNow().ToUnixTimeMilliseconds());
     private TimeSpan _nextPlanAt;
@@ -132,7 +129,8 @@ internal sealed class JobScheduler(JobDriver driver)
     /// <summary>Repeats a compare-and-swap until it succeeds. Returns false if <paramref name="plan"/> returns no change.</summary>
     private async ValueTask<bool> UpdateAsync(string name, Func<StoredSchedule?, ScheduleChange?> plan, CancellationToken cancellationToken)
     {
-        await driver.ExecuteOperationAsync(Barrier, cancellationToken).ConfigureAwait(false);
+        // The no-op brings the local replica up to date without activating feature level 2 for a mistyped name.
+        await driver.ExecuteOperationAsync(RequestQueue.NoOpOperation, cancellationToken).ConfigureAwait(false);
         while (plan(ReadSchedules().ByName.GetValueOrDefault(name)) is { } change)
         {
             if (await WriteAsync(change, cancellationToken).ConfigureAwait(false) == JobReply.Accepted)

@@ -7,40 +7,30 @@ using Mosaik.Jobs.Protocol;
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>The metrics and spans of a work queue, named after OpenTelemetry's semantic conventions for messaging.</summary>
-internal sealed class JobTelemetry
+internal sealed class JobTelemetry(GroupsContext context, string queue)
 {
     private const string GroupTag = "messaging.consumer.group.name";
 
-    private readonly GroupsContext _context;
-    private readonly string _queue, _network;
-    private readonly GuardedCounter _sentCounter, _consumedCounter;
-    private readonly GuardedHistogram _sendDuration, _processDuration;
-    private readonly GuardedGauge _backlogGauge, _ageGauge, _workersGauge, _sizeGauge;
+    private readonly string _network = context.NetworkId.ToString("S", null);
+    private readonly GuardedCounter _sentCounter = context.Meter.CreateCounter<long>("messaging.client.sent.messages", "{message}", "Jobs that this node has tried to enqueue.");
+    private readonly GuardedCounter _consumedCounter = context.Meter.CreateCounter<long>("messaging.client.consumed.messages", "{message}", "Jobs that were delivered to a worker of this node.");
+    private readonly GuardedHistogram _sendDuration = context.Meter.CreateHistogram("messaging.client.operation.duration", "s", "Time to enqueue a job.", tags: null, GuardedHistogram.SecondsBuckets);
+    private readonly GuardedHistogram _processDuration = context.Meter.CreateHistogram("messaging.process.duration", "s", "Time that a handler has run.", tags: null, GuardedHistogram.SecondsBuckets);
+    private readonly GuardedGauge _backlogGauge = context.Meter.CreateGauge<long>("mosaik.jobs.backlog", null, "Jobs of a consumer group, by state.");
+    private readonly GuardedGauge _ageGauge = context.Meter.CreateGauge<long>("mosaik.jobs.oldest.age", "s", "How long the oldest waiting job of a consumer group has been due.");
+    private readonly GuardedGauge _workersGauge = context.Meter.CreateGauge<long>("mosaik.jobs.workers", null, "Processes that have a worker in a consumer group.");
+    private readonly GuardedGauge _sizeGauge = context.Meter.CreateGauge<long>("mosaik.jobs.size", "By", "Bytes of a work queue that count against MaxBytes.");
     private IReadOnlyList<ConsumerGroupStatistics> _lastRecordedGroups = [];
-
-    public JobTelemetry(GroupsContext context, string queue)
-    {
-        (_context, _queue, _network) = (context, queue, context.NetworkId.ToString("S", null));
-        var meter = context.Meter;
-        _sentCounter = meter.CreateCounter<long>("messaging.client.sent.messages", "{message}", "Jobs that this node has tried to enqueue.");
-        _consumedCounter = meter.CreateCounter<long>("messaging.client.consumed.messages", "{message}", "Jobs that were delivered to a worker of this node.");
-        _sendDuration = meter.CreateHistogram("messaging.client.operation.duration", "s", "Time to enqueue a job.", tags: null, GuardedHistogram.SecondsBuckets);
-        _processDuration = meter.CreateHistogram("messaging.process.duration", "s", "Time that a handler has run.", tags: null, GuardedHistogram.SecondsBuckets);
-        _backlogGauge = meter.CreateGauge<long>("mosaik.jobs.backlog", null, "Jobs of a consumer group, by state.");
-        _ageGauge = meter.CreateGauge<long>("mosaik.jobs.oldest.age", "s", "How long the oldest waiting job of a consumer group has been due.");
-        _workersGauge = meter.CreateGauge<long>("mosaik.jobs.workers", null, "Processes that have a worker in a consumer group.");
-        _sizeGauge = meter.CreateGauge<long>("mosaik.jobs.size", "By", "Bytes of a work queue that count against MaxBytes.");
-    }
 
     public bool HasGaugeListener => _backlogGauge.Enabled || _ageGauge.Enabled || _workersGauge.Enabled || _sizeGauge.Enabled;
 
-    public Activity? StartSend() => Tracing.IsEnabled ? Tracing.StartSpan($"send {_queue}", ActivityKind.Producer, default, CreateTags("send")) : null;
+    public Activity? StartSend() => Tracing.IsEnabled ? Tracing.StartSpan($"send {queue}", ActivityKind.Producer, default, CreateTags("send")) : null;
 
     public void EndSend(Activity? span, TimeSpan startedAt, Exception? error)
     {
         var tags = CreateTags("send", errorType: error?.GetType().FullName);
         _sentCounter.Add(1, tags);
-        _sendDuration.Record((_context.Now - startedAt).TotalSeconds, tags);
+        _sendDuration.Record((context.Now - startedAt).TotalSeconds, tags);
         Tracing.StopSpan(span, error);
     }
 
@@ -57,14 +47,14 @@ internal sealed class JobTelemetry
         var header = JobBody.DecodeHeader(body.TraceState);
         var hasParent = ActivityContext.TryParse(JobBody.DecodeHeader(body.TraceParent), JobBaggage.GetTraceState(header), isRemote: true, out var parent);
         tags.Add("messaging.message.id", attempt.Job.Number.ToString(CultureInfo.InvariantCulture));
-        var span = Tracing.StartSpan($"process {_queue}", ActivityKind.Consumer, hasParent ? parent : default, tags, hasParent ? [new(parent)] : null);
+        var span = Tracing.StartSpan($"process {queue}", ActivityKind.Consumer, hasParent ? parent : default, tags, hasParent ? [new(parent)] : null);
         JobBaggage.Restore(header, span);
         return Activity.Current = span;
     }
 
     public void EndProcess(Activity? span, string group, TimeSpan startedAt, (string? Type, string Message)? error)
     {
-        _processDuration.Record((_context.Now - startedAt).TotalSeconds, CreateTags("process", group, error?.Type));
+        _processDuration.Record((context.Now - startedAt).TotalSeconds, CreateTags("process", group, error?.Type));
         if (error is var (type, message))
             span?.SetStatus(ActivityStatusCode.Error, message).SetTag("error.type", type);
         Tracing.StopSpan(span);
@@ -89,7 +79,7 @@ internal sealed class JobTelemetry
 
     private TagList CreateTags(string? operation, string? group = null, string? errorType = null)
     {
-        var tags = new TagList { { "network", _network }, { "messaging.system", "mosaik" }, { "messaging.destination.name", _queue } };
+        var tags = new TagList { { "network", _network }, { "messaging.system", "mosaik" }, { "messaging.destination.name", queue } };
         if (operation is not null)
         {
             tags.Add("messaging.operation.name", operation);

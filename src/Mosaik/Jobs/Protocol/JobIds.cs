@@ -19,8 +19,6 @@ internal sealed class JobIds
 
     public static long GetSize(string? id) => id is null ? 0 : JobLimits.OverheadBytes + (2L * id.Length);
 
-    public bool Contains(string id) => _entries.ContainsKey(id);
-
     public IdEntry? Find(string? id) => id is null ? null : _entries.GetValueOrDefault(id);
 
     public void Set(IdEntry entry)

@@ -8,22 +8,21 @@ internal static class JobReports
     public static ConsumerGroupStatistics[] GetStatistics(QueueReplicaCore replica, long now, long maxBytes = long.MaxValue) =>
         [.. replica.Groups.Select(group => GetGroupStatistics(replica, group, Math.Max(now, replica.Time), maxBytes))];
 
-    public static JobRow[] GetLongestRunningJobs(QueueReplicaCore replica, int limit) =>
+    public static JobStatus[] GetLongestRunningJobs(QueueReplicaCore replica, int limit) =>
     [
-        .. replica.Processes.SelectMany(static process => process.RunningJobs.Values, static (process, attempt) => (process.Heartbeat.Node, Attempt: attempt))
-            .OrderBy(static item => item.Attempt.FencingToken).Take(limit)
-            .Select(static item => new JobRow(item.Attempt.Group, item.Attempt.Job, DateTimeOffset.FromUnixTimeMilliseconds(item.Attempt.StartedAt), item.Node)),
+        .. replica.RunningJobs.OrderBy(static attempt => attempt.FencingToken).Take(limit).Select(attempt => new JobStatus(
+            JobState.Running, attempt.Group, attempt.Job with { DueAt = attempt.StartedAt }, replica.FindProcess(attempt.Session)?.Heartbeat.Node, attempt.Job.History?.Error)),
     ];
 
     /// <summary>
     /// Returns the dead letters with the lowest job numbers, from one consumer group or, if <paramref name="group"/> is null, from all
     /// groups.
     /// </summary>
-    public static JobRow[] GetDeadLetters(QueueReplicaCore replica, string? group, int limit) =>
+    public static JobStatus[] GetDeadLetters(QueueReplicaCore replica, string? group, int limit) =>
     [
-        .. replica.Groups.Where(backlog => group is null || backlog.Name == group)
-            .SelectMany(backlog => backlog.DeadLetters.Values.Take(limit), static (backlog, job) => new JobRow(backlog.Name, job, DateTimeOffset.FromUnixTimeMilliseconds(job.DueAt), ""))
-            .OrderBy(static row => row.Job.Number).Take(limit),
+        .. replica.SelectGroups(group)
+            .SelectMany(backlog => backlog.DeadLetters.Values.Take(limit), static (backlog, job) => new JobStatus(JobState.DeadLetter, backlog.Name, job, node: null, job.History?.Error))
+            .OrderBy(static job => job.Number).Take(limit),
     ];
 
     private static ConsumerGroupStatistics GetGroupStatistics(QueueReplicaCore replica, ConsumerGroupState group, long now, long maxBytes)
@@ -59,18 +58,4 @@ internal static class JobReports
             FailedPerSecond = (totals.FailedCount - totals.OlderSample.FailedCount) / seconds,
         };
     }
-}
-
-/// <summary>
-/// A report row for a running job or a dead letter. <c>Node</c> is the node that runs the job, and is empty for a dead letter.
-/// </summary>
-internal sealed record JobRow(string Group, StoredJob Job, DateTimeOffset StateChangedAt, string Node)
-{
-    public string? Id => JobBody.DecodeHeader(new JobBody(Job.Body).Id);
-
-    public string? Key => JobBody.DecodeHeader(new JobBody(Job.Body).Key);
-
-    public ReadOnlySpan<byte> Payload => new JobBody(Job.Body).Payload;
-
-    public string Error => Job.History?.Error ?? "";
 }

@@ -18,7 +18,7 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
     // No-op replacements for canceled requests. All releases ignore a recurring job that is not due yet, and a request to remove a dead
     // letter that does not exist.
     private static readonly NewJob NoOpJob = new(JobBody.Encode([]), 0, new ScheduleOccurrence("", "", long.MaxValue));
-    private static readonly QueueOperation NoOpOperation = new(Verb.Remove, "", -1, "");
+    public static readonly QueueOperation NoOpOperation = new(Verb.Remove, "", -1, "");
 
     private int _currentBufferIndex;
 

@@ -24,11 +24,7 @@ internal static class PersistenceCodec
         var items = report.Groups.Take(StatusCodec.MaxListLength)
             .Select((group, index) => (Index: index, Reason: group.MissingVoters ?? "", Persistence: group.Persistence))
             .Where(static item => item.Reason.Length > 0 || item.Persistence is not null).ToList();
-        if (items.Count == 0)
-            return;
-        writer.WriteByte(SectionTag);
-        writer.WriteCount(items.Count);
-        foreach (var (index, reason, persistence) in items)
+        foreach (var (index, reason, persistence) in DetailFields.BeginSection(ref writer, SectionTag, items, StatusCodec.MaxListLength))
         {
             writer.WriteCount(index);
             writer.WriteString(reason.AsSpan(0, Math.Min(reason.Length, MaxReasonLength)));

@@ -29,11 +29,9 @@ internal static class StatusCodec
         var writer = new PostcardWriter([]);
         writer.WriteUInt64((ulong)report.Uptime.TotalMilliseconds);
         writer.WriteString(Truncate(report.Version));
-        writer.WriteCount(Math.Min(report.Streams.Count, MaxListLength));
-        foreach (var stream in report.Streams.Take(MaxListLength))
+        foreach (var stream in DetailFields.BeginList(ref writer, report.Streams, MaxListLength))
             Write(ref writer, stream);
-        writer.WriteCount(Math.Min(report.Groups.Count, MaxListLength));
-        foreach (var group in report.Groups.Take(MaxListLength))
+        foreach (var group in DetailFields.BeginList(ref writer, report.Groups, MaxListLength))
             Write(ref writer, group);
         writer.WriteUInt32((uint)(report.Omitted
             + Math.Max(0, report.Streams.Count - MaxListLength) + Math.Max(0, report.Groups.Count - MaxListLength)));

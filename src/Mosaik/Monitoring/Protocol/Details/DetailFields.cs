@@ -22,6 +22,15 @@ internal static class DetailFields
         return items.Take(maxCount);
     }
 
+    /// <summary>Starts an optional section that consists of one list. The section is omitted if the list is empty.</summary>
+    public static IEnumerable<T> BeginSection<T>(ref PostcardWriter writer, byte tag, IReadOnlyList<T> items, int maxCount)
+    {
+        if (items.Count == 0)
+            return [];
+        writer.WriteByte(tag);
+        return BeginList(ref writer, items, maxCount);
+    }
+
     /// <summary>
     /// Consumes the tag byte that starts an optional section. Returns false, without advancing, if the next byte is not that tag.
     /// </summary>

@@ -1,20 +1,23 @@
 using Mosaik.Diagnostics;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Groups.Quotas.Protocol;
+using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>Encodes the name, details and events sections of a status report (docs/protocol/figures.md#details).</summary>
+/// <summary>Encodes the name section of a status report, and all later sections (docs/protocol/figures.md#details).</summary>
 internal static class DetailsCodec
 {
     /// <summary>The maximum length of lists such as the tags, a stream's consumers and the probe results.</summary>
     public const int MaxListLength = 64;
 
     private const byte NameTag = 0xb2, DetailsTag = 0xb3, ConfigurationTag = 0xb4;
-    private const byte QuotasTag = 0xba;
-    private const int MaxEventTextLength = 120;
+    private const byte AbsentVotersTag = 0xb7, ConflictsTag = 0xb8, LongReasonsTag = 0xb9, QuotasTag = 0xba, FindingsTag = 0xbb;
+    private const int MaxEventTextLength = 120, MaxLongTextLength = 600;
     private const int HasPeerFlag = 1, HasOtherPeerFlag = 2, HasSubjectFlag = 4;
 
     public static void Write(ref PostcardWriter writer, NodeFigures report)
@@ -47,16 +50,19 @@ internal static class DetailsCodec
         writer.WriteByte(ConfigurationTag);
         ConfigurationCodec.Write(ref writer, configuration);
         QueuesCodec.Write(ref writer, details.Queues);
-        AbsentVotersCodec.Write(ref writer, details.AbsentVoters);
-        ConflictsCodec.Write(ref writer, details.Conflicts);
-        LongReasonsCodec.Write(ref writer, report.Groups);
+        foreach (var (group, voter) in BeginSection(ref writer, AbsentVotersTag, details.AbsentVoters, MaxListLength))
+            Write(ref writer, group, voter);
+        foreach (var conflict in BeginSection(ref writer, ConflictsTag, details.Conflicts, MaxListLength))
+            writer.WriteBytes(new ClusterReply.Member(conflict).Encode());
+        WriteLongReasons(ref writer, report.Groups);
         if (details.Quotas is { } quotas)
         {
             writer.WriteByte(QuotasTag);
             writer.WriteBytes(quotas.Encode());
         }
 
-        FindingsCodec.Write(ref writer, details.Findings);
+        foreach (var finding in BeginSection(ref writer, FindingsTag, details.Findings, FindingSources.MaxFindings))
+            Write(ref writer, finding);
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
@@ -76,11 +82,11 @@ internal static class DetailsCodec
         Events = reader.ReadList(NodeEventLog.Capacity, ReadEvent),
         Configuration = reader.TryReadSectionTag(ConfigurationTag) ? ConfigurationCodec.Read(ref reader) : null,
         Queues = reader.TryReadSectionTag(QueuesCodec.SectionTag) ? reader.ReadList(MaxListLength, QueuesCodec.ReadQueue) : [],
-        AbsentVoters = AbsentVotersCodec.Read(ref reader),
-        Conflicts = ConflictsCodec.Read(ref reader),
-        LongReasons = LongReasonsCodec.Read(ref reader),
+        AbsentVoters = reader.TryReadSectionTag(AbsentVotersTag) ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), ReadVoter(ref r))) : [],
+        Conflicts = ReadConflicts(ref reader),
+        LongReasons = reader.TryReadSectionTag(LongReasonsTag) ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxLongTextLength))) : [],
         Quotas = reader.TryReadSectionTag(QuotasTag) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
-        Findings = FindingsCodec.Read(ref reader),
+        Findings = reader.TryReadSectionTag(FindingsTag) ? reader.ReadList(FindingSources.MaxFindings, ReadFinding) : [],
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)
@@ -164,4 +170,56 @@ internal static class DetailsCodec
             Text = reader.ReadText(MaxEventTextLength),
         };
     }
+
+    private static void Write(ref PostcardWriter writer, GroupId group, VoterRecord voter)
+    {
+        writer.WriteRaw(group.AsSpan());
+        writer.WriteRaw(voter.Member.PeerId.AsSpan());
+        WriteText(ref writer, voter.Name ?? "");
+        writer.WriteUInt32(voter.HasDisk switch { false => 0u, true => 1u, null => 2u });
+    }
+
+    private static VoterRecord ReadVoter(ref PostcardReader reader) => new(
+        new GroupMember(reader.ReadPeerUnchecked(), Incarnation.None),
+        reader.ReadText() is { Length: > 0 } name ? name : null,
+        reader.ReadNumber() switch { 0 => false, 1 => true, _ => null });
+
+    private static IReadOnlyList<MemberReport> ReadConflicts(ref PostcardReader reader)
+    {
+        var replies = reader.TryReadSectionTag(ConflictsTag) ? reader.ReadList(MaxListLength, static (ref r) => ClusterReply.Decode(r.ReadBytes())) : [];
+        var reports = replies.OfType<ClusterReply.Member>().Select(static reply => reply.Report).ToArray();
+        return reader.Require(reports.Length == replies.Length) ? reports : [];
+    }
+
+    /// <summary>
+    /// Writes the full text of long <see cref="GroupFigures.MissingVoters"/> explanations, which <see cref="PersistenceCodec"/> must
+    /// truncate for compatibility with older releases.
+    /// </summary>
+    private static void WriteLongReasons(ref PostcardWriter writer, IEnumerable<GroupFigures> groups)
+    {
+        var truncatedGroups = groups.Where(static group => group.MissingVoters?.Length > PersistenceCodec.MaxReasonLength).ToList();
+        foreach (var group in BeginSection(ref writer, LongReasonsTag, truncatedGroups, MaxListLength))
+        {
+            writer.WriteRaw(group.Id.AsSpan());
+            WriteText(ref writer, group.MissingVoters ?? "", MaxLongTextLength);
+        }
+    }
+
+    private static void Write(ref PostcardWriter writer, Finding finding)
+    {
+        WriteText(ref writer, finding.Code);
+        writer.WriteUInt32((uint)finding.Level);
+        foreach (var text in (ReadOnlySpan<string>)[finding.Summary, finding.Cause, finding.Impact, finding.Fix])
+            WriteText(ref writer, text, MaxLongTextLength);
+        writer.WriteBool(finding.Group is not null);
+        if (finding.Group is { } group)
+            writer.WriteRaw(group.AsSpan());
+    }
+
+    private static Finding ReadFinding(ref PostcardReader reader) => new(
+        reader.ReadText(), (FindingLevel)reader.ReadNumber((long)FindingLevel.Unhealthy),
+        reader.ReadText(MaxLongTextLength), reader.ReadText(MaxLongTextLength), reader.ReadText(MaxLongTextLength), reader.ReadText(MaxLongTextLength))
+    {
+        Group = reader.ReadByte() == 0 ? default(GroupId?) : (GroupId)reader.ReadId(),
+    };
 }

@@ -14,10 +14,7 @@ internal static class QueuesCodec
 
     public static void Write(ref PostcardWriter writer, IReadOnlyList<(GroupId Id, WorkQueueStatistics Statistics)> queues)
     {
-        if (queues.Count == 0)
-            return;
-        writer.WriteByte(SectionTag);
-        foreach (var (id, queue) in BeginList(ref writer, queues, DetailsCodec.MaxListLength))
+        foreach (var (id, queue) in BeginSection(ref writer, SectionTag, queues, DetailsCodec.MaxListLength))
         {
             writer.WriteRaw(id.AsSpan());
             writer.WriteUInt64((ulong)queue.Bytes);
