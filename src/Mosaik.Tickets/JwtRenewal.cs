@@ -69,7 +69,7 @@ public sealed class JwtRenewal : IAsyncDisposable
             time, MaxDelay, "Getting a token", null, token => new ValueTask<string>(getToken(token).WaitAsync(token)), cancellationToken).ConfigureAwait(false);
         var ticket = Jwt.TicketOf(text);
         if (!SignedToken.TryRead(ticket.Data.Span, out var parsedToken) || !parsedToken.TryGetTime("exp", out var expiration))
-            throw new FormatException("The token's exp claim is not an integer number of seconds since 1970.");
+            throw new FormatException("The token's exp claim is not a valid number of seconds since 1970.");
         var now = time.GetUtcNow();
         if (expiration <= now)
             throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"The token expired at {expiration:u} (this node's time is {now:u})."));

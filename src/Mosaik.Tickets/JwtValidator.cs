@@ -204,7 +204,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
     {
         expiration = default;
         if (!token.TryGetTime("nbf", out var notBefore) || !token.TryGetTime("exp", out var expiresAt) || !token.TryGetTime("iat", out var issuedAt))
-            return "has a time claim that is not an integer number of seconds since 1970";
+            return "has a time claim that is not a valid number of seconds since 1970";
         var now = DateTimeOffset.FromUnixTimeSeconds(TimeProvider.GetUtcNow().ToUnixTimeSeconds());
         if (notBefore > now)
             return FormatInvariant($"is not valid before {notBefore:u} (this node's time is {now:u})");
