@@ -205,6 +205,21 @@ public sealed class TracingTests : IDisposable
     });
 
     [Fact]
+    public void A_broadcast_shows_its_message_type_in_spans_and_status_counters() => _world.Run(async () =>
+    {
+        var nodes = await _world.StartManyAsync(2);
+        await using var sender = nodes[0].Streams.Broadcast<Guid>("ids");
+        await using var listener = nodes[1].Streams.Broadcast<Guid>("ids");
+        await _world.DiscoverAsync(nodes);
+        await sender.WaitForListenersAsync(1);
+        await sender.SendAsync(Guid.AllBitsSet);
+        Assert.Equal(Guid.AllBitsSet, (await listener.FirstAsync()).Datum);
+        Assert.Single(Ended("publish Guid"));
+        Assert.NotEmpty(Ended("consume Guid"));
+        Assert.Equal([(true, typeof(Guid)), (false, typeof(Guid))], nodes[0].Streams.GetCounters().Select(static c => (c.IsProducer, c.MessageType)));
+    });
+
+    [Fact]
     public void A_listener_that_throws_harms_nobody()
     {
         using var broken = new ActivityListener

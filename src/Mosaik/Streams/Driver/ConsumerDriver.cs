@@ -78,6 +78,9 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     public IDatumCodec<T> Codec { get; }
 
+    /// <summary>The message type that spans and the status show.</summary>
+    public Type DisplayedType => Options.ReceiveHooks?.MessageType ?? typeof(T);
+
     /// <summary>Filters messages locally if a producer does not support filtering. Null if the filter matches everything.</summary>
     public CriteriaMatcher<T>? Matcher { get; }
 
@@ -104,7 +107,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     public long Bytes => Volatile.Read(ref _bytes);
 
     /// <inheritdoc/>
-    public StreamTrafficCounters Counters => new(StreamId, typeof(T), IsProducer: false, Channels.ConnectedCount, MessageCount, Bytes, MissedCount: 0);
+    public StreamTrafficCounters Counters => new(StreamId, DisplayedType, IsProducer: false, Channels.ConnectedCount, MessageCount, Bytes, MissedCount: 0);
 
     /// <summary>How long at least one producer has been continuously connected, or null if none is.</summary>
     public TimeSpan? Uptime
@@ -271,7 +274,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         Volatile.Write(ref _bytes, _bytes + delivery.Bytes);
         Context.Metrics.RecordConsumed(Labels, delivery.Bytes);
         if (Tracing.IsEnabled)
-            StreamTrace.RecordConsumeSpan(Context.NetworkId, StreamId, typeof(T), delivery.Bytes);
+            StreamTrace.RecordConsumeSpan(Context.NetworkId, StreamId, DisplayedType, delivery.Bytes);
         if (delivery.IsReadAhead)
             Interlocked.Add(ref _readAheadBytes, -delivery.ChargedBytes);
         if (_isClosed)

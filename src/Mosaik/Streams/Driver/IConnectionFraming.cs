@@ -9,6 +9,9 @@ namespace Mosaik.Streams.Driver;
 /// </summary>
 internal interface IConnectionFraming
 {
+    /// <summary>The application's message type, which spans and the status show instead of the type that holds the encoded messages.</summary>
+    Type MessageType { get; }
+
     /// <summary>
     /// Called when a consumer subscribes. The consumer first receives the messages that this method adds to <paramref name="preamble"/>. It
     /// then receives every message that the producer accepts after this call, possibly preceded by some messages accepted earlier.

@@ -10,6 +10,9 @@ namespace Mosaik.Streams.Driver;
 /// </summary>
 internal interface IReceiveHooks<T>
 {
+    /// <summary>The application's message type, which spans and the status show instead of the type that wraps the messages.</summary>
+    Type MessageType { get; }
+
     /// <summary>Returns the codec for one producer's messages.</summary>
     IDatumCodec<T> GetCodec(PeerId producer);
 

@@ -85,6 +85,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <inheritdoc/>
     public override Type MessageType => typeof(T);
 
+    /// <summary>The message type that spans and the status show.</summary>
+    public Type DisplayedType => _options.Framing?.MessageType ?? typeof(T);
+
     /// <inheritdoc/>
     public override StreamTrafficCounters Counters
     {
@@ -95,7 +98,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
                 var (messageCount, bytes, missedCount) = _closedTotals;
                 foreach (var subscription in _subscriptions)
                     (messageCount, bytes, missedCount) = subscription.AddToTotals(messageCount, bytes, missedCount);
-                return new StreamTrafficCounters(StreamId, typeof(T), IsProducer: true, Channels.ConnectedCount, messageCount, bytes, missedCount);
+                return new StreamTrafficCounters(StreamId, DisplayedType, IsProducer: true, Channels.ConnectedCount, messageCount, bytes, missedCount);
             }
         }
     }

@@ -9,7 +9,7 @@ internal static class StreamTrace
 {
     /// <summary>Starts a span that lasts until the message is accepted.</summary>
     public static Activity? StartPublishSpan<T>(ProducerDriver<T> producer) =>
-        StartSpan("publish", ActivityKind.Producer, producer.Context.NetworkId, producer.StreamId, typeof(T));
+        StartSpan("publish", ActivityKind.Producer, producer.Context.NetworkId, producer.StreamId, producer.DisplayedType);
 
     /// <summary>Records an instantaneous span when the application reads a message.</summary>
     public static void RecordConsumeSpan(NetworkId network, StreamId stream, Type messageType, int bytes) =>

@@ -4,10 +4,7 @@ using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.Streams.Driver.Broadcasting;
 
-/// <summary>
-/// An item in a broadcast listener's queue: a received message, a loss marker or a disconnect marker. The type's name appears in trace span
-/// names, so renaming it is a visible change.
-/// </summary>
+/// <summary>An item in a broadcast listener's queue: a received message, a loss marker or a disconnect marker.</summary>
 /// <param name="Sender">The sender.</param>
 /// <param name="Header">The message's header. Null for a marker. A message whose header is unreadable becomes a loss marker.</param>
 [StructLayout(LayoutKind.Auto)]

@@ -49,6 +49,9 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
 
     public IEnumerable<PeerId> Senders => _consumer.Producers.Where(static channel => channel.IsConnected).Select(static channel => channel.ProducerId);
 
+    /// <inheritdoc/>
+    public Type MessageType => typeof(T);
+
     /// <summary>Reads the next message or gap marker, if one is available.</summary>
     public bool TryRead(out BroadcastMessage<T> message)
     {

@@ -58,6 +58,9 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
     public Producer<byte[]> Producer { get; }
 
     /// <inheritdoc/>
+    public Type MessageType => typeof(T);
+
+    /// <inheritdoc/>
     public Layout? Layout => (_codec as ILayoutSource)?.Layout;
 
     /// <summary>Whether a message was sent recently enough to be replayed to a new listener.</summary>
