@@ -1,4 +1,3 @@
-using Mosaik.Postcard.Converters;
 using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Postcard;
@@ -27,7 +26,7 @@ public abstract class PostcardConverter
     internal virtual PostcardConverter? Inner => null;
 
     /// <summary>The default values of the type's properties and fields, or null if the type is not serialized member by member.</summary>
-    internal virtual MemberDefaults? Defaults => null;
+    internal virtual byte[]?[]? Defaults => null;
 
     /// <summary>Describes the type's encoding for schema compatibility checks. Custom converters are described as opaque.</summary>
     internal virtual LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Opaque, LayoutBuilder.GetTypeName(Type), []);

@@ -11,11 +11,8 @@ public sealed class PostcardDecodeException : FormatException
     /// <param name="error">The reason.</param>
     /// <param name="offset">The offset at which the invalid item starts.</param>
     public PostcardDecodeException(Type type, PostcardError error, int offset)
-        : base($"Cannot decode {type.GetDisplayName()}: {error} at offset {offset}.")
+        : this(type, error, offset, cause: null)
     {
-        TargetType = type;
-        Error = error;
-        Offset = offset;
     }
 
     internal PostcardDecodeException(Type type, PostcardError error, int offset, Exception? cause)

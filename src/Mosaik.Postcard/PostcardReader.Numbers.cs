@@ -56,27 +56,7 @@ public ref partial struct PostcardReader
     /// <summary>Reads an unsigned 128-bit integer, encoded as a varint of at most 19 bytes.</summary>
     /// <param name="value">The value.</param>
     /// <returns>False if the value is truncated or out of range.</returns>
-    public bool TryReadUInt128(out UInt128 value)
-    {
-        const int MaxBytes = 19;
-        value = 0;
-        var availableBytes = Math.Min(Remaining, MaxBytes);
-        for (var i = 0; i < availableBytes; i++)
-        {
-            var nextByte = _input[_position + i];
-            if (i == MaxBytes - 1 && nextByte > 0x03)
-                break;
-            value |= (UInt128)(nextByte & 0x7Fu) << (7 * i);
-            if (nextByte >= 0x80)
-                continue;
-            if (_isCanonical && nextByte == 0 && i > 0)
-                return Fail(PostcardError.NotCanonical);
-            _position += i + 1;
-            return true;
-        }
-
-        return Fail(availableBytes < MaxBytes ? PostcardError.EndOfInput : PostcardError.VarintRange);
-    }
+    public bool TryReadUInt128(out UInt128 value) => TryReadVarintByBytes(Unread, 19, 0x03, out value);
 
     /// <summary>Reads a signed 16-bit integer, encoded as a zigzag varint of at most 3 bytes.</summary>
     /// <param name="value">The value.</param>
@@ -200,16 +180,17 @@ public ref partial struct PostcardReader
         return TryReadVarintByBytes(remaining, maxBytes, lastByteMax, out value);
     }
 
-    private bool TryReadVarintByBytes(scoped ReadOnlySpan<byte> remaining, int maxBytes, byte lastByteMax, out ulong value)
+    private bool TryReadVarintByBytes<T>(scoped ReadOnlySpan<byte> remaining, int maxBytes, byte lastByteMax, out T value)
+        where T : struct, IBinaryInteger<T>
     {
-        value = 0;
+        value = T.Zero;
         var availableBytes = Math.Min(remaining.Length, maxBytes);
         for (var i = 0; i < availableBytes; i++)
         {
             var nextByte = remaining[i];
             if (i == maxBytes - 1 && nextByte > lastByteMax)
                 break;
-            value |= (ulong)(nextByte & 0x7Fu) << (7 * i);
+            value |= T.CreateTruncating(nextByte & 0x7Fu) << (7 * i);
             if (nextByte >= 0x80)
                 continue;
             if (_isCanonical && nextByte == 0 && i > 0)

@@ -7,8 +7,6 @@ namespace Mosaik.Postcard.Converters;
 /// <summary>Encodes a byte array as its length followed by the raw bytes.</summary>
 internal readonly struct ByteArrayCodec : IValueCodec<byte[]>
 {
-    public static int MinimumSize => 1;
-
     public static void Write(ref PostcardWriter writer, byte[] value)
     {
         if (value is null)
@@ -27,8 +25,6 @@ internal readonly struct ByteArrayCodec : IValueCodec<byte[]>
 /// <summary>Encodes Memory&lt;byte&gt; as its length followed by the raw bytes.</summary>
 internal readonly struct MemoryCodec : IValueCodec<Memory<byte>>
 {
-    public static int MinimumSize => 1;
-
     public static void Write(ref PostcardWriter writer, Memory<byte> value) => writer.WriteBytes(value.Span);
 
     public static bool TryRead(ref PostcardReader reader, out Memory<byte> value)
@@ -42,8 +38,6 @@ internal readonly struct MemoryCodec : IValueCodec<Memory<byte>>
 /// <summary>Encodes ReadOnlyMemory&lt;byte&gt; as its length followed by the raw bytes.</summary>
 internal readonly struct ReadOnlyMemoryCodec : IValueCodec<ReadOnlyMemory<byte>>
 {
-    public static int MinimumSize => 1;
-
     public static void Write(ref PostcardWriter writer, ReadOnlyMemory<byte> value) => writer.WriteBytes(value.Span);
 
     public static bool TryRead(ref PostcardReader reader, out ReadOnlyMemory<byte> value)
@@ -57,8 +51,6 @@ internal readonly struct ReadOnlyMemoryCodec : IValueCodec<ReadOnlyMemory<byte>>
 /// <summary>Encodes ImmutableArray&lt;byte&gt; as its length followed by the raw bytes.</summary>
 internal readonly struct ImmutableBytesCodec : IValueCodec<ImmutableArray<byte>>
 {
-    public static int MinimumSize => 1;
-
     public static void Write(ref PostcardWriter writer, ImmutableArray<byte> value)
     {
         if (value.IsDefault)

@@ -6,7 +6,7 @@ namespace Mosaik.Postcard.Converters;
 internal interface IValueCodec<T>
 {
     /// <summary>The minimum encoded size of a value, in bytes.</summary>
-    static abstract int MinimumSize { get; }
+    static virtual int MinimumSize => 1;
 
     static abstract void Write(ref PostcardWriter writer, T value);
 

@@ -19,12 +19,12 @@ internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
             values = values[count..];
             if (batch.Length - count >= VarintRuns.BlockSize)
             {
-                WriteEach(ref writer, values[..VarintRuns.BlockSize]);
+                base.WriteMany(ref writer, values[..VarintRuns.BlockSize]);
                 values = values[VarintRuns.BlockSize..];
             }
         }
 
-        WriteEach(ref writer, values);
+        base.WriteMany(ref writer, values);
     }
 
     public override bool TryReadMany(ref PostcardReader reader, scoped Span<T> values)
@@ -39,21 +39,11 @@ internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
             }
 
             var scalarBatch = values[..Math.Min(values.Length, VarintRuns.BlockSize)];
-            for (var i = 0; i < scalarBatch.Length; i++)
-            {
-                if (!TCodec.TryRead(ref reader, out scalarBatch[i]))
-                    return false;
-            }
-
+            if (!base.TryReadMany(ref reader, scalarBatch))
+                return false;
             values = values[scalarBatch.Length..];
         }
 
         return true;
-    }
-
-    private static void WriteEach(ref PostcardWriter writer, scoped ReadOnlySpan<T> values)
-    {
-        foreach (var value in values)
-            TCodec.Write(ref writer, value);
     }
 }

@@ -9,8 +9,6 @@ namespace Mosaik.Postcard.Converters;
 /// <summary>Encodes JsonElement as a JSON string. <c>default(JsonElement)</c> is encoded as the empty string.</summary>
 internal readonly struct JsonElementCodec : IValueCodec<JsonElement>
 {
-    public static int MinimumSize => 1;
-
     public static void Write(ref PostcardWriter writer, JsonElement value) =>
         JsonText.Write(ref writer, value.ValueKind == JsonValueKind.Undefined ? [] : JsonMarshal.GetRawUtf8Value(value));
 

@@ -7,12 +7,10 @@ namespace Mosaik.Postcard.Converters;
 
 /// <summary>Encodes a Dictionary as a count and the entries, sorted by encoded key. For duplicate keys, the last entry wins.</summary>
 internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> keyConverter, PostcardConverter<TValue> valueConverter)
-    : PostcardConverter<Dictionary<TKey, TValue>>
+    : ContainerConverter<Dictionary<TKey, TValue>>(NodeKind.Map, [keyConverter, valueConverter])
     where TKey : notnull
 {
     private readonly MapReader<TKey, TValue> _reader = new(keyConverter, valueConverter, MapOrder.ByEncodedKey);
-
-    public override int MinimumSize => 1;
 
     public override void Write(ref PostcardWriter writer, in Dictionary<TKey, TValue> value)
     {
@@ -57,8 +55,6 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
         value = map;
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Map, keyConverter, valueConverter);
 }
 
 /// <summary>The order in which the entries of a map are written.</summary>
@@ -75,7 +71,7 @@ internal enum MapOrder
 }
 
 /// <summary>Converts any map type other than Dictionary, using the map's PolyType metadata.</summary>
-internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
+internal sealed class MapConverter<TMap, TKey, TValue> : ContainerConverter<TMap>
     where TKey : notnull
 {
     private readonly PostcardConverter<TKey> _keyConverter;
@@ -92,6 +88,7 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
         PostcardConverter<TKey> keyConverter,
         PostcardConverter<TValue> value,
         MapOrder order)
+        : base(NodeKind.Map, [keyConverter, value])
     {
         _keyConverter = keyConverter;
         _valueConverter = value;
@@ -108,8 +105,6 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
             _createFromEntries = shape.GetParameterizedConstructor();
         }
     }
-
-    public override int MinimumSize => 1;
 
     public override void Write(ref PostcardWriter writer, in TMap value)
     {
@@ -154,8 +149,6 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
         value = result;
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Map, _keyConverter, _valueConverter);
 }
 
 /// <summary>Reads the entries of a map. For duplicate keys, the last entry wins.</summary>

@@ -15,17 +15,11 @@ internal delegate void DefaultValueWriter<TOwner>(ref PostcardWriter writer, Fun
 /// Defaults are stored as bytes and decoded on each use, so objects never share a mutable default value. The same bytes are recorded in the
 /// type's schema (its layout).
 /// </remarks>
-internal sealed class MemberDefaults
+internal static class MemberDefaults
 {
-    private readonly byte[]?[] _defaults;
-
-    private MemberDefaults(byte[]?[] defaults) => _defaults = defaults;
-
-    /// <summary>The encoded default of the member at an index, or null if that member or any later member is required.</summary>
-    public byte[]? this[int member] => _defaults[member];
-
     /// <summary>Evaluates the defaults. Call this only after the converters of all members have been built.</summary>
-    public static MemberDefaults Evaluate<T>(MemberWriter<T>[] members, Func<T> createDefault)
+    /// <returns>The encoded default of each member, or null if that member or any later member is required.</returns>
+    public static byte[]?[] Evaluate<T>(MemberWriter<T>[] members, Func<T> createDefault)
     {
         var defaults = new byte[]?[members.Length];
         for (var i = members.Length - 1; i >= 0; i--)
@@ -40,7 +34,7 @@ internal sealed class MemberDefaults
             defaults[i] = first;
         }
 
-        return new MemberDefaults(defaults);
+        return defaults;
     }
 
     private static byte[]? Encode<T>(DefaultValueWriter<T> writeDefault, Func<T> createDefault)

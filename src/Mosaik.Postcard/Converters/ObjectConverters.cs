@@ -16,12 +16,11 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     private static ObjectConverter<T>? SizingConverter;
 
     private int _minimumSize = UnknownSize;
-    private MemberDefaults? _defaults;
 
     public sealed override int MinimumSize => _minimumSize != UnknownSize ? _minimumSize : ComputeMinimumSize();
 
     // Evaluated lazily, because the member converters may be incomplete when this converter is constructed.
-    internal sealed override MemberDefaults Defaults => _defaults ??= MemberDefaults.Evaluate(members, CreateDefaultInstance);
+    internal sealed override byte[]?[] Defaults => field ??= MemberDefaults.Evaluate(members, CreateDefaultInstance);
 
     public sealed override void Write(ref PostcardWriter writer, in T value)
     {

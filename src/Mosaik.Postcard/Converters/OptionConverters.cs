@@ -9,10 +9,8 @@ internal sealed class OptionConverter<TOption, T>(
     OptionDeconstructor<TOption, T> deconstruct,
     Func<TOption> createNone,
     Func<T, TOption> createSome,
-    PostcardConverter<T> valueConverter) : PostcardConverter<TOption>
+    PostcardConverter<T> valueConverter) : ContainerConverter<TOption>(NodeKind.Option, [valueConverter])
 {
-    public override int MinimumSize => 1;
-
     public override void Write(ref PostcardWriter writer, in TOption value)
     {
         var isSome = deconstruct(value, out var inner);
@@ -37,15 +35,11 @@ internal sealed class OptionConverter<TOption, T>(
         value = createSome(inner);
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Option, valueConverter);
 }
 
 /// <summary>Encodes <see cref="Optional{T}"/> as tag 0, or tag 1 followed by the value.</summary>
-internal sealed class OptionalConverter<T>(PostcardConverter<T> valueConverter) : PostcardConverter<Optional<T>>
+internal sealed class OptionalConverter<T>(PostcardConverter<T> valueConverter) : ContainerConverter<Optional<T>>(NodeKind.Option, [valueConverter])
 {
-    public override int MinimumSize => 1;
-
     public override void Write(ref PostcardWriter writer, in Optional<T> value)
     {
         writer.WriteOption(value.HasValue);
@@ -65,6 +59,4 @@ internal sealed class OptionalConverter<T>(PostcardConverter<T> valueConverter) 
         value = new Optional<T>(inner);
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Option, valueConverter);
 }

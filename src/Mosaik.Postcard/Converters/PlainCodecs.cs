@@ -7,8 +7,6 @@ namespace Mosaik.Postcard.Converters;
 /// <summary>bool: one byte, 0 or 1.</summary>
 internal readonly struct BoolCodec : IValueCodec<bool>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, bool value) => writer.WriteBool(value);
 
@@ -19,8 +17,6 @@ internal readonly struct BoolCodec : IValueCodec<bool>
 /// <summary>byte: one raw byte.</summary>
 internal readonly struct ByteCodec : IValueCodec<byte>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, byte value) => writer.WriteByte(value);
 
@@ -31,8 +27,6 @@ internal readonly struct ByteCodec : IValueCodec<byte>
 /// <summary>sbyte: one byte, two's complement.</summary>
 internal readonly struct SByteCodec : IValueCodec<sbyte>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, sbyte value) => writer.WriteSByte(value);
 
@@ -43,8 +37,6 @@ internal readonly struct SByteCodec : IValueCodec<sbyte>
 /// <summary>ushort as varint.</summary>
 internal readonly struct UInt16Codec : IValueCodec<ushort>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, ushort value) => writer.WriteUInt16(value);
 
@@ -55,8 +47,6 @@ internal readonly struct UInt16Codec : IValueCodec<ushort>
 /// <summary>uint as varint.</summary>
 internal readonly struct UInt32Codec : IValueCodec<uint>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, uint value) => writer.WriteUInt32(value);
 
@@ -67,8 +57,6 @@ internal readonly struct UInt32Codec : IValueCodec<uint>
 /// <summary>ulong as varint.</summary>
 internal readonly struct UInt64Codec : IValueCodec<ulong>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, ulong value) => writer.WriteUInt64(value);
 
@@ -79,8 +67,6 @@ internal readonly struct UInt64Codec : IValueCodec<ulong>
 /// <summary>UInt128 as varint.</summary>
 internal readonly struct UInt128Codec : IValueCodec<UInt128>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, UInt128 value) => writer.WriteUInt128(value);
 
@@ -91,8 +77,6 @@ internal readonly struct UInt128Codec : IValueCodec<UInt128>
 /// <summary>short as zigzag varint.</summary>
 internal readonly struct Int16Codec : IValueCodec<short>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, short value) => writer.WriteInt16(value);
 
@@ -103,8 +87,6 @@ internal readonly struct Int16Codec : IValueCodec<short>
 /// <summary>int as zigzag varint.</summary>
 internal readonly struct Int32Codec : IValueCodec<int>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, int value) => writer.WriteInt32(value);
 
@@ -115,8 +97,6 @@ internal readonly struct Int32Codec : IValueCodec<int>
 /// <summary>long as zigzag varint.</summary>
 internal readonly struct Int64Codec : IValueCodec<long>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, long value) => writer.WriteInt64(value);
 
@@ -127,8 +107,6 @@ internal readonly struct Int64Codec : IValueCodec<long>
 /// <summary>Int128 as zigzag varint.</summary>
 internal readonly struct Int128Codec : IValueCodec<Int128>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, Int128 value) => writer.WriteInt128(value);
 
@@ -163,8 +141,6 @@ internal readonly struct DoubleCodec : IValueCodec<double>
 /// <summary>nuint as Rust's usize: always a 64-bit varint.</summary>
 internal readonly struct UIntPtrCodec : IValueCodec<nuint>
 {
-    public static int MinimumSize => 1;
-
     public static void Write(ref PostcardWriter writer, nuint value) => writer.WriteUInt64(value);
 
     public static bool TryRead(ref PostcardReader reader, out nuint value)
@@ -179,8 +155,6 @@ internal readonly struct UIntPtrCodec : IValueCodec<nuint>
 /// <summary>nint as Rust's isize: always a 64-bit zigzag varint.</summary>
 internal readonly struct IntPtrCodec : IValueCodec<nint>
 {
-    public static int MinimumSize => 1;
-
     public static void Write(ref PostcardWriter writer, nint value) => writer.WriteInt64(value);
 
     public static bool TryRead(ref PostcardReader reader, out nint value)
@@ -206,8 +180,6 @@ internal readonly struct RuneCodec : IValueCodec<Rune>
 /// <summary>string: length-prefixed UTF-8. Null is rejected; nullable members are encoded as options.</summary>
 internal readonly struct StringCodec : IValueCodec<string>
 {
-    public static int MinimumSize => 1;
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref PostcardWriter writer, string value)
     {

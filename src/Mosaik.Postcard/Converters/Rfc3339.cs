@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
@@ -6,32 +8,21 @@ namespace Mosaik.Postcard.Converters;
 /// </summary>
 internal static class Rfc3339
 {
-    /// <summary>The length of <c>YYYY-MM-DDThh:mm:ss</c>.</summary>
-    private const int LengthWithoutFraction = 19;
-
+    public const int DateLength = 10, MinTimeLength = 8;
+    private const int TimeStart = DateLength + 1;
     private const int TicksPerMillisecond = (int)TimeSpan.TicksPerMillisecond;
 
     public static void Write(ref PostcardWriter writer, long utcTicks) => Write(ref writer, utcTicks, "Z"u8);
 
     public static void Write(ref PostcardWriter writer, long utcTicks, scoped ReadOnlySpan<byte> offset)
     {
-        var time = new DateTime(utcTicks, DateTimeKind.Utc);
-        var fraction = (int)(utcTicks % TimeSpan.TicksPerSecond);
-        var length = LengthWithoutFraction + GetFractionLength(fraction) + offset.Length;
+        var (date, time) = new DateTime(utcTicks, DateTimeKind.Utc);
+        var length = TimeStart + GetTimeLength(time) + offset.Length;
         writer.WriteByte((byte)length);
         var text = writer.Take(length);
-        WriteDigits(text, 0, 4, time.Year);
-        text[4] = (byte)'-';
-        WriteDigits(text, 5, 2, time.Month);
-        text[7] = (byte)'-';
-        WriteDigits(text, 8, 2, time.Day);
-        text[10] = (byte)'T';
-        WriteDigits(text, 11, 2, time.Hour);
-        text[13] = (byte)':';
-        WriteDigits(text, 14, 2, time.Minute);
-        text[16] = (byte)':';
-        WriteDigits(text, 17, 2, time.Second);
-        WriteFraction(text[LengthWithoutFraction..^offset.Length], fraction);
+        WriteDate(text, date);
+        text[DateLength] = (byte)'T';
+        WriteTime(text[TimeStart..^offset.Length], time);
         offset.CopyTo(text[^offset.Length..]);
     }
 
@@ -45,37 +36,59 @@ internal static class Rfc3339
         return TryParse(text, needsOffset, out utcTicks) || reader.Fail(PostcardError.InvalidValue, start);
     }
 
+    public static int GetTimeLength(TimeOnly time) => MinTimeLength + GetFractionLength((int)(time.Ticks % TimeSpan.TicksPerSecond));
+
+    public static void WriteDate(Span<byte> text, DateOnly date) => date.TryFormat(text, out _, "O", CultureInfo.InvariantCulture);
+
+    /// <summary>Fills <paramref name="text"/>, whose length must be the result of <see cref="GetTimeLength"/>.</summary>
+    public static void WriteTime(Span<byte> text, TimeOnly time)
+    {
+        time.TryFormat(text, out _, "R", CultureInfo.InvariantCulture); // HH:mm:ss
+        WriteFraction(text[MinTimeLength..], (int)(time.Ticks % TimeSpan.TicksPerSecond));
+    }
+
+    /// <summary>Parses the first <see cref="DateLength"/> bytes, which must exist.</summary>
+    public static bool TryParseDate(scoped ReadOnlySpan<byte> text, out DateOnly date)
+    {
+        date = default;
+        if (!TryParseDigits(text, 0, 4, out var year) || text[4] != '-'
+            || !TryParseDigits(text, 5, 2, out var month) || text[7] != '-' || !TryParseDigits(text, 8, 2, out var day)
+            || year < 1 || month is < 1 or > 12 || day < 1 || day > DateTime.DaysInMonth(year, month))
+            return false;
+        date = new DateOnly(year, month, day);
+        return true;
+    }
+
+    /// <summary>Parses a leading time of day. .NET has no leap seconds, so second 60 becomes the last tick of second 59.</summary>
+    public static bool TryParseTime(scoped ReadOnlySpan<byte> text, out long ticks, out int end)
+    {
+        (ticks, end) = (0, 0);
+        if (text.Length < MinTimeLength || !TryParseDigits(text, 0, 2, out var hour) || text[2] != ':'
+            || !TryParseDigits(text, 3, 2, out var minute) || text[5] != ':' || !TryParseDigits(text, 6, 2, out var second)
+            || hour > 23 || minute > 59 || second > 60 || !TryParseFraction(text, MinTimeLength, out var fraction, out end))
+            return false;
+        ticks = new TimeSpan(hour, minute, second).Ticks + (second == 60 ? -1 : fraction);
+        return true;
+    }
+
     private static bool TryParse(scoped ReadOnlySpan<byte> text, bool needsOffset, out long utcTicks)
     {
         utcTicks = 0;
-        if (text.Length < LengthWithoutFraction
-            || !TryParseDigits(text, 0, 4, out var year) || text[4] != '-'
-            || !TryParseDigits(text, 5, 2, out var month) || text[7] != '-'
-            || !TryParseDigits(text, 8, 2, out var day) || (text[10] | 0x20) is not ('t' or ' ')
-            || !TryParseDigits(text, 11, 2, out var hour) || text[13] != ':'
-            || !TryParseDigits(text, 14, 2, out var minute) || text[16] != ':'
-            || !TryParseDigits(text, 17, 2, out var second))
+        if (text.Length < TimeStart || !TryParseDate(text, out var date) || (text[DateLength] | 0x20) is not ('t' or ' ')
+            || !TryParseTime(text[TimeStart..], out var timeTicks, out var timeLength))
             return false;
-
-        // DateTime cannot represent a leap second, so it maps to the last tick of second 59.
-        var isLeapSecond = second == 60;
-        if (year < 1 || month is < 1 or > 12 || day < 1 || day > DateTime.DaysInMonth(year, month)
-            || hour > 23 || minute > 59 || second > 60)
-            return false;
+        var suffix = text[(TimeStart + timeLength)..];
         long offset = 0;
-        if (!TryParseFraction(text, LengthWithoutFraction, out var fraction, out var index)
-            || !((index == text.Length && !needsOffset) || TryParseOffset(text[index..], out offset)))
+        if ((needsOffset || !suffix.IsEmpty) && !TryParseOffset(suffix, out offset))
             return false;
-        var localTicks = new DateTime(year, month, day, hour, minute, isLeapSecond ? 59 : second, DateTimeKind.Utc).Ticks
-            + (isLeapSecond ? TimeSpan.TicksPerSecond - 1 : fraction);
-        utcTicks = localTicks - offset;
+        utcTicks = (date.DayNumber * TimeSpan.TicksPerDay) + timeTicks - offset;
         var inRange = utcTicks >= 0 && utcTicks <= DateTime.MaxValue.Ticks;
         utcTicks = inRange ? utcTicks : 0;
         return inRange;
     }
 
     /// <summary>Parses an optional fraction of a second, truncated to 100 ns.</summary>
-    public static bool TryParseFraction(scoped ReadOnlySpan<byte> text, int start, out long ticks, out int end)
+    private static bool TryParseFraction(scoped ReadOnlySpan<byte> text, int start, out long ticks, out int end)
     {
         ticks = 0;
         end = start;
@@ -104,11 +117,11 @@ internal static class Rfc3339
     }
 
     /// <summary>Returns the number of characters needed for the fractional seconds: none, or a decimal point plus 3, 6 or 9 digits.</summary>
-    public static int GetFractionLength(int ticks) =>
+    private static int GetFractionLength(int ticks) =>
         ticks == 0 ? 0 : ticks % TicksPerMillisecond == 0 ? 4 : ticks % 10 == 0 ? 7 : 10;
 
     /// <summary>Writes a fraction into a span of <see cref="GetFractionLength"/> bytes.</summary>
-    public static void WriteFraction(Span<byte> text, int ticks)
+    private static void WriteFraction(Span<byte> text, int ticks)
     {
         if (text.IsEmpty)
             return;
@@ -117,7 +130,7 @@ internal static class Rfc3339
     }
 
     /// <summary>Writes a number with leading zeros.</summary>
-    public static void WriteDigits(Span<byte> text, int index, int digits, int value)
+    private static void WriteDigits(Span<byte> text, int index, int digits, int value)
     {
         for (var i = index + digits - 1; i >= index; i--)
         {
@@ -127,7 +140,7 @@ internal static class Rfc3339
     }
 
     /// <summary>Parses a number with a fixed count of digits.</summary>
-    public static bool TryParseDigits(scoped ReadOnlySpan<byte> text, int index, int digits, out int value)
+    private static bool TryParseDigits(scoped ReadOnlySpan<byte> text, int index, int digits, out int value)
     {
         value = 0;
         for (var i = index; i < index + digits; i++)

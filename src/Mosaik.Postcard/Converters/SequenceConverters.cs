@@ -7,10 +7,8 @@ using PolyType.Abstractions;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>Encodes an array as a count followed by the elements.</summary>
-internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : PostcardConverter<T[]>
+internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : ContainerConverter<T[]>(NodeKind.Sequence, [element])
 {
-    public override int MinimumSize => 1;
-
     public override void Write(ref PostcardWriter writer, in T[] value)
     {
         if (value is null)
@@ -29,19 +27,15 @@ internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : Postcard
         reader.Leave();
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Sequence, element);
 }
 
 /// <summary>
 /// Encodes a sequence by converting it to and from an array. <paramref name="toArray"/> returns null for a null or default sequence.
 /// </summary>
 internal sealed class ArrayBackedConverter<TSequence, T>(PostcardConverter<T> element, Func<TSequence, T[]?> toArray, Func<T[], TSequence> fromArray)
-    : PostcardConverter<TSequence>
+    : ContainerConverter<TSequence>(NodeKind.Sequence, [element])
 {
     private readonly ArrayConverter<T> _array = new(element);
-
-    public override int MinimumSize => 1;
 
     public override void Write(ref PostcardWriter writer, in TSequence value)
     {
@@ -59,15 +53,11 @@ internal sealed class ArrayBackedConverter<TSequence, T>(PostcardConverter<T> el
         value = fromArray(array);
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => _array.Describe(builder);
 }
 
 /// <summary>Encodes a List as a count followed by the elements.</summary>
-internal sealed class ListConverter<T>(PostcardConverter<T> element) : PostcardConverter<List<T>>
+internal sealed class ListConverter<T>(PostcardConverter<T> element) : ContainerConverter<List<T>>(NodeKind.Sequence, [element])
 {
-    public override int MinimumSize => 1;
-
     public override void Write(ref PostcardWriter writer, in List<T> value)
     {
         if (value is null)
@@ -97,8 +87,6 @@ internal sealed class ListConverter<T>(PostcardConverter<T> element) : PostcardC
         value = list;
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Sequence, element);
 }
 
 /// <summary>Encodes an inline array as its elements, without a count.</summary>
@@ -134,7 +122,7 @@ internal sealed class InlineArrayConverter<TArray, T>(PostcardConverter<T> eleme
 /// Encodes a sorted or insertion-ordered collection that has no specialized converter, as a count followed by the elements in enumeration
 /// order. On reading, the collection is constructed from a span or filled element by element, whichever the type supports.
 /// </summary>
-internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TEnumerable>
+internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<TEnumerable>
 {
     private readonly PostcardConverter<T> _elementConverter;
     private readonly Func<TEnumerable, IEnumerable<T>> _enumerate;
@@ -145,6 +133,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
 
     public EnumerableConverter(
         IEnumerableTypeShape<TEnumerable, T> shape, PostcardConverter<T> element, bool isOrderedSet)
+        : base(isOrderedSet ? NodeKind.Set : NodeKind.Sequence, [element])
     {
         _elementConverter = element;
         _isOrderedSet = isOrderedSet;
@@ -159,8 +148,6 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
             _createFrom = shape.GetParameterizedConstructor();
         }
     }
-
-    public override int MinimumSize => 1;
 
     public override void Write(ref PostcardWriter writer, in TEnumerable value)
     {
@@ -238,16 +225,11 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
     private bool TryCheckOrder(ref PostcardReader reader, T previous, T current, int offset) =>
         !_isOrderedSet || !reader.IsCanonical || WireOrder<T>.Comparer.Compare(previous, current) < 0
         || reader.Fail(PostcardError.NotCanonical, offset);
-
-    internal override LayoutNode Describe(LayoutBuilder builder) =>
-        builder.CreateContainer(_isOrderedSet ? NodeKind.Set : NodeKind.Sequence, _elementConverter);
 }
 
 /// <summary>Encodes a Queue as a count followed by the elements, front first.</summary>
-internal sealed class QueueConverter<T>(PostcardConverter<T> element) : PostcardConverter<Queue<T>>
+internal sealed class QueueConverter<T>(PostcardConverter<T> element) : ContainerConverter<Queue<T>>(NodeKind.Sequence, [element])
 {
-    public override int MinimumSize => 1;
-
     public override void Write(ref PostcardWriter writer, in Queue<T> value)
     {
         if (value is null)
@@ -276,6 +258,4 @@ internal sealed class QueueConverter<T>(PostcardConverter<T> element) : Postcard
         value = queue;
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Sequence, element);
 }

@@ -6,10 +6,8 @@ using PolyType.Abstractions;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>Encodes a HashSet as a count followed by the elements, sorted by their encoded bytes. Duplicates are merged on reading.</summary>
-internal sealed class HashSetConverter<T>(PostcardConverter<T> elementConverter) : PostcardConverter<HashSet<T>>
+internal sealed class HashSetConverter<T>(PostcardConverter<T> elementConverter) : ContainerConverter<HashSet<T>>(NodeKind.Set, [elementConverter])
 {
-    public override int MinimumSize => 1;
-
     public override void Write(ref PostcardWriter writer, in HashSet<T> value)
     {
         if (value is null)
@@ -52,12 +50,10 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> elementConverter)
         value = set;
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.CreateContainer(NodeKind.Set, elementConverter);
 }
 
 /// <summary>Encodes unordered sets other than HashSet, in the same format as <see cref="HashSetConverter{T}"/>.</summary>
-internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
+internal sealed class UnorderedSetConverter<TSet, T> : ContainerConverter<TSet>
 {
     private readonly HashSetConverter<T> _inner;
     private readonly Func<TSet, IEnumerable<T>> _enumerate;
@@ -66,6 +62,7 @@ internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
     private readonly ParameterizedCollectionConstructor<T, T, TSet>? _createFrom;
 
     public UnorderedSetConverter(IEnumerableTypeShape<TSet, T> shape, PostcardConverter<T> elementConverter)
+        : base(NodeKind.Set, [elementConverter])
     {
         _inner = new HashSetConverter<T>(elementConverter);
         _enumerate = shape.GetGetEnumerable();
@@ -79,8 +76,6 @@ internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
             _createFrom = shape.GetParameterizedConstructor();
         }
     }
-
-    public override int MinimumSize => 1;
 
     public override void Write(ref PostcardWriter writer, in TSet value)
     {
@@ -112,6 +107,4 @@ internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
 
         return true;
     }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => _inner.Describe(builder);
 }

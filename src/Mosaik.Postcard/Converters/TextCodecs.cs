@@ -37,8 +37,6 @@ internal readonly struct DecimalCodec : IValueCodec<decimal>
 /// </summary>
 internal readonly struct UriCodec : IValueCodec<Uri>
 {
-    public static int MinimumSize => 1;
-
     public static void Write(ref PostcardWriter writer, Uri value)
     {
         if (value is null)
@@ -105,8 +103,6 @@ internal readonly struct CharCodec : IValueCodec<char>
 /// </summary>
 internal readonly struct NullableStringCodec : IValueCodec<string?>
 {
-    public static int MinimumSize => 1;
-
     private static ReadOnlySpan<byte> NullText => [1, 0xFF];
 
     public static void Write(ref PostcardWriter writer, string? value)
