@@ -158,8 +158,6 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
         ? $"{name} {string.Concat(value.GetRawText().Take(MaxQuotedLength).Select(static c => c is >= ' ' and <= '~' ? c : '?'))}"
         : $"no {name}";
 
-    private static string FormatInvariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
-
     /// <returns>The reason for the rejection, or null if the token is valid.</returns>
     private string? GetRejectionReason(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration)
     {
@@ -207,17 +205,17 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
             return "has a time claim that is not a valid number of seconds since 1970";
         var now = DateTimeOffset.FromUnixTimeSeconds(TimeProvider.GetUtcNow().ToUnixTimeSeconds());
         if (notBefore > now)
-            return FormatInvariant($"is not valid before {notBefore:u} (this node's time is {now:u})");
+            return FormattableString.Invariant($"is not valid before {notBefore:u} (this node's time is {now:u})");
         if (expiresAt is null && !AllowNonExpiring)
             return "has no exp claim, but an expiration is required";
         if (expiresAt <= now)
-            return FormatInvariant($"expired at {expiresAt:u} (this node's time is {now:u})");
+            return FormattableString.Invariant($"expired at {expiresAt:u} (this node's time is {now:u})");
         if (expiresAt - now > MaxLifetime)
-            return FormatInvariant($"is valid until {expiresAt:u}, which exceeds the maximum lifetime of {MaxLifetime}");
+            return FormattableString.Invariant($"is valid until {expiresAt:u}, which exceeds the maximum lifetime of {MaxLifetime}");
         if (MaxAge is not null && issuedAt is null)
             return "has no iat claim, which MaxAge requires";
         if (now - issuedAt > MaxAge)
-            return FormatInvariant($"was issued at {issuedAt:u}, which exceeds the maximum age of {MaxAge}");
+            return FormattableString.Invariant($"was issued at {issuedAt:u}, which exceeds the maximum age of {MaxAge}");
 
         // Cap the expiration at the time when the token exceeds MaxAge. Connections then close at that time, instead of when the peer next
         // updates its entry.

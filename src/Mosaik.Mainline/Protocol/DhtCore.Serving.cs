@@ -7,7 +7,7 @@ internal sealed partial class DhtCore
 {
     private void HandleQuery(KrpcMessage query, IPEndPoint sender, TimeSpan now)
     {
-        if (!_settings.IsServer)
+        if (!settings.IsServer)
             return;
         var arguments = query.Body!; // not null: every query has arguments
         var id = NodeId.Read(arguments.GetBytes("id"));

@@ -10,7 +10,7 @@ namespace Mosaik.Mainline.Protocol;
 /// <see cref="Outgoing"/>. Results are delivered through callbacks.</para>
 /// <para>A response must match the query's endpoint and transaction id. Messages over 2,048 bytes are ignored.</para>
 /// </remarks>
-internal sealed partial class DhtCore
+internal sealed partial class DhtCore(DhtSettings settings, RandomSource random, TimeSpan startedAt)
 {
     private const int MaxCachedLookups = 256;
 
@@ -21,9 +21,7 @@ internal sealed partial class DhtCore
     private static readonly TimeSpan IdleTimeBeforePing = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LookupCacheLifetime = TimeSpan.FromMinutes(5);
 
-    private readonly DhtSettings _settings;
-    private readonly RandomSource _random;
-    private readonly ItemStore _store;
+    private readonly ItemStore _store = new(random);
     private readonly AddressVotes _addressVotes = new();
     private readonly Dictionary<uint, Request> _pendingRequests = [];
     private readonly Queue<(uint Transaction, TimeSpan Due)> _timeouts = [];
@@ -32,23 +30,12 @@ internal sealed partial class DhtCore
     private readonly Queue<IPEndPoint> _pingQueue = [];
     private readonly Dictionary<NodeId, (Lookup Lookup, TimeSpan EndedAt)> _lookupCache = [];
     private readonly Dictionary<NodeId, Publication> _activePublications = [];
-    private RoutingTable _table;
-    private uint _lastTransactionId;
-    private double _queryBudget;
-    private TimeSpan _budgetRefilledAt;
-    private TimeSpan _maintenanceAt;
-    private TimeSpan _refreshAt;
-
-    public DhtCore(DhtSettings settings, RandomSource random, TimeSpan now)
-    {
-        _settings = settings;
-        _random = random;
-        _store = new ItemStore(random);
-        _table = new RoutingTable(NodeId.CreateRandom(random));
-        _lastTransactionId = (uint)random.NextUInt64();
-        _queryBudget = settings.MaxQueriesPerSecond;
-        (_budgetRefilledAt, _maintenanceAt, _refreshAt) = (now, now + MaintenanceInterval, now);
-    }
+    private RoutingTable _table = new(NodeId.CreateRandom(random));
+    private uint _lastTransactionId = (uint)random.NextUInt64();
+    private double _queryBudget = settings.MaxQueriesPerSecond;
+    private TimeSpan _budgetRefilledAt = startedAt;
+    private TimeSpan _maintenanceAt = startedAt + MaintenanceInterval;
+    private TimeSpan _refreshAt = startedAt;
 
     /// <summary>The nodes to query while the routing table has less than one bucket's worth of nodes.</summary>
     public IReadOnlyList<IPEndPoint> BootstrapNodes { get; set; } = [];
@@ -167,13 +154,13 @@ internal sealed partial class DhtCore
     /// <summary>Sends as many queries as the rate limit allows, and completes finished lookups.</summary>
     private void ProcessLookups(TimeSpan now)
     {
-        _queryBudget = Math.Min(_settings.MaxQueriesPerSecond, _queryBudget + ((now - _budgetRefilledAt).TotalSeconds * _settings.MaxQueriesPerSecond));
+        _queryBudget = Math.Min(settings.MaxQueriesPerSecond, _queryBudget + ((now - _budgetRefilledAt).TotalSeconds * settings.MaxQueriesPerSecond));
         _budgetRefilledAt = now;
         while (_queryBudget >= 1 && _pingQueue.TryDequeue(out var node))
             SendQuery(node, "ping", new BencodeValue.Dictionary(), null, now);
         while (true)
         {
-            while (_runningLookups.Count < _settings.MaxConcurrentLookups && _queuedLookups.TryDequeue(out var next))
+            while (_runningLookups.Count < settings.MaxConcurrentLookups && _queuedLookups.TryDequeue(out var next))
             {
                 SeedCandidates(next);
                 _runningLookups.Add(next);
@@ -181,7 +168,7 @@ internal sealed partial class DhtCore
 
             foreach (var lookup in _runningLookups)
             {
-                while (_queryBudget >= 1 && lookup.TakeNextToQuery(_settings.MaxQueriesInFlight) is { } node)
+                while (_queryBudget >= 1 && lookup.TakeNextToQuery(settings.MaxQueriesInFlight) is { } node)
                     SendQuery(node, lookup, now);
             }
 
@@ -195,12 +182,8 @@ internal sealed partial class DhtCore
 
     private void SeedCandidates(Lookup lookup)
     {
-        var tableNodeCount = 0;
-        foreach (var node in _table.GetClosest(lookup.Target))
-        {
-            lookup.AddCandidate(node);
-            tableNodeCount++;
-        }
+        var tableNodes = _table.GetClosest(lookup.Target).ToList();
+        tableNodes.ForEach(lookup.AddCandidate);
 
         if (_lookupCache.TryGetValue(lookup.Target, out var previous))
         {
@@ -208,7 +191,7 @@ internal sealed partial class DhtCore
                 lookup.AddCandidate(node);
         }
 
-        if (tableNodeCount >= RoutingTable.BucketSize)
+        if (tableNodes.Count >= RoutingTable.BucketSize)
             return; // bootstrap nodes are needed only if so few nodes are known that all could be offline
         foreach (var bootstrapNode in BootstrapNodes)
             lookup.AddBootstrapNode(bootstrapNode);
@@ -233,14 +216,14 @@ internal sealed partial class DhtCore
         var transaction = new byte[4];
         BinaryPrimitives.WriteUInt32BigEndian(transaction, ++_lastTransactionId);
         _pendingRequests[_lastTransactionId] = new Request(node, operation);
-        _timeouts.Enqueue((_lastTransactionId, now + _settings.RequestTimeout));
+        _timeouts.Enqueue((_lastTransactionId, now + settings.RequestTimeout));
         var query = new KrpcMessage
         {
             TransactionId = transaction,
             Method = method,
             Body = arguments.With("id", _table.LocalId.ToArray()),
             Version = ClientVersion,
-            IsReadOnly = !_settings.IsServer,
+            IsReadOnly = !settings.IsServer,
         };
         Outgoing.Enqueue((node, query.Write()));
     }
@@ -276,7 +259,7 @@ internal sealed partial class DhtCore
             _table.Add(node, now);
         if (DhtContact.ReadEndPoint(message.RequesterEndPoint) is { Address: var observedAddress } && _addressVotes.Add(request.To.Address, observedAddress) is { } address
             && !_table.LocalId.IsSecureFor(address))
-            _table = _table.WithLocalId(NodeId.CreateSecure(address, _random));
+            _table = _table.WithLocalId(NodeId.CreateSecure(address, random));
         if (request.Operation is Lookup lookup)
         {
             var reportedNodes = DhtContact.ReadAll(values.GetBytes("nodes") ?? default).Where(n => n.Id != _table.LocalId);

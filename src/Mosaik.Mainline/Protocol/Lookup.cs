@@ -8,7 +8,10 @@ namespace Mosaik.Mainline.Protocol;
 /// queries the 20 best candidates that have not failed, and finishes when all of them have responded. An item can then be stored on the 20
 /// closest nodes that returned a write token.
 /// </remarks>
-internal sealed class Lookup
+/// <param name="target">The id to look up.</param>
+/// <param name="publicKey">The public key of the item to fetch, or null to look up nodes without fetching an item.</param>
+/// <param name="salt">The item's salt.</param>
+internal sealed class Lookup(NodeId target, ReadOnlyMemory<byte>? publicKey = null, ReadOnlyMemory<byte> salt = default)
 {
     private const int MaxCandidates = 256;
     private const int MaxSeenEndPoints = 4096;
@@ -18,22 +21,11 @@ internal sealed class Lookup
     private readonly Queue<IPEndPoint> _bootstrapNodes = [];
     private readonly List<(DhtContact Node, ReadOnlyMemory<byte> Token)> _responders = [];
 
-    /// <summary>Creates a lookup without candidates.</summary>
-    /// <param name="target">The id to look up.</param>
-    /// <param name="publicKey">The public key of the item to fetch, or null to look up nodes without fetching an item.</param>
-    /// <param name="salt">The item's salt.</param>
-    public Lookup(NodeId target, ReadOnlyMemory<byte>? publicKey = null, ReadOnlyMemory<byte> salt = default)
-    {
-        Target = target;
-        PublicKey = publicKey;
-        Salt = salt;
-    }
+    public NodeId Target { get; } = target;
 
-    public NodeId Target { get; }
+    public ReadOnlyMemory<byte>? PublicKey { get; } = publicKey;
 
-    public ReadOnlyMemory<byte>? PublicKey { get; }
-
-    public ReadOnlyMemory<byte> Salt { get; }
+    public ReadOnlyMemory<byte> Salt { get; } = salt;
 
     /// <summary>The most recent item that was found.</summary>
     public MutableItem? Item { get; private set; }

@@ -6,7 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Mdns.Driver;
 
 /// <summary>Runs mDNS discovery on all network interfaces. A single loop owns one <see cref="MdnsCore"/> per interface.</summary>
-internal sealed class MdnsDriver : IAsyncDisposable
+/// <param name="options">The settings and callbacks of the local node.</param>
+/// <param name="multicast">The multicast transport, which the driver disposes.</param>
+internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multicast) : IAsyncDisposable
 {
     private const int ReceiveQueueCapacity = 256; // datagrams; excess datagrams are dropped
 
@@ -17,14 +19,12 @@ internal sealed class MdnsDriver : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan RejoinDelay = TimeSpan.FromMilliseconds(200);
 
-    private readonly MdnsOptions _options;
-    private readonly IMulticastTransport _multicast;
-    private readonly Mailbox<MulticastDatagram> _receiveQueue;
-    private readonly Signal _wakeSignal;
+    private readonly Mailbox<MulticastDatagram> _receiveQueue = new(ReceiveQueueCapacity, options.Scheduler);
+    private readonly Signal _wakeSignal = new(options.Scheduler, options.TimeProvider);
     private readonly Dictionary<int, MdnsCore> _coresByInterface = [];
-    private readonly byte[] _query;
-    private readonly string _localInstance;
-    private readonly long _startTimestamp;
+    private readonly byte[] _query = MdnsMessage.WriteQuery(options.Service);
+    private readonly string _localInstance = options.GetLocalAnnouncement().Instance;
+    private readonly long _startTimestamp = options.TimeProvider.GetTimestamp();
     private Task _loop = Task.CompletedTask;
     private TimeSpan? _joinAt = TimeSpan.Zero;
     private bool? _isAvailable;
@@ -32,27 +32,13 @@ internal sealed class MdnsDriver : IAsyncDisposable
     private int _boostRequested;
     private volatile bool _isStopping;
 
-    /// <summary>Creates the driver without starting it.</summary>
-    /// <param name="options">The settings and callbacks of the local node.</param>
-    /// <param name="multicast">The multicast transport, which the driver disposes.</param>
-    public MdnsDriver(MdnsOptions options, IMulticastTransport multicast)
-    {
-        _options = options;
-        _multicast = multicast;
-        _receiveQueue = new Mailbox<MulticastDatagram>(ReceiveQueueCapacity, options.Scheduler);
-        _wakeSignal = new Signal(options.Scheduler, options.TimeProvider);
-        _query = MdnsMessage.WriteQuery(options.Service);
-        _localInstance = options.GetLocalAnnouncement().Instance;
-        _startTimestamp = options.TimeProvider.GetTimestamp();
-    }
-
-    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_startTimestamp);
+    private TimeSpan Now => options.TimeProvider.GetElapsedTime(_startTimestamp);
 
     public void Start()
     {
         using (CallerContext.Leave())
-            _multicast.Start(OnReceived, OnInterfacesChanged);
-        _loop = _options.Scheduler.Start(RunAsync);
+            multicast.Start(OnReceived, OnInterfacesChanged);
+        _loop = options.Scheduler.Start(RunAsync);
     }
 
     /// <summary>Temporarily raises the query rate, for example while a peer is being looked up.</summary>
@@ -68,7 +54,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         _isStopping = true;
         _wakeSignal.Set();
         await _loop.ConfigureAwait(false);
-        await _multicast.DisposeAsync().ConfigureAwait(false);
+        await multicast.DisposeAsync().ConfigureAwait(false);
     }
 
     private void OnReceived(MulticastDatagram datagram)
@@ -91,7 +77,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         }
         catch (Exception e)
         {
-            _options.OnAvailabilityChanged(e); // the node continues without mDNS
+            options.OnAvailabilityChanged(e); // the node continues without mDNS
         }
     }
 
@@ -125,13 +111,13 @@ internal sealed class MdnsDriver : IAsyncDisposable
         _joinAt = null;
         try
         {
-            var interfaces = _multicast.JoinGroups();
+            var interfaces = multicast.JoinGroups();
             foreach (var removedIndex in _coresByInterface.Keys.Except(interfaces.Select(static n => n.Index)).ToArray())
                 _coresByInterface.Remove(removedIndex);
             foreach (var networkInterface in interfaces)
             {
                 if (!_coresByInterface.TryGetValue(networkInterface.Index, out var core))
-                    _coresByInterface[networkInterface.Index] = core = new MdnsCore(_localInstance, _options.Random, Now);
+                    _coresByInterface[networkInterface.Index] = core = new MdnsCore(_localInstance, options.Random, Now);
                 core.HasIpv4 = networkInterface.HasIpv4;
                 core.BoostQueryRate(Now);
             }
@@ -151,7 +137,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         if (_isAvailable == (error is null))
             return;
         _isAvailable = error is null;
-        _options.OnAvailabilityChanged(error);
+        options.OnAvailabilityChanged(error);
     }
 
     private void HandleDatagram(MulticastDatagram datagram)
@@ -159,25 +145,25 @@ internal sealed class MdnsDriver : IAsyncDisposable
         if (!_coresByInterface.TryGetValue(datagram.InterfaceIndex, out var core))
             return;
         var now = Now;
-        var announcements = MdnsMessage.Read(datagram.Message, _options.Service, _options.NormalizeInstance, out var isQuery);
+        var announcements = MdnsMessage.Read(datagram.Message, options.Service, options.NormalizeInstance, out var isQuery);
         if (isQuery)
             core.OnQuery(datagram.OverIpv6, now);
         foreach (var node in announcements.Where(n => n.Instance != _localInstance))
         {
             var isNewOrMoved = core.OnResponse(node, now);
-            _options.OnAnnouncement(node, core.GetAnnouncementLifetime(now), isNewOrMoved);
+            options.OnAnnouncement(node, core.GetAnnouncementLifetime(now), isNewOrMoved);
         }
     }
 
     private void SendDueMessages()
     {
-        var isIsolated = _options.IsIsolated();
+        var isIsolated = options.IsIsolated();
         foreach (var (networkInterface, core) in _coresByInterface)
         {
             if (core.TakeDueMessage(Now, isIsolated) is not { } sendRequest)
                 continue;
-            if ((sendRequest.IsQuery ? _query : MdnsMessage.WriteResponse(_options.Service, _options.GetLocalAnnouncement())) is { } message)
-                _multicast.Send(networkInterface, sendRequest.OverIpv6, message);
+            if ((sendRequest.IsQuery ? _query : MdnsMessage.WriteResponse(options.Service, options.GetLocalAnnouncement())) is { } message)
+                multicast.Send(networkInterface, sendRequest.OverIpv6, message);
         }
     }
 }

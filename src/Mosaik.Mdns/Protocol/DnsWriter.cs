@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 using System.Text;
 
 namespace Mosaik.Mdns.Protocol;
@@ -68,9 +69,7 @@ internal sealed class DnsWriter
         WriteUInt16(0);
         var start = Length;
         writeData(this);
-        Span<byte> length = stackalloc byte[2];
-        BinaryPrimitives.WriteUInt16BigEndian(length, (ushort)(Length - start));
-        (_bytes[start - 2], _bytes[start - 1]) = (length[0], length[1]);
+        BinaryPrimitives.WriteUInt16BigEndian(CollectionsMarshal.AsSpan(_bytes)[(start - 2)..], (ushort)(Length - start));
     }
 
     /// <summary>Writes the data of a TXT record as length-prefixed strings.</summary>

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -88,8 +87,6 @@ public sealed record TdxValidator : ITicketValidator
     /// <inheritdoc/>
     public string? Explain(ReadOnlySpan<byte> ticket, PeerEntry peer) => GetRejectionReason(ticket, peer, out _);
 
-    private static string FormatInvariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
-
     private string? GetRejectionReason(ReadOnlySpan<byte> data, PeerEntry peer, out Expiration expiration)
     {
         ArgumentNullException.ThrowIfNull(peer);
@@ -106,11 +103,11 @@ public sealed record TdxValidator : ITicketValidator
         if (Variants.Count > 0 && Variants.All(variant => variant.FindMismatch(quote.Measurements) is not null))
             return "has measurements that match none of the allowed variants";
         if (ticket.QuotedAt < NotBefore || (MaxAge is not null && (ticket.QuotedAt > now || now - ticket.QuotedAt > MaxAge)))
-            return FormatInvariant($"was quoted at {ticket.QuotedAt:u}, which violates NotBefore or MaxAge (this node's time is {now:u})");
+            return FormattableString.Invariant($"was quoted at {ticket.QuotedAt:u}, which violates NotBefore or MaxAge (this node's time is {now:u})");
         if (MaxLifetime is not null && (ticket.Expiration.Time is not { } expiresAt || expiresAt - ticket.QuotedAt > MaxLifetime))
-            return FormatInvariant($"exceeds the maximum lifetime of {MaxLifetime}");
+            return FormattableString.Invariant($"exceeds the maximum lifetime of {MaxLifetime}");
         if (ticket.Expiration.IsExpired(now))
-            return FormatInvariant($"expired at {ticket.Expiration.Time:u} (this node's time is {now:u})");
+            return FormattableString.Invariant($"expired at {ticket.Expiration.Time:u} (this node's time is {now:u})");
         if (!_isGenuine(quote))
             return "has a quote that was not verified as genuine";
         expiration = ticket.Expiration;

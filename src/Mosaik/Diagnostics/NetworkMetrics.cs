@@ -34,24 +34,12 @@ internal sealed class NetworkMetrics
     }
 
     /// <summary>A link was opened or accepted.</summary>
-    public void OnOpened()
-    {
-        if (_openedConnections.Enabled)
-            _openedConnections.Add(1, _tags);
-    }
+    public void OnOpened() => _openedConnections.Add(1, _tags);
 
     /// <summary>Frames were handed to the transport.</summary>
-    public void OnSent(long payloadBytes)
-    {
-        if (_egressBytes.Enabled)
-            _egressBytes.Add(payloadBytes, _tags);
-    }
+    public void OnSent(long payloadBytes) => _egressBytes.Add(payloadBytes, _tags);
 
-    public void OnReceived(long payloadBytes)
-    {
-        if (_ingressBytes.Enabled)
-            _ingressBytes.Add(payloadBytes, _tags);
-    }
+    public void OnReceived(long payloadBytes) => _ingressBytes.Add(payloadBytes, _tags);
 
     /// <summary>
     /// A connection was refused or closed because of a limit or a protocol violation. This is rare, so the tags are not cached.

@@ -196,7 +196,7 @@ public sealed class NetworkDiscovery
     /// </returns>
     public IAsyncEnumerable<DiscoveryEvent> EventsAsync(
         DiscoveryEventOptions? options = null, CancellationToken cancellationToken = default) =>
-        _driver.Hub.Subscribe(options ?? new DiscoveryEventOptions()).WithCancellationToken(cancellationToken);
+        _driver.Hub.Subscribe(options ?? new DiscoveryEventOptions(), cancellationToken);
 
     /// <summary>
     /// Yields the current catalog, and then the latest catalog whenever it changes, until the node stops. Intermediate

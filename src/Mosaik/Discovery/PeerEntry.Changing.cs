@@ -19,7 +19,7 @@ public sealed partial class PeerEntry
     {
         ArgumentNullException.ThrowIfNull(address);
         return address.Id == Id
-            ? Encode(Decode() with { Address = address, Version = GetNextVersion(now) })
+            ? Encode(ProtocolVersion, NetworkId, GetNextVersion(now), address, _bytes.Span[_layout.Tags.CountStart..])
             : throw DiscoveryException.PeerIdChanged(Id, address.Id);
     }
 

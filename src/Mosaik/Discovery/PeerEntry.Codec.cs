@@ -8,28 +8,20 @@ namespace Mosaik.Discovery;
 // Encodes and decodes the fields. Entries are always encoded in canonical form.
 public sealed partial class PeerEntry
 {
-    private static PeerEntry Encode(Fields fields)
+    private static PeerEntry Encode(string protocol, NetworkId network, PeerVersion version, EndpointAddress address, ReadOnlySpan<byte> encodedLists)
     {
-        foreach (var relay in fields.Address.Relays)
+        foreach (var relay in address.Relays)
         {
             if (!ForeignRelayUrl.IsCanonical(relay))
-                throw new ArgumentException($"A relay URL in a peer entry must be in canonical form: {relay}", nameof(fields));
+                throw new ArgumentException($"A relay URL in a peer entry must be in canonical form: {relay}", nameof(address));
         }
+
         var writer = new PostcardWriter(stackalloc byte[1024]);
-        writer.WriteString(fields.Protocol);
-        writer.WriteRaw(fields.Network.AsSpan());
-        fields.Version.Write(ref writer);
-        fields.Address.Write(ref writer);
-        writer.WriteCount(fields.Tags.Count);
-        foreach (var tag in fields.Tags)
-            writer.WriteRaw(tag.AsSpan());
-        writer.WriteCount(fields.Streams.Count);
-        foreach (var stream in fields.Streams)
-            writer.WriteRaw(stream.AsSpan());
-        writer.WriteCount(fields.Groups.Count);
-        foreach (var group in fields.Groups)
-            writer.WriteRaw(group.AsSpan());
-        WriteTickets(ref writer, fields.Tickets);
+        writer.WriteString(protocol);
+        writer.WriteRaw(network.AsSpan());
+        version.Write(ref writer);
+        address.Write(ref writer);
+        writer.WriteRaw(encodedLists);
         return FromCanonicalBytes(writer.ToArrayAndDispose());
     }
 
@@ -61,8 +53,6 @@ public sealed partial class PeerEntry
         writer.WriteRaw(bytes[_layout.AddressStart..]);
         return FromCanonicalBytes(writer.ToArrayAndDispose());
     }
-
-    private Fields Decode() => new(ProtocolVersion, NetworkId, Version, Address, Tags, Streams, Groups, Tickets);
 
     private EndpointAddress DecodeAddress()
     {
@@ -103,15 +93,4 @@ public sealed partial class PeerEntry
     }
 
     private delegate T FromRaw<out T>(ReadOnlySpan<byte> raw);
-
-    /// <summary>The decoded fields, from which a modified entry can be encoded.</summary>
-    private sealed record Fields(
-        string Protocol,
-        NetworkId Network,
-        PeerVersion Version,
-        EndpointAddress Address,
-        ImmutableSortedSet<Tag> Tags,
-        ImmutableSortedSet<StreamId> Streams,
-        ImmutableSortedSet<GroupId> Groups,
-        ImmutableSortedDictionary<UniqueId, Ticket> Tickets);
 }

@@ -23,16 +23,9 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     /// </summary>
     internal static ReadOnlySpan<byte> DotNetSuffix => "+net"u8;
 
+    // The properties decode these bytes lazily. A race is harmless, because both threads compute the same value.
     private readonly ReadOnlyMemory<byte> _bytes;
     private readonly PeerEntryLayout _layout;
-
-    // Decoded lazily. A race is harmless, because both threads compute the same value.
-    private EndpointAddress? _address;
-    private ImmutableSortedSet<Tag>? _tags;
-    private ImmutableSortedSet<StreamId>? _streams;
-    private ImmutableSortedSet<GroupId>? _groups;
-    private ImmutableSortedDictionary<UniqueId, Ticket>? _tickets;
-    private string? _protocol;
 
     /// <summary>Wraps canonical bytes whose layout has already been parsed.</summary>
     internal PeerEntry(ReadOnlyMemory<byte> bytes, in PeerEntryLayout layout)
@@ -51,7 +44,7 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
 
     /// <summary>The node's Mosaik version as a semantic version string. It is informational only.</summary>
     public string ProtocolVersion =>
-        _protocol ??= Encoding.ASCII.GetString(_bytes.Span[_layout.ProtocolStart.._layout.NetworkStart]);
+        field ??= Encoding.ASCII.GetString(_bytes.Span[_layout.ProtocolStart.._layout.NetworkStart]);
 
     /// <summary>The version of the entry.</summary>
     public PeerVersion Version => _layout.Version;
@@ -63,20 +56,20 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     public DateTimeOffset StartedAt => Version.StartedAt;
 
     /// <summary>The addresses at which the node can be reached.</summary>
-    public EndpointAddress Address => _address ??= DecodeAddress();
+    public EndpointAddress Address => field ??= DecodeAddress();
 
     /// <summary>The node's tags.</summary>
-    public ImmutableSortedSet<Tag> Tags => _tags ??= DecodeIds(_layout.Tags, static raw => Tag.FromRaw(raw));
+    public ImmutableSortedSet<Tag> Tags => field ??= DecodeIds(_layout.Tags, static raw => Tag.FromRaw(raw));
 
     /// <summary>The streams that the node produces.</summary>
     public ImmutableSortedSet<StreamId> Streams =>
-        _streams ??= DecodeIds(_layout.Streams, static raw => StreamId.FromRaw(raw));
+        field ??= DecodeIds(_layout.Streams, static raw => StreamId.FromRaw(raw));
 
     /// <summary>The groups that the node is a member of.</summary>
-    public ImmutableSortedSet<GroupId> Groups => _groups ??= DecodeIds(_layout.Groups, static raw => GroupId.FromRaw(raw));
+    public ImmutableSortedSet<GroupId> Groups => field ??= DecodeIds(_layout.Groups, static raw => GroupId.FromRaw(raw));
 
     /// <summary>The node's tickets, keyed by ticket id.</summary>
-    public ImmutableSortedDictionary<UniqueId, Ticket> Tickets => _tickets ??= DecodeTickets();
+    public ImmutableSortedDictionary<UniqueId, Ticket> Tickets => field ??= DecodeTickets();
 
     /// <summary>The BLAKE3 hash of the encoded entry. The node signs this hash.</summary>
     public UniqueId Digest => UniqueId.Hash(_bytes.Span);
@@ -109,7 +102,7 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
         Create(LocalProtocolVersion + Encoding.ASCII.GetString(DotNetSuffix), networkId, address, version);
 
     private static PeerEntry Create(string protocol, NetworkId networkId, EndpointAddress address, PeerVersion version) =>
-        Encode(new Fields(protocol, networkId, version, address, [], [], [], ImmutableSortedDictionary<UniqueId, Ticket>.Empty));
+        Encode(protocol, networkId, version, address, [0, 0, 0, 0]); // no tags, streams, groups or tickets
 
     /// <summary>Checks for a stream without decoding the stream list.</summary>
     internal bool HasStream(StreamId stream) => _layout.Streams.Find(_bytes.Span, stream.AsSpan()) >= 0;

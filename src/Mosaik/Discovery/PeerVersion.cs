@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using Mosaik.Discovery.Protocol;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
@@ -44,11 +45,7 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     /// <summary>Returns the time since the process started. The result is never negative.</summary>
     /// <param name="now">The current time.</param>
     /// <returns>The uptime.</returns>
-    public TimeSpan UptimeAt(DateTimeOffset now)
-    {
-        var uptime = now - StartedAt;
-        return uptime > TimeSpan.Zero ? uptime : TimeSpan.Zero;
-    }
+    public TimeSpan UptimeAt(DateTimeOffset now) => TimeMath.Max(now - StartedAt, TimeSpan.Zero);
 
     /// <summary>Returns the version in the format <c>start.update</c>.</summary>
     /// <returns>The string.</returns>
@@ -67,11 +64,7 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     internal static PeerVersion CreateInitial(long nowMs) => new(nowMs, nowMs);
 
     /// <summary>Returns the next version, which is greater than this one even if the clock has moved back.</summary>
-    internal PeerVersion GetNext(long nowMs)
-    {
-        var floor = Math.Max(Update, nowMs);
-        return new PeerVersion(Start, floor == long.MaxValue ? floor : floor + 1);
-    }
+    internal PeerVersion GetNext(long nowMs) => new(Start, Saturating.Add(Math.Max(Update, nowMs), 1));
 
     /// <summary>
     /// Returns the version to use as if the process had restarted: a greater start time, and the current time as the update time. The

@@ -90,16 +90,8 @@ public sealed record StreamDefinition<T>
     public async ValueTask<Producer<T>> OnlineProducerAsync(NetworkStreams streams, CancellationToken cancellationToken = default)
     {
         var producer = Producer(streams);
-        try
-        {
-            await producer.When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
-            return producer;
-        }
-        catch
-        {
-            await producer.DisposeAsync().ConfigureAwait(false);
-            throw;
-        }
+        await WaitUntilOnlineOrDisposeAsync(producer, producer.When, cancellationToken).ConfigureAwait(false);
+        return producer;
     }
 
     /// <summary>Creates a consumer that subscribes to the stream.</summary>
@@ -112,16 +104,8 @@ public sealed record StreamDefinition<T>
     public async ValueTask<Consumer<T>> OnlineConsumerAsync(NetworkStreams streams, CancellationToken cancellationToken = default)
     {
         var consumer = Consumer(streams);
-        try
-        {
-            await consumer.When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
-            return consumer;
-        }
-        catch
-        {
-            await consumer.DisposeAsync().ConfigureAwait(false);
-            throw;
-        }
+        await WaitUntilOnlineOrDisposeAsync(consumer, consumer.When, cancellationToken).ConfigureAwait(false);
+        return consumer;
     }
 
     /// <summary>
@@ -155,6 +139,19 @@ public sealed record StreamDefinition<T>
         Codec = Codec,
         Format = Format,
     };
+
+    private static async ValueTask WaitUntilOnlineOrDisposeAsync(IAsyncDisposable owner, StreamWhen when, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await when.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch
+        {
+            await owner.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
 
     private static NetworkStreams RequireNotNull(NetworkStreams streams)
     {

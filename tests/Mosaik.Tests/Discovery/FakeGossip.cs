@@ -1,8 +1,8 @@
 using Mosaik.Discovery.Gossip;
+using Mosaik.Discovery.Gossip.Driver;
 using Mosaik.Discovery.Gossip.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
-using Mosaik.Waiting;
 
 namespace Mosaik.Tests.Discovery;
 
@@ -43,7 +43,7 @@ internal sealed class FakeGossip(DiscoveryWorld world) : IGossip
         Subscriptions++;
         if (Refuses)
             throw new NetworkClosedException();
-        _topic = new Topic(this, topic, world.Scheduler);
+        _topic = new Topic(this, world.Scheduler);
         return new ValueTask<IGossipTopic>(_topic);
     }
 
@@ -87,22 +87,18 @@ internal sealed class FakeGossip(DiscoveryWorld world) : IGossip
     public void EndTopic()
     {
         _neighbors.Clear();
-        _topic?.Queue.Complete();
+        _topic?.Events.Complete();
     }
 
-    private void Post(GossipEvent item) => Assert.True(_topic!.Queue.TryPost(item)); // the test has waited for the subscription
+    private void Post(GossipEvent item) => _topic!.Events.Post(item); // the test has waited for the subscription
 
-    private sealed class Topic(FakeGossip owner, TopicId id, TaskScheduler scheduler) : IGossipTopic, IGossipEvents
+    private sealed class Topic(FakeGossip owner, TaskScheduler scheduler) : IGossipTopic
     {
-        public Mailbox<GossipEvent> Queue { get; } = new(65_536, scheduler);
-
-        public TopicId Id => id;
-
         public IReadOnlyCollection<PeerId> Neighbors => [.. owner._neighbors];
 
         public int MaxContentBytes => 4057;
 
-        public IGossipEvents Events => this;
+        public GossipEvents Events { get; } = new(65_536, scheduler, static () => { });
 
         public ValueTask BroadcastAsync(ReadOnlyMemory<byte> content, GossipScope scope, CancellationToken cancellationToken = default)
         {
@@ -122,11 +118,6 @@ internal sealed class FakeGossip(DiscoveryWorld world) : IGossip
         public ValueTask CancelJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default) =>
             ValueTask.CompletedTask;
 
-        public bool TryRead([System.Diagnostics.CodeAnalysis.MaybeNullWhen(false)] out GossipEvent item) => Queue.TryRead(out item);
-
-        public ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken = default) =>
-            Queue.WaitToReadAsync(cancellationToken);
-
-        public void Dispose() => Queue.Complete();
+        public void Dispose() => Events.Dispose();
     }
 }

@@ -14,7 +14,7 @@ public sealed class CriteriaTests
         Assert.True(Criteria.Default.Encoded.IsEmpty);
         Assert.Equal(
             new StreamHandshake("my-app", "s").Encode(),
-            StreamHandshake.Encode("my-app", "s", Criteria.Default.Encoded.Span));
+            new StreamHandshake("my-app", "s").Encode(Criteria.Default.Encoded.Span));
     }
 
     [Fact]
@@ -29,7 +29,7 @@ public sealed class CriteriaTests
         Assert.True(CriteriaCodec.TryDecode(criteria.Encoded.Span, out var decoded));
         Assert.Equal(criteria, decoded);
         Assert.Equal(criteria.GetHashCode(), decoded.GetHashCode());
-        Assert.True(criteria.Conditions.SequenceEqual(decoded.Conditions));
+        Assert.Equal(criteria.ToString(), decoded.ToString()); // lists the members, values and bounds
         Assert.NotEqual(criteria, Criteria.Default);
         Assert.Equal("Id = 0x05 | 0xac02 and 0x0161 ≤ Text ≤ 0x0162 and Flag ≤ 0x01", decoded.ToString());
     }

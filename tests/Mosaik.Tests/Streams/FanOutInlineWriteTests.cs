@@ -128,7 +128,7 @@ public sealed class FanOutInlineWriteTests
         frame.Advance(size);
         frame.Seal();
         PublishEffects effects = default;
-        Assert.Equal(1, _core.Publish(frame, ref effects));
+        Assert.Equal(1, _core.Publish(frame, [], ref effects));
         if (inlineAt is { } now)
             effects.PreferInlineWrite(now);
         effects.Apply();

@@ -48,7 +48,7 @@ public sealed class PublishAllocationTests
             frame.Advance(payload.Length);
             frame.Seal();
             PublishEffects effects = default;
-            core.Publish(frame, ref effects);
+            core.Publish(frame, [], ref effects);
             effects.Apply();
             frame.Release();
         }

@@ -99,7 +99,7 @@ public sealed class StreamCriteriaTests : IDisposable
         async Task<(byte[] Answer, Mosaik.Networking.Transport.ITransportStream Bytes)> StartAsync(byte[] extension)
         {
             var (_, bytes) = await raw.OpenAsync(node);
-            await bytes.WriteAsync(RawPeer.Frame(StreamHandshake.Encode(_world.Id, Stream, extension)));
+            await bytes.WriteAsync(RawPeer.Frame(new StreamHandshake(_world.Id, Stream).Encode(extension)));
             return (await RawPeer.ReadFrameAsync(bytes), bytes);
         }
     });
@@ -122,7 +122,7 @@ public sealed class StreamCriteriaTests : IDisposable
         ];
         foreach (var extension in hostile)
         {
-            var bytes = RawPeer.Frame(StreamHandshake.Encode(_world.Id, Stream, extension));
+            var bytes = RawPeer.Frame(new StreamHandshake(_world.Id, Stream).Encode(extension));
             Assert.Equal(CloseCode.ProtocolViolation, await raw.SendAsync(node, bytes, 1));
         }
 

@@ -11,7 +11,7 @@ namespace Mosaik.Discovery.Driver;
 /// The requests announce the local peer entry, forward other peers' entries, join peers, or announce this node's departure. Pending
 /// requests are coalesced.
 /// </summary>
-internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
+internal sealed class AnnounceOutbox(DiscoveryDriver driver)
 {
     /// <summary>
     /// The maximum number of pending requests of each kind. Excess requests are dropped, which is safe because joins and announcements are
@@ -21,15 +21,12 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
 
     private readonly Lock _lock = new();
     private readonly Signal _workSignal = new(driver.Scheduler, driver.TimeProvider);
-    private readonly CancellationTokenSource _stopSource = new();
     private readonly HashSet<PeerId> _joins = [];
     private readonly HashSet<PeerId> _canceledJoins = [];
     private readonly List<SignedPeerEntry> _entriesToForward = [];
     private IGossipTopic? _topic;
     private bool _isAnnouncePending;
     private PendingDeparture? _pendingDeparture;
-    private Task _loop = Task.CompletedTask;
-    private int _stopped;
 
     /// <summary>The topic to send to. While it is null, requests are discarded.</summary>
     public IGossipTopic? Topic
@@ -38,8 +35,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         set => Volatile.Write(ref _topic, value);
     }
 
-    public void Start() => _loop = driver.Scheduler.Start(RunAsync);
-
+    /// <summary>Queues a broadcast of the local peer entry. The latest version at the time of sending is used.</summary>
     public void Announce()
     {
         lock (_lock)
@@ -66,25 +62,11 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     /// </summary>
     public async ValueTask AnnounceDepartureAsync(Departure departure, CancellationToken cancellationToken)
     {
-        var pendingDeparture = new PendingDeparture(departure, driver.Scheduler);
+        var pendingDeparture = new PendingDeparture(departure, new Completion(driver.Scheduler));
         lock (_lock)
             _pendingDeparture = pendingDeparture;
         _workSignal.Set();
         await pendingDeparture.SendCompletion.WaitAsync(cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>Stops the loop. Idempotent.</summary>
-    public async ValueTask StopAsync()
-    {
-        if (Interlocked.Exchange(ref _stopped, 1) == 0)
-            _stopSource.Cancel();
-        await _loop.ConfigureAwait(false);
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        await StopAsync().ConfigureAwait(false);
-        _stopSource.Dispose();
     }
 
     private void Enqueue<T>(IEnumerable<T> items, ICollection<T> queue)
@@ -100,17 +82,18 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         _workSignal.Set();
     }
 
-    private async Task RunAsync()
+    /// <summary>Sends the requests until the node has announced its departure or the token is canceled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
     {
         try
         {
-            while (await _workSignal.WaitAsync(_stopSource.Token).ConfigureAwait(false))
+            while (await _workSignal.WaitAsync(cancellationToken).ConfigureAwait(false))
             {
                 var batch = TakeBatch();
                 try
                 {
                     if (Topic is { } topic)
-                        await SendAsync(topic, batch).ConfigureAwait(false);
+                        await SendAsync(topic, batch, cancellationToken).ConfigureAwait(false);
                 }
                 finally
                 {
@@ -126,32 +109,29 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         }
     }
 
-    private async ValueTask SendAsync(IGossipTopic topic, RequestBatch batch)
+    private async ValueTask SendAsync(IGossipTopic topic, RequestBatch batch, CancellationToken cancellationToken)
     {
         try
         {
             if (batch.PendingDeparture is not null)
             {
-                await BroadcastAsync(topic, Announcement.Encode(batch.PendingDeparture.Departure)).ConfigureAwait(false);
+                await topic.BroadcastAsync(Announcement.Encode(batch.PendingDeparture.Departure), GossipScope.Swarm, cancellationToken).ConfigureAwait(false);
                 return;
             }
             if (batch.CanceledJoins.Length > 0)
-                await topic.CancelJoinsAsync(batch.CanceledJoins, _stopSource.Token).ConfigureAwait(false);
+                await topic.CancelJoinsAsync(batch.CanceledJoins, cancellationToken).ConfigureAwait(false);
             if (batch.Joins.Length > 0)
-                await topic.JoinPeersAsync(batch.Joins, _stopSource.Token).ConfigureAwait(false);
+                await topic.JoinPeersAsync(batch.Joins, cancellationToken).ConfigureAwait(false);
             if (batch.Announce)
-                await BroadcastAsync(topic, Announcement.Encode(driver.PublishedEntry)).ConfigureAwait(false);
+                await topic.BroadcastAsync(Announcement.Encode(driver.PublishedEntry), GossipScope.Swarm, cancellationToken).ConfigureAwait(false);
             foreach (var entry in batch.EntriesToForward.Where(e => Announcement.GetEncodedLength(e) <= topic.MaxContentBytes))
-                await BroadcastAsync(topic, Announcement.Encode(entry)).ConfigureAwait(false);
+                await topic.BroadcastAsync(Announcement.Encode(entry), GossipScope.Swarm, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is MosaikException or ObjectDisposedException)
         {
             DiscoveryLog.AnnouncingFailed(driver.Logger, e.Message); // the topic was closed; the Announcer subscribes again
         }
     }
-
-    private ValueTask BroadcastAsync(IGossipTopic topic, byte[] content) =>
-        topic.BroadcastAsync(content, GossipScope.Swarm, _stopSource.Token);
 
     private RequestBatch TakeBatch()
     {
@@ -171,10 +151,5 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     private sealed record RequestBatch(
         PeerId[] CanceledJoins, PeerId[] Joins, bool Announce, SignedPeerEntry[] EntriesToForward, PendingDeparture? PendingDeparture);
 
-    private sealed class PendingDeparture(Departure departure, TaskScheduler scheduler)
-    {
-        public Departure Departure { get; } = departure;
-
-        public Completion SendCompletion { get; } = new(scheduler);
-    }
+    private sealed record PendingDeparture(Departure Departure, Completion SendCompletion);
 }

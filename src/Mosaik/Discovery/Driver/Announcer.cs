@@ -1,4 +1,5 @@
 using Mosaik.Discovery.Gossip;
+using Mosaik.Discovery.Gossip.Driver;
 using Mosaik.Discovery.Protocol;
 using Mosaik.Discovery.Protocol.Announcing;
 using Mosaik.Discovery.Protocol.Catalog;
@@ -23,47 +24,36 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
 
     private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
 
-    private readonly AnnounceOutbox _outbox = new(driver);
     private readonly CancellationTokenSource _stopSource = new();
     private readonly AnnouncementBatch _batch = new();
-    private readonly List<(PeerId Id, UpsertResult Result)> _rejections = [];
     private readonly PeerLogLimiter _invalidLogLimiter = new(LogInterval, MaxLoggedSenders);
     private Task _loop = Task.CompletedTask;
+    private Task _outboxLoop = Task.CompletedTask;
     private int _stopped;
 
+    public AnnounceOutbox Outbox { get; } = new(driver);
+
     /// <summary>The maximum size of an announcement, in bytes.</summary>
-    public int MaxContentLength => _outbox.Topic?.MaxContentBytes ?? Announcement.DefaultMaxLength;
+    public int MaxContentLength => Outbox.Topic?.MaxContentBytes ?? Announcement.DefaultMaxLength;
 
     /// <summary>The current gossip neighbors; empty while the topic is not subscribed.</summary>
-    public IReadOnlyCollection<PeerId> Neighbors => _outbox.Topic?.Neighbors ?? [];
+    public IReadOnlyCollection<PeerId> Neighbors => Outbox.Topic?.Neighbors ?? [];
 
     /// <summary>Subscribes to the topic, and resubscribes whenever it closes. Called when the node is online.</summary>
     public void Start()
     {
         if (Volatile.Read(ref _stopped) != 0)
             return; // the node stopped before it came online
-        _outbox.Start();
+        _outboxLoop = driver.Scheduler.Start(() => Outbox.RunAsync(_stopSource.Token));
         _loop = driver.Scheduler.Start(RunAsync);
     }
-
-    /// <summary>Queues a broadcast of the local peer entry. The latest version at the time of sending is used.</summary>
-    public void Announce() => _outbox.Announce();
-
-    /// <summary>Rebroadcasts other peers' entries, byte for byte as those peers announced them.</summary>
-    public void Forward(IEnumerable<SignedPeerEntry> entries) => _outbox.Forward(entries);
-
-    /// <summary>Asks gossip to connect to the given peers as neighbors.</summary>
-    public void Join(IEnumerable<PeerId> peers) => _outbox.Join(peers);
-
-    /// <summary>Cancels the pending <see cref="Join"/> requests for the given peers.</summary>
-    public void CancelJoins(IReadOnlyCollection<PeerId> peers) => _outbox.CancelJoins(peers);
 
     /// <summary>
     /// Broadcasts this node's leave notification, then waits for <paramref name="window"/> so that the notification can propagate.
     /// </summary>
     public async ValueTask AnnounceDepartureAsync(Departure departure, TimeSpan window, CancellationToken cancellationToken)
     {
-        await _outbox.AnnounceDepartureAsync(departure, cancellationToken).ConfigureAwait(false);
+        await Outbox.AnnounceDepartureAsync(departure, cancellationToken).ConfigureAwait(false);
         await new Signal(driver.Scheduler, driver.TimeProvider).WaitAsync(window, cancellationToken).ConfigureAwait(false);
     }
 
@@ -73,13 +63,12 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         if (Interlocked.Exchange(ref _stopped, 1) == 0)
             _stopSource.Cancel();
         await _loop.ConfigureAwait(false);
-        await _outbox.StopAsync().ConfigureAwait(false);
+        await _outboxLoop.ConfigureAwait(false);
     }
 
     public async ValueTask DisposeAsync()
     {
         await StopAsync().ConfigureAwait(false);
-        await _outbox.DisposeAsync().ConfigureAwait(false);
         _stopSource.Dispose();
     }
 
@@ -105,7 +94,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         }
         finally
         {
-            _outbox.Topic = null;
+            Outbox.Topic = null;
         }
     }
 
@@ -125,7 +114,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         using (topic)
         using (var events = topic.Events)
         {
-            _outbox.Topic = topic;
+            Outbox.Topic = topic;
             await driver.OnSubscribedAsync().ConfigureAwait(false);
             var hasReceivedEvent = false;
             while (await events.WaitToReadAsync(_stopSource.Token).ConfigureAwait(false))
@@ -139,7 +128,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     }
 
     /// <summary>Handles the queued events. Entries are batched, and the batch is flushed before any other event to preserve order.</summary>
-    private async ValueTask ReadAsync(IGossipTopic topic, IGossipEvents events)
+    private async ValueTask ReadAsync(IGossipTopic topic, GossipEvents events)
     {
         for (var i = 0; i < MaxBatchSize && events.TryRead(out var item); i++)
         {
@@ -197,7 +186,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         if (rejection is null)
             _batch.Add(entry, sender);
         else if (rejection is not (UpsertResult.Rejected or UpsertResult.Self))
-            _rejections.Add((entry.Id, rejection.Value));
+            driver.RecordRejection(rejection.Value);
     }
 
     private async ValueTask HandleAsync(Departure departure, PeerId sender)
@@ -213,11 +202,6 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     /// <summary>Verifies the batched entries and offers them to the catalog.</summary>
     private async ValueTask FlushAsync()
     {
-        if (_rejections.Count > 0)
-        {
-            driver.RecordRejectedEntries(_rejections);
-            _rejections.Clear();
-        }
         while (_batch.Count > 0)
             await VerifyBatchAsync().ConfigureAwait(false);
     }
@@ -232,7 +216,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             if (results[i].Entry is not null)
                 continue;
             (invalidPeers ??= []).Add(_batch.Entries[i].Id);
-            _rejections.Add((_batch.Entries[i].Id, UpsertResult.Invalid));
+            driver.RecordRejection(UpsertResult.Invalid);
             LogInvalidAnnouncement(_batch.GetSender(i), results[i].Fault switch
             {
                 EntryFault.Signature => "a peer entry has an invalid signature",

@@ -104,13 +104,9 @@ internal sealed class CatalogWatch
 
     private void Coalesce(PeerChange change)
     {
-        var hasPendingChange = _changes.TryGetValue(change.Id, out var pendingKind);
-        if (!hasPendingChange)
-        {
-            _changes[change.Id] = change.Kind;
+        if (_changes.TryAdd(change.Id, change.Kind))
             return;
-        }
-        switch (pendingKind, change.Kind)
+        switch (_changes[change.Id], change.Kind)
         {
             case (PeerChangeKind.Added, PeerChangeKind.Removed):
                 _changes.Remove(change.Id); // the watcher was never notified of the addition

@@ -62,17 +62,7 @@ internal sealed class ClockSkewDetector(DiscoveryDriver driver, TimeSpan toleran
     /// <returns>How far the peer's clock is ahead (negative if behind), or null if the skew is tolerable or the ping fails.</returns>
     public async ValueTask<TimeSpan?> MeasureAsync(PeerId peer, CancellationToken cancellationToken)
     {
-        PingResult response;
-        try
-        {
-            response = await Ping.RunAsync(driver, peer, cancellationToken).ConfigureAwait(false);
-        }
-        catch (Exception e) when (e is MosaikException or OperationCanceledException)
-        {
-            DiscoveryLog.PingFailed(driver.Logger, peer, e.Message);
-            return null;
-        }
-        if (!ExceedsTolerance(response.Entry.Version))
+        if (await Ping.TryRunAsync(driver, peer, cancellationToken).ConfigureAwait(false) is not { } response || !ExceedsTolerance(response.Entry.Version))
             return null;
         var skew = response.Entry.Version.UpdatedAt - driver.TimeProvider.GetUtcNow();
         lock (_lock)

@@ -13,34 +13,28 @@ namespace Mosaik.Discovery.Driver;
 /// The base class of the two DHT discovery schemes. It runs the loop that finds bootstrap peers in the Mainline DHT and publishes this
 /// node.
 /// </summary>
-internal abstract class DhtSearch : ISubsystem
+internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger) : ISubsystem
 {
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan RecontactInterval = TimeSpan.FromSeconds(60);
 
-    private readonly Signal _wakeSignal;
+    private readonly Signal _wakeSignal = new(options.Scheduler, options.TimeProvider);
     private readonly CancellationTokenSource _shutdown = new();
     private readonly Dictionary<PeerId, (EndpointAddress Address, TimeSpan At)> _contactedPeers = [];
     private Task _loop = Task.CompletedTask;
     private long _lastSequence;
     private bool _isReachable = true;
 
-    protected DhtSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
-    {
-        (Node, Discovery, Options, Logger) = (node, discovery, options, logger);
-        _wakeSignal = new Signal(options.Scheduler, options.TimeProvider);
-    }
-
     /// <inheritdoc/>
     public string Name => "DHT discovery";
 
-    protected LocalNode Node { get; }
+    protected LocalNode Node { get; } = node;
 
-    protected DiscoveryDriver Discovery { get; }
+    protected DiscoveryDriver Discovery { get; } = discovery;
 
-    protected DhtOptions Options { get; }
+    protected DhtOptions Options { get; } = options;
 
-    protected ILogger Logger { get; }
+    protected ILogger Logger { get; } = logger;
 
     protected CancellationToken ShutdownToken => _shutdown.Token;
 

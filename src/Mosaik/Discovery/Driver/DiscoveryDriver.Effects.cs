@@ -16,7 +16,7 @@ internal sealed partial class DiscoveryDriver
             PublishCatalog(effects.Changes, now);
         if (effects.RttChanges.Count > 0)
             Hub.PostRttChanges(effects.RttChanges);
-        foreach ((_, var result) in effects.UpsertResults)
+        foreach (var result in effects.UpsertResults)
             _metrics.RecordUpsertResult(result);
         _metrics.OnDeparted(effects.RemovedSignedCount);
         if (effects.RestoredAddresses.Count > 0)
@@ -33,15 +33,15 @@ internal sealed partial class DiscoveryDriver
         foreach (var peer in effects.RttProbes)
             StartRttProbe(peer);
         foreach (var peer in effects.Pings)
-            _tasks.Start(() => TryPingAsync(peer));
+            _tasks.Start(() => Ping.TryRunAsync(this, peer, Node.Termination)); // a failed ping is retried in the next round
         if (effects.CanceledJoins.Count > 0)
-            _announcer?.CancelJoins(effects.CanceledJoins);
+            _announcer?.Outbox.CancelJoins(effects.CanceledJoins);
         if (effects.Joins.Count > 0)
-            _announcer?.Join(effects.Joins);
+            _announcer?.Outbox.Join(effects.Joins);
         if (effects.Announce)
-            _announcer?.Announce();
+            _announcer?.Outbox.Announce();
         if (effects.EntriesToForward.Count > 0)
-            _announcer?.Forward(effects.EntriesToForward);
+            _announcer?.Outbox.Forward(effects.EntriesToForward);
         if (effects.ClockJump is { } jump)
         {
             DiscoveryLog.ClockJumped(Logger, TimeText.Format(jump.Duration()), jump > TimeSpan.Zero ? "forward" : "back");
@@ -54,18 +54,6 @@ internal sealed partial class DiscoveryDriver
         if (effects.RenewVersion)
             SignInBackground(() => Local.RenewVersion(WallMs));
         effects.Clear();
-    }
-
-    private async Task TryPingAsync(PeerId peer)
-    {
-        try
-        {
-            await Ping.RunAsync(this, peer, Node.Termination).ConfigureAwait(false);
-        }
-        catch (Exception e) when (e is MosaikException or OperationCanceledException)
-        {
-            DiscoveryLog.PingFailed(Logger, peer, e.Message); // retried in the next round
-        }
     }
 
     private void PublishCatalog(IReadOnlyList<PeerChange> changes, DiscoveryTime now)

@@ -232,23 +232,10 @@ internal sealed partial class DiscoveryDriver
 
     private void StartRttProbe(PeerId peer) => _tasks.Start(async () =>
     {
-        if (Node.TryGetRtt(peer) is { } connectionRtt)
-        {
-            // An existing connection already provides the RTT, so no ping is needed.
-            RecordRttSample(peer, connectionRtt);
-            await PostAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
-            return;
-        }
-        try
-        {
-            var result = await Ping.RunAsync(this, peer, Node.Termination).ConfigureAwait(false);
-            if (result.Rtt is { } rtt)
-                RecordRttSample(peer, rtt);
-        }
-        catch (Exception e) when (e is MosaikException or OperationCanceledException)
-        {
-            DiscoveryLog.PingFailed(Logger, peer, e.Message); // tried again in the next interval
-        }
+        // An existing connection already provides the RTT, so no ping is needed.
+        var rtt = Node.TryGetRtt(peer) ?? (await Ping.TryRunAsync(this, peer, Node.Termination).ConfigureAwait(false))?.Rtt;
+        if (rtt is { } sample) // a failed probe is tried again in the next interval
+            RecordRttSample(peer, sample);
         await PostAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
     });
 

@@ -256,15 +256,12 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         }
         for (var i = 0; i < verificationFaults.Count; i++)
             _metrics.RecordUpsertResult(UpsertResult.Invalid);
-        RecordRejectedEntries(rejections);
-    }
-
-    /// <summary>Updates the metrics for entries that were rejected before they reached the core.</summary>
-    public void RecordRejectedEntries(IReadOnlyList<(PeerId Id, UpsertResult Result)> rejections)
-    {
-        foreach ((_, var result) in rejections)
+        foreach (var (_, result) in rejections)
             _metrics.RecordUpsertResult(result);
     }
+
+    /// <summary>Updates the metrics for an entry that was rejected before it reached the core.</summary>
+    public void RecordRejection(UpsertResult result) => _metrics.RecordUpsertResult(result);
 
     /// <summary>Warns about an empty tag, which usually comes from a missing configuration value.</summary>
     public void WarnIfEmptyTag(ReadOnlySpan<Tag> tags)

@@ -69,9 +69,9 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         }
     }
 
-    public EventSubscription Subscribe(DiscoveryEventOptions options)
+    public EventSubscription Subscribe(DiscoveryEventOptions options, CancellationToken cancellationToken)
     {
-        var subscription = new EventSubscription(options, eventsBacklog, scheduler, SetAwaited);
+        var subscription = new EventSubscription(options, eventsBacklog, scheduler, SetAwaited, cancellationToken);
         lock (_lock)
         {
             if (_isCompleted)
@@ -154,10 +154,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         lock (_lock)
         {
             foreach (var peer in _peerSubscriptions.Keys.ToArray())
-            {
-                if (_peerSubscriptions[peer].Remove(subscription) && _peerSubscriptions[peer].Count == 0)
-                    _peerSubscriptions.Remove(peer);
-            }
+                UnsubscribeFromPeer(peer, subscription);
         }
     }
 

@@ -13,12 +13,12 @@ namespace Mosaik.Discovery.Driver;
 /// Called with true before each wait for events, and with false afterward. The publisher normally references subscriptions weakly, and must
 /// hold a strong reference during the wait. Otherwise the waiting subscriber could be garbage-collected.
 /// </param>
+/// <param name="subscriptionToken">Cancels the enumeration, in addition to the token of the enumerator.</param>
 internal sealed class EventSubscription(
-    DiscoveryEventOptions options, int capacity, TaskScheduler scheduler, Action<EventSubscription, bool> setAwaited)
+    DiscoveryEventOptions options, int capacity, TaskScheduler scheduler, Action<EventSubscription, bool> setAwaited, CancellationToken subscriptionToken)
     : IAsyncEnumerable<DiscoveryEvent>
 {
     private readonly EventQueue<DiscoveryEvent> _queue = new(capacity, scheduler);
-    private CancellationToken _cancellationToken;
     private volatile bool _isFinished;
     private Exception? _failure;
     private bool _hasEnumerator;
@@ -39,18 +39,11 @@ internal sealed class EventSubscription(
         _queue.Complete();
     }
 
-    /// <summary>Sets a token that cancels the enumeration, in addition to the enumerator's token.</summary>
-    public EventSubscription WithCancellationToken(CancellationToken cancellationToken)
-    {
-        _cancellationToken = cancellationToken;
-        return this;
-    }
-
     public async IAsyncEnumerator<DiscoveryEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         if (Interlocked.Exchange(ref _hasEnumerator, true))
             throw new InvalidOperationException("An event subscription can be enumerated only once. Create a new subscription.");
-        using var linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);
+        using var linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(subscriptionToken, cancellationToken);
         try
         {
             for (var isOpen = true; isOpen;)

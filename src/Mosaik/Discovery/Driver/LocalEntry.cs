@@ -112,24 +112,15 @@ internal sealed class LocalEntry
     /// <summary>Signs the entry with a new version even if its content has not changed. Used for keep-alives.</summary>
     public SignedPeerEntry RenewVersion(long nowMs)
     {
-        while (true)
-        {
-            var state = Volatile.Read(ref _state);
-            if (TryReplace(state, state with { NeedsSigning = true, SignEvenIfUnchanged = true, HasFinalVersion = false }))
-                return Sign(nowMs);
-        }
+        Update(static state => state with { NeedsSigning = true, SignEvenIfUnchanged = true, HasFinalVersion = false });
+        return Sign(nowMs);
     }
 
     /// <summary>Signs the current content with a new version for a ping response. The result is neither stored nor announced.</summary>
     public SignedPeerEntry SignForPingResponse(long nowMs)
     {
-        while (true)
-        {
-            var state = Volatile.Read(ref _state);
-            var version = state.HighWaterMark.GetNext(nowMs);
-            if (TryReplace(state, state with { HighWaterMark = version }))
-                return state.Entry.WithVersion(version).Sign(_secretKey);
-        }
+        var state = ReserveVersion(nowMs);
+        return state.Entry.WithVersion(state.HighWaterMark).Sign(_secretKey);
     }
 
     /// <summary>Signs an entry with this process's real start time. Send it only to another process that has the same node id.</summary>
@@ -150,26 +141,13 @@ internal sealed class LocalEntry
     }
 
     /// <summary>Signs a leave notification with a new version.</summary>
-    public Departure SignDeparture(DateTimeOffset now)
-    {
-        while (true)
-        {
-            var state = Volatile.Read(ref _state);
-            var version = state.HighWaterMark.GetNext(now.ToUnixTimeMilliseconds());
-            if (TryReplace(state, state with { HighWaterMark = version }))
-                return Departure.Sign(_secretKey, version, now);
-        }
-    }
+    public Departure SignDeparture(DateTimeOffset now) => Departure.Sign(_secretKey, ReserveVersion(now.ToUnixTimeMilliseconds()).HighWaterMark, now);
 
     /// <summary>Signs the entry with a version greater than <paramref name="foreignVersion"/>, which another process published under this id.</summary>
     public SignedPeerEntry Supersede(PeerVersion foreignVersion, long nowMs)
     {
-        while (true)
-        {
-            var state = Volatile.Read(ref _state);
-            if (!foreignVersion.IsNewerThan(state.HighWaterMark) || TryRestartVersion(state, foreignVersion.GetNextAfterRestart(nowMs)))
-                return Sign(nowMs);
-        }
+        Update(state => foreignVersion.IsNewerThan(state.HighWaterMark) ? Restart(state, foreignVersion.GetNextAfterRestart(nowMs)) : state);
+        return Sign(nowMs);
     }
 
     /// <summary>
@@ -179,15 +157,25 @@ internal sealed class LocalEntry
     /// </summary>
     public SignedPeerEntry RestartVersion(long nowMs)
     {
+        Update(state => Restart(state, state.HighWaterMark.GetNextAfterRestart(nowMs)));
+        return Sign(nowMs);
+    }
+
+    private Snapshot ReserveVersion(long nowMs) => Update(state => state with { HighWaterMark = state.HighWaterMark.GetNext(nowMs) });
+
+    /// <summary>Changes the state atomically, and returns the new state.</summary>
+    private Snapshot Update(Func<Snapshot, Snapshot> change)
+    {
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            if (TryRestartVersion(state, state.HighWaterMark.GetNextAfterRestart(nowMs)))
-                return Sign(nowMs);
+            var nextState = change(state);
+            if (TryReplace(state, nextState))
+                return nextState;
         }
     }
 
-    private bool TryRestartVersion(Snapshot state, PeerVersion version) => TryReplace(state, state with
+    private static Snapshot Restart(Snapshot state, PeerVersion version) => state with
     {
         Entry = state.Entry.WithVersion(version),
         HighWaterMark = version,
@@ -195,7 +183,7 @@ internal sealed class LocalEntry
         NeedsSigning = true,
         SignEvenIfUnchanged = true,
         HasFinalVersion = true,
-    });
+    };
 
     /// <summary>
     /// Returns the encoded size of the tags, streams, groups and tickets. The size limit rejects a change only if it increases this size,

@@ -39,14 +39,6 @@ internal sealed class PeerEntryVerifier(
             [.. results.Where(static r => r.Entry is null).Select(static r => r.Fault)]);
     }
 
-    /// <summary>Like <see cref="VerifyWithFaultsAsync"/>, but returns a count of the invalid entries instead of their faults.</summary>
-    public async ValueTask<(List<SignedPeerEntry> Verified, int Failed)> VerifyAsync(
-        IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
-    {
-        var (verified, faults) = await VerifyWithFaultsAsync(candidates, cancellationToken).ConfigureAwait(false);
-        return (verified, faults.Count);
-    }
-
     /// <summary>
     /// Returns one result per candidate, with a null entry for each invalid candidate. The caller must have applied the rate limit.
     /// </summary>

@@ -33,6 +33,20 @@ internal static class Ping
         }
     }
 
+    /// <summary>Pings a peer. If the ping fails or is canceled, this method logs the reason and returns null.</summary>
+    public static async Task<PingResult?> TryRunAsync(DiscoveryDriver driver, PeerId peer, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await RunAsync(driver, peer, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is MosaikException or OperationCanceledException)
+        {
+            DiscoveryLog.PingFailed(driver.Logger, peer, e.Message);
+            return null;
+        }
+    }
+
     public static async ValueTask<PingResult> ExchangeAsync(DiscoveryDriver driver, Link link, PeerId expectedPeer, Deadline deadline)
     {
         await link.SendRawAsync(ReadOnlyMemory<byte>.Empty, deadline).ConfigureAwait(false);

@@ -14,7 +14,8 @@ namespace Mosaik.Discovery.Driver;
 /// DHT discovery through the <see cref="SharedRecord"/>, a single DHT item that lists some of the network's nodes. This class polls the
 /// record for peers, and periodically adds this node to it.
 /// </summary>
-internal sealed class SharedRecordSearch : DhtSearch
+internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
+    : DhtSearch(node, discovery, options, logger)
 {
     private const int MaxPublishAttempts = 11;
     private const int LargeNetworkPeerCount = 24; // above this peer count, nodes randomly skip publishing to a full record
@@ -26,15 +27,8 @@ internal sealed class SharedRecordSearch : DhtSearch
     private static readonly TimeSpan ConflictRetryDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan MaxSleep = TimeSpan.FromSeconds(5); // the interval for checking for lost neighbors and address changes
 
-    private readonly SharedRecord _record;
-    private readonly DhtPollBackoff _backoff;
-
-    public SharedRecordSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
-        : base(node, discovery, options, logger)
-    {
-        _record = new SharedRecord(node.NetworkId);
-        _backoff = new DhtPollBackoff(discovery.Options.DhtPollInterval, options.Random.NextDouble);
-    }
+    private readonly SharedRecord _record = new(node.NetworkId);
+    private readonly DhtPollBackoff _backoff = new(discovery.Options.DhtPollInterval, options.Random.NextDouble);
 
     /// <inheritdoc/>
     protected override async Task SearchAsync(DhtNode dht)

@@ -30,7 +30,11 @@ internal sealed record StreamPeerDelta(
 /// A subscription to the set of peers that produce a stream. A single reader first receives the current producers, and then a delta for
 /// each change. Deltas are coalesced per peer, so the queue holds at most one delta per peer even if the reader is slow.
 /// </summary>
-internal sealed class StreamPeerSubscription : IDisposable
+/// <param name="streams">The stream's id and aliases. A peer is a producer if it advertises any of these ids.</param>
+/// <param name="localId">This node.</param>
+/// <param name="signal">Set when a delta is available. The reader may share it with other event sources.</param>
+/// <param name="onDisposed">Called on disposal.</param>
+internal sealed class StreamPeerSubscription(IReadOnlyList<StreamId> streams, PeerId localId, Signal signal, Action<StreamPeerSubscription> onDisposed) : IDisposable
 {
     private readonly CoalescingQueue<StreamPeerDelta> _pendingDeltas = new(static (queuedDelta, delta) => delta with
     {
@@ -38,24 +42,9 @@ internal sealed class StreamPeerSubscription : IDisposable
         Restarted = delta.Restarted || queuedDelta.Restarted || queuedDelta.Kind == StreamPeerDeltaKind.Removed,
     });
 
-    private readonly Signal _signal;
-    private readonly PeerId _localId;
-    private readonly Action<StreamPeerSubscription> _onDisposed;
     private volatile bool _isCompleted;
 
-    /// <param name="streams">The stream's id and aliases. A peer is a producer if it advertises any of these ids.</param>
-    /// <param name="localId">This node.</param>
-    /// <param name="signal">Set when a delta is available. The reader may share it with other event sources.</param>
-    /// <param name="onDisposed">Called on disposal.</param>
-    public StreamPeerSubscription(IReadOnlyList<StreamId> streams, PeerId localId, Signal signal, Action<StreamPeerSubscription> onDisposed)
-    {
-        Streams = streams;
-        _localId = localId;
-        _onDisposed = onDisposed;
-        _signal = signal;
-    }
-
-    public IReadOnlyList<StreamId> Streams { get; }
+    public IReadOnlyList<StreamId> Streams { get; } = streams;
 
     /// <summary>Whether the subscription has stopped. Queued deltas can still be read.</summary>
     public bool IsCompleted => _isCompleted;
@@ -83,17 +72,17 @@ internal sealed class StreamPeerSubscription : IDisposable
         Add(new StreamPeerDelta(StreamPeerDeltaKind.AddedOrUpdated, entry.Id, entry, ContentChanged: true, Restarted: false));
 
     internal void PostOwnEntryChanged() =>
-        Add(new StreamPeerDelta(StreamPeerDeltaKind.OwnEntryChanged, _localId, null, ContentChanged: true, Restarted: false));
+        Add(new StreamPeerDelta(StreamPeerDeltaKind.OwnEntryChanged, localId, null, ContentChanged: true, Restarted: false));
 
     internal void Complete()
     {
         _isCompleted = true;
-        _signal.Set();
+        signal.Set();
     }
 
     public void Dispose()
     {
-        _onDisposed(this);
+        onDisposed(this);
         Complete();
     }
 
@@ -104,6 +93,6 @@ internal sealed class StreamPeerSubscription : IDisposable
         if (_isCompleted)
             return;
         _pendingDeltas.Add(delta.PeerId, delta);
-        _signal.Set();
+        signal.Set();
     }
 }

@@ -1,3 +1,4 @@
+using Mosaik.Discovery.Gossip.Driver;
 using Mosaik.Discovery.Gossip.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -10,8 +11,6 @@ namespace Mosaik.Discovery.Gossip;
 /// </summary>
 internal interface IGossipTopic : IDisposable
 {
-    TopicId Id { get; }
-
     /// <summary>The current direct neighbors, sorted by id. Lock-free, and updated before the corresponding event can be read.</summary>
     IReadOnlyCollection<PeerId> Neighbors { get; }
 
@@ -19,7 +18,7 @@ internal interface IGossipTopic : IDisposable
     int MaxContentBytes { get; }
 
     /// <summary>The topic's events since the subscription. Dispose this object in addition to the handle.</summary>
-    IGossipEvents Events { get; }
+    GossipEvents Events { get; }
 
     /// <summary>
     /// Broadcasts content to the topic. The broadcast is lost if the node has no neighbors. Receivers drop the content as a duplicate if

@@ -106,7 +106,7 @@ internal sealed partial class DiscoveryCore
         {
             var entry = entries[i];
             results[i] = _catalog.Upsert(entry, now.WallMs);
-            Effects.UpsertResults.Add((entry.Id, results[i]));
+            Effects.UpsertResults.Add(results[i]);
             if (results[i] == UpsertResult.Self)
                 OnEntryWithLocalId(entry, now);
         }

@@ -57,7 +57,7 @@ internal sealed class DiscoveryEffects
     public DuplicateProbeResult? DuplicateNode { get; set; }
 
     /// <summary>The upsert results, for metrics.</summary>
-    public List<(PeerId Id, UpsertResult Result)> UpsertResults { get; } = [];
+    public List<UpsertResult> UpsertResults { get; } = [];
 
     /// <summary>The number of signed entries removed, for metrics.</summary>
     public int RemovedSignedCount { get; set; }

@@ -12,7 +12,7 @@ namespace Mosaik.Streams.Driver;
 /// running count of matching channels, so the cost does not depend on the number of channels. A condition is weakly referenced unless it is
 /// being awaited. Condition predicates are the only user code that runs under the lock. Waits complete on the network's scheduler.
 /// </remarks>
-internal sealed class ChannelSet
+internal sealed class ChannelSet(TaskScheduler scheduler)
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<long, ChannelInfo> _channels = [];
@@ -24,9 +24,7 @@ internal sealed class ChannelSet
     private int _pruneThreshold = 16;
     private bool _isNotifying;
 
-    public ChannelSet(TaskScheduler scheduler) => Scheduler = scheduler;
-
-    public TaskScheduler Scheduler { get; }
+    public TaskScheduler Scheduler { get; } = scheduler;
 
     /// <inheritdoc cref="ConditionSource.Time"/>
     public TimeProvider Time { get; init; } = TimeProvider.System;

@@ -192,8 +192,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             }
 
             _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _entry));
-            var handshake = StreamHandshake.Encode(
-                _context.NetworkId, _requestedStreamId,
+            var handshake = new StreamHandshake(_context.NetworkId, _requestedStreamId).Encode(
                 _consumer.Options.ReceiveHooks is null || _context.Options.EmulatesRust ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressingMarker);
             await link.SendRawAsync(handshake, _stop.Token).ConfigureAwait(false);
             if (await ReadStartAsync(link).ConfigureAwait(false) is { } errorCode)

@@ -203,8 +203,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private async Task RunWriteLoopAsync(Queue<byte[]> preamble)
     {
         var context = _producer.Context;
-        var startMessage = StreamHandshake.Encode(
-            context.NetworkId, _requestedStreamId,
+        var startMessage = new StreamHandshake(context.NetworkId, _requestedStreamId).Encode(
             context.Options.EmulatesRust ? []
                 : [.. Backlog.FilterIndex == Backlog.NoFilter ? [] : CriteriaCodec.Marker, .. StreamHandshake.BackpressureMarker,
                     .. StreamHandshake.ProgressReportsMarker, .. _producer.LayoutBlock]);

@@ -95,7 +95,7 @@ internal sealed partial class ProducerDriver<T>
                 return ValueTask.FromException(CreateClosedException());
             if (result == SendResult.Accepted)
                 return ValueTask.CompletedTask;
-            pending = new PendingSend<T>(handle, _context.Scheduler);
+            pending = new PendingSend<T>(message: default, frame: null, handle, _context.Scheduler);
             pending.QueueNode = _sendQueue.AddLast(pending);
             OnSenderBlocked();
         }
@@ -106,17 +106,10 @@ internal sealed partial class ProducerDriver<T>
     /// <summary>Fails the pending sends of a disposed handle.</summary>
     public void FailPendingSends(ProducerHandle handle)
     {
-        List<PendingSend<T>> failedSends = [];
+        List<PendingSend<T>> failedSends;
         lock (_lock)
         {
-            for (var node = _sendQueue.First; node is not null;)
-            {
-                var next = node.Next;
-                if (node.Value.Handle == handle)
-                    failedSends.Add(Withdraw(node.Value));
-                node = next;
-            }
-
+            failedSends = _sendQueue.Where(send => send.Handle == handle).ToList().ConvertAll(Withdraw);
             HasDiscardedMessages |= failedSends.Count > 0;
         }
 

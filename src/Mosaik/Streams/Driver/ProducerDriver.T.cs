@@ -47,14 +47,12 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     /// <summary>Creates a stream with one open handle.</summary>
     public ProducerDriver(StreamContext context, StreamId streamId, StreamId? alias, ProducerOptions<T> options)
+        : base(streamId, alias, typeof(T))
     {
         _context = context;
         _options = options;
         _codec = StreamContext.GetCodecOrDefault(options.Codec);
         _maxMessageBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
-        StreamId = streamId;
-        Name = streamId.Describe();
-        Alias = alias;
         _core = new FanOutCore(
             options.BufferSize, options.MaxBufferedBytes, options.Lagging, options.StallTimeout);
         _wake = new Signal(context.Scheduler, context.TimeProvider);
@@ -72,18 +70,6 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         context.Metrics.InitializeProducerSeries(streamId, Labels); // after everything that can throw
         _backgroundLoop = context.Scheduler.Start(RunBackgroundLoopAsync);
     }
-
-    /// <inheritdoc/>
-    public override StreamId StreamId { get; }
-
-    /// <inheritdoc/>
-    public override string Name { get; }
-
-    /// <inheritdoc/>
-    public override StreamId? Alias { get; }
-
-    /// <inheritdoc/>
-    public override Type MessageType => typeof(T);
 
     /// <summary>The message type that spans and the status show.</summary>
     public Type DisplayedType => _options.Framing?.MessageType ?? typeof(T);

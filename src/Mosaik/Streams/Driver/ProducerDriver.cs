@@ -6,21 +6,21 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>The non-generic base of a produced stream, through which the acceptor serves subscriptions.</summary>
-internal abstract class ProducerDriver
+internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type messageType)
 {
-    public abstract StreamId StreamId { get; }
+    public StreamId StreamId { get; } = streamId;
 
     /// <summary>The stream's name in logs and errors.</summary>
-    public abstract string Name { get; }
+    public string Name { get; } = streamId.Describe();
 
     /// <summary>An alternative id for the stream, if Rust consumers derive a different id from the message type.</summary>
-    public abstract StreamId? Alias { get; }
+    public StreamId? Alias { get; } = alias;
 
     /// <summary>The stream's id and its alias, if any.</summary>
-    public StreamId[] Ids => Alias is { } alias ? [StreamId, alias] : [StreamId];
+    public StreamId[] Ids => Alias is { } aliasId ? [StreamId, aliasId] : [StreamId];
 
     /// <summary>The message type, for detecting a type mismatch.</summary>
-    public abstract Type MessageType { get; }
+    public Type MessageType { get; } = messageType;
 
     /// <summary>The stream's counters, including consumers that have left.</summary>
     public abstract StreamTrafficCounters Counters { get; }

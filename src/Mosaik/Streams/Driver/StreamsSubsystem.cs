@@ -5,29 +5,19 @@ using Mosaik.Networking.Protocol;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>The subsystem for streams. It registers the stream protocol with the router, and drains the streams when the node leaves.</summary>
-internal sealed class StreamsSubsystem : ISubsystem
+internal sealed class StreamsSubsystem(LocalNode local, StreamContext context) : ISubsystem
 {
-    private readonly LocalNode _local;
-    private readonly StreamContext _context;
-
-    public StreamsSubsystem(LocalNode local, StreamContext context)
-    {
-        _local = local;
-        _context = context;
-        Streams = new NetworkStreams(context);
-    }
-
     /// <inheritdoc/>
     public string Name => "streams";
 
-    public NetworkStreams Streams { get; }
+    public NetworkStreams Streams { get; } = new(context);
 
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
-        var acceptor = new StreamsAcceptor(_context, Streams);
-        _local.Router.Register(WireProtocol.Streams, acceptor);
-        _context.InProcessLinks.Acceptor = acceptor;
+        var acceptor = new StreamsAcceptor(context, Streams);
+        local.Router.Register(WireProtocol.Streams, acceptor);
+        context.InProcessLinks.Acceptor = acceptor;
         return ValueTask.CompletedTask;
     }
 
@@ -38,6 +28,6 @@ internal sealed class StreamsSubsystem : ISubsystem
     public async ValueTask DisposeAsync()
     {
         await Streams.StopAsync().ConfigureAwait(false);
-        await _context.InProcessLinks.WhenServersCompletedAsync().ConfigureAwait(false);
+        await context.InProcessLinks.WhenServersCompletedAsync().ConfigureAwait(false);
     }
 }

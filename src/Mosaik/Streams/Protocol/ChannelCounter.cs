@@ -9,20 +9,14 @@ namespace Mosaik.Streams.Protocol;
 /// per channel and peer entry.
 /// </summary>
 /// <remarks>Not thread-safe: the owner of the channels must serialize the calls.</remarks>
-internal sealed class ChannelCounter
+internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArray<Func<PeerEntry, bool>> predicates)
 {
-    private readonly int _minCount;
-    private readonly bool _isInverted;
-    private readonly ImmutableArray<Func<PeerEntry, bool>> _predicates;
     private readonly Dictionary<long, bool?> _results = [];
     private int _matchCount;
     private int _errorCount;
 
-    public ChannelCounter(int minCount, bool inverted, ImmutableArray<Func<PeerEntry, bool>> predicates) =>
-        (_minCount, _isInverted, _predicates) = (minCount, inverted, predicates);
-
     /// <summary>Whether the condition is met. It is false while a predicate throws for a connected channel.</summary>
-    public bool IsMet => _errorCount == 0 && _matchCount >= _minCount != _isInverted;
+    public bool IsMet => _errorCount == 0 && _matchCount >= minCount != isInverted;
 
     /// <summary>The last exception that a user's predicate threw.</summary>
     public Exception? Error { get; private set; }
@@ -46,7 +40,7 @@ internal sealed class ChannelCounter
 
     private void AdjustCount(ChannelInfo channel, int delta)
     {
-        if (_predicates.IsEmpty)
+        if (predicates.IsEmpty)
         {
             _matchCount += delta;
             Invariant.Holds(_matchCount >= 0);
@@ -67,7 +61,7 @@ internal sealed class ChannelCounter
     {
         try
         {
-            foreach (var predicate in _predicates)
+            foreach (var predicate in predicates)
                 if (!predicate(peer))
                     return false;
             return true;

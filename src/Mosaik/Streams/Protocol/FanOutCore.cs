@@ -11,7 +11,7 @@ namespace Mosaik.Streams.Protocol;
 /// senders wait only when all backlogs are full, not counting subscriptions whose filters rarely match. A subscription is lagging if its
 /// backlog has reached twice the buffer size when a message is published, or if it blocks senders without making progress for the stall
 /// timeout. Depending on the policy, a lagging subscription is disconnected or misses the message.</para> <para>Call order per
-/// subscription: <see cref="Add"/>; then any number of <see cref="Publish(SharedFrame, ref PublishEffects)"/>,
+/// subscription: <see cref="Add"/>; then any number of <see cref="Publish"/>,
 /// <see cref="OnConsumerProgress"/>, and <see cref="Backlog.TakeBatch"/> followed by <see cref="OnBatchWritten"/>; then <see cref="Remove"/>.
 /// The caller serializes all calls, passes the current time, and handles encoding, waiting senders, links and conditions.</para>
 /// </remarks>
@@ -128,14 +128,7 @@ internal sealed class FanOutCore
         return waitingCount;
     }
 
-    /// <summary>
-    /// Adds a frame to every active backlog. A lagging subscription is removed or misses the message. The writers to wake or disconnect are
-    /// recorded in <paramref name="effects"/>.
-    /// </summary>
-    /// <returns>The number of intended recipients. Zero means that the message is undelivered.</returns>
-    public int Publish(SharedFrame frame, ref PublishEffects effects) => Publish(frame, [], ref effects);
-
-    /// <summary>Adds a frame to every active backlog whose filter matches.</summary>
+    /// <summary>Adds a frame to every active backlog whose filter matches. A lagging subscription is removed or misses the message.</summary>
     /// <param name="frame">The encoded message.</param>
     /// <param name="matches">Whether each filter matches, at the indexes passed to <see cref="Add"/>.</param>
     /// <param name="effects">Receives the writers to wake or disconnect.</param>

@@ -13,11 +13,6 @@ internal static class PeerPredicate
     }
 
     /// <summary>Returns the logical AND of all predicates, or null if the list is empty.</summary>
-    public static Func<PeerInfo, bool>? All(IReadOnlyList<Func<PeerInfo, bool>> predicates)
-    {
-        Func<PeerInfo, bool>? combinedPredicate = null;
-        foreach (var predicate in predicates)
-            combinedPredicate = And(combinedPredicate, predicate);
-        return combinedPredicate;
-    }
+    public static Func<PeerInfo, bool>? All(IReadOnlyList<Func<PeerInfo, bool>> predicates) =>
+        predicates.Aggregate(default(Func<PeerInfo, bool>), And);
 }

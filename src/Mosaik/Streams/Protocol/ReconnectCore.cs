@@ -42,7 +42,7 @@ internal enum SubscriptionEndReason
 /// time and randomness. Call <see cref="OnAttemptEnded"/> after every attempt, optionally followed by <see cref="OnSyncFailed"/> or
 /// <see cref="OnBackoffFailed"/>, and <see cref="OnTriggered"/> while waiting.</para>
 /// </remarks>
-internal sealed class ReconnectCore
+internal sealed class ReconnectCore(IBackoff backoff, RandomSource random)
 {
     private static readonly TimeSpan InitialCapacityDelay = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxEarlyCapacityDelay = TimeSpan.FromMilliseconds(1500);
@@ -53,15 +53,10 @@ internal sealed class ReconnectCore
     private static readonly TimeSpan MaxSlowDelay = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan TriggerWindow = TimeSpan.FromMilliseconds(250);
 
-    private readonly IBackoff _backoff;
-    private readonly RandomSource _random;
-
     private TimeSpan _slowDelay = InitialSlowDelay;
     private TimeSpan _capacityDelay = InitialCapacityDelay;
     private TimeSpan? _noCapacitySince;
     private bool _lastWasUnknownPeer;
-
-    public ReconnectCore(IBackoff backoff, RandomSource random) => (_backoff, _random) = (backoff, random);
 
     /// <summary>Schedules the next attempt after an attempt failed or a connection closed.</summary>
     /// <param name="now">Monotonic time.</param>
@@ -72,7 +67,7 @@ internal sealed class ReconnectCore
     {
         if (wasHealthy)
         {
-            _backoff.Reset();
+            backoff.Reset();
             _slowDelay = InitialSlowDelay;
         }
 
@@ -112,11 +107,11 @@ internal sealed class ReconnectCore
     public TimeSpan OnTriggered()
     {
         _slowDelay = InitialSlowDelay;
-        return TriggerWindow * _random.NextDouble();
+        return TriggerWindow * random.NextDouble();
     }
 
     private NextAttempt ScheduleNormalRetry(TimeSpan now) =>
-        _backoff.NextDelay(now, _random) is { } delay ? new NextAttempt(delay, TerminatesChannel: false, NeedsCatalogSync: false) : ScheduleSlowRetry();
+        backoff.NextDelay(now, random) is { } delay ? new NextAttempt(delay, TerminatesChannel: false, NeedsCatalogSync: false) : ScheduleSlowRetry();
 
     private NextAttempt ScheduleSlowRetry()
     {
@@ -136,5 +131,5 @@ internal sealed class ReconnectCore
         return delay;
     }
 
-    private TimeSpan WithJitter(TimeSpan mean, double fraction) => mean * (1 + fraction * (2 * _random.NextDouble() - 1));
+    private TimeSpan WithJitter(TimeSpan mean, double fraction) => mean * (1 + fraction * (2 * random.NextDouble() - 1));
 }

@@ -12,12 +12,12 @@ namespace Mosaik.Streams.Protocol;
 /// after each evaluation, and then wait until <see cref="NextDueAt"/>. Each call costs O(log n).</para>
 /// </remarks>
 internal sealed class ReevaluationCore<TKey>
-    where TKey : notnull
+    where TKey : IComparable<TKey>
 {
     private static readonly TimeSpan RttInterval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<TKey, Peer> _peers = [];
-    private readonly SortedSet<(TimeSpan At, long Order, TKey Key)> _schedule = new(DueTimeComparer.Instance);
+    private readonly SortedSet<(TimeSpan At, long Order, TKey Key)> _schedule = [];
     private readonly Queue<TKey> _immediateQueue = new();
     private long _nextOrder;
 
@@ -129,13 +129,5 @@ internal sealed class ReevaluationCore<TKey>
         public bool IsMarked { get; set; }
 
         public (TimeSpan At, long Order)? Scheduled { get; set; }
-    }
-
-    private sealed class DueTimeComparer : IComparer<(TimeSpan At, long Order, TKey Key)>
-    {
-        public static readonly DueTimeComparer Instance = new();
-
-        public int Compare((TimeSpan At, long Order, TKey Key) x, (TimeSpan At, long Order, TKey Key) y) =>
-            x.At != y.At ? x.At.CompareTo(y.At) : x.Order.CompareTo(y.Order);
     }
 }

@@ -30,18 +30,8 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
     /// </summary>
     public static ReadOnlySpan<byte> AddressingMarker => "addr\x01"u8;
 
-    /// <summary>Encodes the handshake without extensions.</summary>
-    public byte[] Encode() => Encode(Network, Stream, []);
-
     /// <summary>Encodes the two ids, followed by the extension bytes.</summary>
-    public static byte[] Encode(NetworkId network, StreamId stream, ReadOnlySpan<byte> extension)
-    {
-        var bytes = new byte[Size + extension.Length];
-        ((UniqueId)network).AsSpan().CopyTo(bytes);
-        ((UniqueId)stream).AsSpan().CopyTo(bytes.AsSpan(UniqueId.Length));
-        extension.CopyTo(bytes.AsSpan(Size));
-        return bytes;
-    }
+    public byte[] Encode(ReadOnlySpan<byte> extension = default) => [.. Network.AsSpan(), .. Stream.AsSpan(), .. extension];
 
     /// <summary>Consumes a marker if the extension bytes start with it.</summary>
     public static bool TryConsumeMarker(ref ReadOnlySpan<byte> extension, ReadOnlySpan<byte> marker)

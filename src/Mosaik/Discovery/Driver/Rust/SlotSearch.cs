@@ -15,7 +15,8 @@ namespace Mosaik.Discovery.Driver.Rust;
 /// address (<see cref="SlotRecord"/>). This class contacts the listed nodes, and writes this node's address to a slot that is empty or
 /// lists an unresponsive node.
 /// </summary>
-internal sealed class SlotSearch : DhtSearch
+internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
+    : DhtSearch(node, discovery, options, logger)
 {
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan RecordLifetime = TimeSpan.FromSeconds(600);
@@ -24,16 +25,9 @@ internal sealed class SlotSearch : DhtSearch
     /// <summary>The delay before a written slot is read back, to check that a concurrent writer has not overwritten it.</summary>
     private static readonly TimeSpan VerifyDelay = TimeSpan.FromSeconds(5);
 
-    private readonly SlotRecord[] _slots;
-    private readonly DhtPollBackoff _backoff;
+    private readonly SlotRecord[] _slots = SlotRecord.CreateAll(node.NetworkId);
+    private readonly DhtPollBackoff _backoff = new(discovery.Options.DhtPollInterval, options.Random.NextDouble);
     private Publication? _lastPublication;
-
-    public SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
-        : base(node, discovery, options, logger)
-    {
-        _slots = SlotRecord.CreateAll(node.NetworkId);
-        _backoff = new DhtPollBackoff(discovery.Options.DhtPollInterval, options.Random.NextDouble);
-    }
 
     /// <inheritdoc/>
     protected override async Task SearchAsync(DhtNode dht)

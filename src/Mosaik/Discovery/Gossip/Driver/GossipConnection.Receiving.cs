@@ -21,7 +21,7 @@ internal sealed partial class GossipConnection
     private const int MinBufferSize = 512;
     private const int MaxBufferSize = 8 * 1024;
 
-    private readonly Signal _headerSlotSignal;
+    private readonly Signal _headerSlotSignal = new(context.Scheduler);
     private int _awaitingHeaderCount;
     private int _inboundStreamCount;
 
@@ -57,19 +57,19 @@ internal sealed partial class GossipConnection
             {
                 if (!GossipCodec.TryDecode(payload.Span, out var message))
                 {
-                    _context.Metrics.OnDropped("undecodable");
+                    context.Metrics.OnDropped("undecodable");
                     AbortForViolation("a message cannot be decoded");
                     return;
                 }
 
-                _context.Metrics.OnReceived(message.Kind);
-                if (!await _inbox.PostAsync(new InboundGossip(this, topic, message)).ConfigureAwait(false))
+                context.Metrics.OnReceived(message.Kind);
+                if (!await inbox.PostAsync(new InboundGossip(this, topic, message)).ConfigureAwait(false))
                     return;
             }
         }
         catch (TransportException e)
         {
-            GossipLog.StreamEnded(_context.Logger, Peer, e.Message);
+            GossipLog.StreamEnded(context.Logger, Peer, e.Message);
         }
         finally
         {
@@ -80,20 +80,20 @@ internal sealed partial class GossipConnection
     /// <summary>Reads a stream's topic. Returns null on end of stream, timeout or protocol violation.</summary>
     private async ValueTask<TopicId?> ReceiveHeaderAsync(ITransportStream stream, FrameBuffer buffer)
     {
-        using var deadline = new Deadline(_context.TimeProvider, HeaderTimeout, "The header of a gossip stream", Peer);
+        using var deadline = new Deadline(context.TimeProvider, HeaderTimeout, "The header of a gossip stream", Peer);
         try
         {
             if (await ReadFrameAsync(stream, buffer, deadline.Token).ConfigureAwait(false) is not { } payload)
                 return null;
             if (GossipCodec.TryDecodeHeader(payload.Span, out var topic))
                 return topic;
-            _context.Metrics.OnDropped("undecodable");
+            context.Metrics.OnDropped("undecodable");
             AbortForViolation("a stream has no topic header");
             return null;
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
-            GossipLog.StreamEnded(_context.Logger, Peer, "the header did not arrive in time");
+            GossipLog.StreamEnded(context.Logger, Peer, "the header did not arrive in time");
             stream.StopSending(CloseCode.None);
             return null;
         }
@@ -114,12 +114,12 @@ internal sealed partial class GossipConnection
     {
         while (true)
         {
-            switch (buffer.TryRead(_context.Options.MaxMessageSize, out var payload))
+            switch (buffer.TryRead(context.Options.MaxMessageSize, out var payload))
             {
                 case FrameStatus.Complete:
                     return payload;
                 case FrameStatus.TooLarge:
-                    _context.Metrics.OnDropped("undecodable");
+                    context.Metrics.OnDropped("undecodable");
                     AbortForViolation("a message is too long");
                     return null;
             }
@@ -130,7 +130,7 @@ internal sealed partial class GossipConnection
                 continue;
             if (buffer.BufferedBytes >= FrameBuffer.HeaderLength)
             {
-                _context.Metrics.OnDropped("undecodable");
+                context.Metrics.OnDropped("undecodable");
                 AbortForViolation("a stream closed in the middle of a message");
             }
 

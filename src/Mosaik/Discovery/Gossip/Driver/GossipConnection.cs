@@ -13,32 +13,17 @@ namespace Mosaik.Discovery.Gossip.Driver;
 /// The settable properties are accessed only by the <see cref="GossipDriver"/> event loop, never by this connection's send and receive
 /// tasks.
 /// </remarks>
-internal sealed partial class GossipConnection
+internal sealed partial class GossipConnection(ITransportConnection transport, GossipContext context, GossipInbox inbox, LogLimiter logLimiter)
 {
     /// <summary>
     /// The maximum number of finished streams to remember, so that shutdown can wait until the peer has acknowledged their data.
     /// </summary>
     private const int MaxFinishedStreams = 8;
 
-    private readonly GossipContext _context;
-    private readonly GossipInbox _inbox;
-    private readonly LogLimiter _logLimiter;
-    private readonly TaskSet _tasks;
+    private readonly TaskSet _tasks = new(context.Scheduler);
     private readonly Dictionary<TopicId, ITransportStream> _streams = [];
     private readonly Queue<ITransportStream> _finishedStreams = new();
     private readonly FrameBatch _batch = new();
-
-    public GossipConnection(ITransportConnection transport, GossipContext context, GossipInbox inbox, LogLimiter logLimiter)
-    {
-        Transport = transport;
-        _context = context;
-        _inbox = inbox;
-        _logLimiter = logLimiter;
-        _tasks = new TaskSet(context.Scheduler);
-        _headerSlotSignal = new Signal(context.Scheduler);
-        SendQueue = new GossipSendQueue(
-            context.Options.SendQueueCapacity, context.Options.SendInterval, context.Scheduler, context.TimeProvider);
-    }
 
     /// <summary>How a connection is used. There can be several connections to the same peer.</summary>
     public enum Use
@@ -53,9 +38,10 @@ internal sealed partial class GossipConnection
         Lingering,
     }
 
-    public ITransportConnection Transport { get; }
+    public ITransportConnection Transport { get; } = transport;
 
-    public GossipSendQueue SendQueue { get; }
+    public GossipSendQueue SendQueue { get; } = new(
+        context.Options.SendQueueCapacity, context.Options.SendInterval, context.Scheduler, context.TimeProvider);
 
     public PeerId Peer => Transport.RemoteId;
 
@@ -86,7 +72,7 @@ internal sealed partial class GossipConnection
         }
         finally
         {
-            await _inbox.PostAsync(new InboundGossip(this, default, null)).ConfigureAwait(false); // always report the close, or the peer stays a neighbor
+            await inbox.PostAsync(new InboundGossip(this, default, null)).ConfigureAwait(false); // always report the close, or the peer stays a neighbor
         }
     }
 
@@ -95,8 +81,8 @@ internal sealed partial class GossipConnection
     {
         if (Transport.CloseInfo is not null)
             return;
-        if (_logLimiter.ShouldLog("gossip violation", out var suppressed))
-            GossipLog.Violation(_context.Logger, Peer, problem, suppressed);
+        if (logLimiter.ShouldLog("gossip violation", out var suppressed))
+            GossipLog.Violation(context.Logger, Peer, problem, suppressed);
         Transport.Abort(CloseCode.ProtocolViolation, CloseCode.ProtocolViolation.Name);
     }
 
@@ -121,7 +107,7 @@ internal sealed partial class GossipConnection
         }
         catch (TransportException e)
         {
-            GossipLog.StreamEnded(_context.Logger, Peer, e.Message); // the connection has closed; RunAsync reports that
+            GossipLog.StreamEnded(context.Logger, Peer, e.Message); // the connection has closed; RunAsync reports that
         }
         finally
         {
@@ -172,7 +158,7 @@ internal sealed partial class GossipConnection
         }
         catch (TransportException e) when (Transport.CloseInfo is null)
         {
-            GossipLog.StreamEnded(_context.Logger, Peer, e.Message);
+            GossipLog.StreamEnded(context.Logger, Peer, e.Message);
             _streams.Remove(lastMessage.Topic);
         }
         finally
@@ -198,7 +184,7 @@ internal sealed partial class GossipConnection
         }
         catch (TransportException e) when (Transport.CloseInfo is null)
         {
-            GossipLog.StreamEnded(_context.Logger, Peer, e.Message);
+            GossipLog.StreamEnded(context.Logger, Peer, e.Message);
         }
         finally
         {

@@ -74,14 +74,14 @@ internal sealed partial class GossipDriver
         _runningDialCount--;
         while (_runningDialCount < MaxConcurrentDials && _queuedDials.TryDequeue(out var next))
         {
-            if (next.IsCancelled)
+            if (next.IsCancellationRequested)
                 next.Dispose();
             else
                 StartDial(next);
         }
 
         dial.Dispose();
-        _context.Metrics.OnDial(connection is not null ? "success" : dial.IsCancelled ? "cancelled" : "failure");
+        _context.Metrics.OnDial(connection is not null ? "success" : dial.IsCancellationRequested ? "cancelled" : "failure");
         if (!_peers.TryGetValue(dial.Peer, out var peer) || peer.Dial != dial)
         {
             connection?.Abort(CloseCode.None, ""); // the dial is no longer needed
@@ -99,7 +99,8 @@ internal sealed partial class GossipDriver
         peer.IsReleased = false;
         if (peer.SendingConnection is not null)
             return;
-        DropPending(peer); // the next message for this peer starts a new dial
+        peer.PendingMessages.Clear();
+        RemoveIfEmpty(peer); // the next message for this peer starts a new dial
         RunCoreStep((core, _) => core.OnPeerDisconnected(dial.Peer));
     }
 

@@ -73,7 +73,7 @@ internal sealed partial class GossipDriver
         if (peer.PendingMessages.Count < _context.Options.SendQueueCapacity)
             return;
         CancelDial(peer);
-        DropPending(peer);
+        RemoveIfEmpty(peer);
         _disconnectedPeers.Enqueue(peer.Id);
     }
 
@@ -281,11 +281,4 @@ internal sealed partial class GossipDriver
     }
 
     private bool RemoveIfEmpty(GossipPeer peer) => peer.IsEmpty && _peers.Remove(peer.Id);
-
-    /// <summary>Drops a peer's pending messages, and removes the peer if it has no connection or dial.</summary>
-    private void DropPending(GossipPeer peer)
-    {
-        peer.PendingMessages.Clear();
-        RemoveIfEmpty(peer);
-    }
 }

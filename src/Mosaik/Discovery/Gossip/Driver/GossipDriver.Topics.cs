@@ -83,9 +83,9 @@ internal sealed partial class GossipDriver
             _topics[handle.Id] = topic = new TopicState(handle.Id);
         handle.State = topic;
         topic.Handles.Add(handle);
-        topic.EventQueues.Add(handle.EventSink);
+        topic.EventQueues.Add(handle.Events);
         foreach (var neighbor in topic.Neighbors)
-            handle.EventSink.Post(new GossipEvent.NeighborUp(neighbor));
+            handle.Events.Post(new GossipEvent.NeighborUp(neighbor));
         try
         {
             RunCoreStep((core, _) => core.Join(handle.Id, peers));

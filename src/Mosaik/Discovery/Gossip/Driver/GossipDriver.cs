@@ -129,7 +129,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         }
 
         didWork |= ProcessLane(Lane.DialResults) | ProcessInbound();
-        for (var i = 0; i < MaxItemsPerIteration && _timers.TryTakeDue(Now, out var timerWork); i++)
+        for (var i = 0; i < MaxItemsPerIteration && _timers.TakeDue(Now) is { } timerWork; i++)
         {
             didWork = true;
             if (timerWork.Timer is { } timer)

@@ -3,8 +3,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <inheritdoc cref="IGossipEvents"/>
-internal sealed class GossipEvents(int capacity, TaskScheduler scheduler, Action onDisposed) : EventQueue<GossipEvent>(capacity, scheduler), IGossipEvents
+/// <summary>
+/// One subscriber's bounded event queue, with a single reader. On overflow the oldest events are dropped, and the next event read is
+/// <see cref="GossipEvent.Lagged"/>.
+/// </summary>
+internal sealed class GossipEvents(int capacity, TaskScheduler scheduler, Action onDisposed) : EventQueue<GossipEvent>(capacity, scheduler), IDisposable
 {
     private bool _isDisposed;
 

@@ -4,26 +4,19 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Gossip.Driver;
 
 /// <summary>The gossip loop's input: four bounded queues of different priority that share one wake-up signal.</summary>
-internal sealed class GossipInbox
+internal sealed class GossipInbox(GossipOptions options, TaskScheduler scheduler)
 {
     private const int AcceptQueueCapacity = 256;
     private const int DialResultCapacity = 64;
 
-    private readonly Mailbox<Action>[] _lanes;
-    private readonly Mailbox<InboundGossip> _inbound;
-    private readonly Signal _signal;
-
-    public GossipInbox(GossipOptions options, TaskScheduler scheduler)
-    {
-        _signal = new Signal(scheduler);
-        _lanes =
-        [
-            new Mailbox<Action>(AcceptQueueCapacity, scheduler),
-            new Mailbox<Action>(options.CommandQueueCapacity, scheduler),
-            new Mailbox<Action>(DialResultCapacity, scheduler),
-        ];
-        _inbound = new Mailbox<InboundGossip>(options.InboundQueueCapacity, scheduler);
-    }
+    private readonly Mailbox<Action>[] _lanes =
+    [
+        new Mailbox<Action>(AcceptQueueCapacity, scheduler),
+        new Mailbox<Action>(options.CommandQueueCapacity, scheduler),
+        new Mailbox<Action>(DialResultCapacity, scheduler),
+    ];
+    private readonly Mailbox<InboundGossip> _inbound = new(options.InboundQueueCapacity, scheduler);
+    private readonly Signal _signal = new(scheduler);
 
     /// <summary>The action queues, in processing order. Received messages are processed after them.</summary>
     public enum Lane

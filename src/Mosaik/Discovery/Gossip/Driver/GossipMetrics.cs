@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
+using System.Text.Json;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery.Gossip.Protocol;
 using Mosaik.Primitives;
@@ -75,18 +76,6 @@ internal sealed class GossipMetrics
             _dials.Add(1, new TagList { { "network", _networkLabel }, { "result", result } });
     }
 
-    private static string GetKindLabel(GossipMessageKind kind) => kind switch
-    {
-        GossipMessageKind.Join => "join",
-        GossipMessageKind.ForwardJoin => "forward-join",
-        GossipMessageKind.Shuffle => "shuffle",
-        GossipMessageKind.ShuffleReply => "shuffle-reply",
-        GossipMessageKind.Neighbor => "neighbor",
-        GossipMessageKind.Disconnect => "disconnect",
-        GossipMessageKind.Gossip => "gossip",
-        GossipMessageKind.Prune => "prune",
-        GossipMessageKind.Graft => "graft",
-        GossipMessageKind.IHave => "ihave",
-        _ => throw new ArgumentOutOfRangeException(nameof(kind)),
-    };
+    private static string GetKindLabel(GossipMessageKind kind) =>
+        kind == GossipMessageKind.IHave ? "ihave" : JsonNamingPolicy.KebabCaseLower.ConvertName(kind.ToString());
 }

@@ -12,14 +12,15 @@ namespace Mosaik.Discovery.Gossip.Driver;
 /// immediately. Further broadcasts are batched until the interval elapses or the queue is half full. A membership message flushes the queue
 /// immediately.
 /// </remarks>
-internal sealed class GossipSendQueue
+/// <param name="capacity">The maximum number of messages.</param>
+/// <param name="interval">How long broadcasts are batched.</param>
+/// <param name="scheduler">Runs the sender's continuations.</param>
+/// <param name="timeProvider">The clock that measures the batching interval.</param>
+internal sealed class GossipSendQueue(int capacity, TimeSpan interval, TaskScheduler scheduler, TimeProvider timeProvider)
 {
     private readonly Lock _lock = new();
     private readonly Queue<Item> _items = new();
-    private readonly int _capacity;
-    private readonly TimeSpan _interval;
-    private readonly TimeProvider _timeProvider;
-    private readonly Signal _signal;
+    private readonly Signal _signal = new(scheduler, timeProvider);
     private SenderState _senderState;
     private long? _dequeuedAt;
     private int _messageCount;
@@ -27,19 +28,6 @@ internal sealed class GossipSendQueue
     private bool _endsWithMarker;
     private long _dequeuedCount;
     private bool _isCompleted;
-
-    /// <summary>Creates an empty queue.</summary>
-    /// <param name="capacity">The maximum number of messages.</param>
-    /// <param name="interval">How long broadcasts are batched.</param>
-    /// <param name="scheduler">Runs the sender's continuations.</param>
-    /// <param name="timeProvider">The clock that measures the batching interval.</param>
-    public GossipSendQueue(int capacity, TimeSpan interval, TaskScheduler scheduler, TimeProvider timeProvider)
-    {
-        _capacity = capacity;
-        _interval = interval;
-        _timeProvider = timeProvider;
-        _signal = new Signal(scheduler, timeProvider);
-    }
 
     private enum SenderState
     {
@@ -58,7 +46,7 @@ internal sealed class GossipSendQueue
         get
         {
             lock (_lock)
-                return _messageCount >= _capacity;
+                return _messageCount >= capacity;
         }
     }
 
@@ -81,7 +69,7 @@ internal sealed class GossipSendQueue
         {
             if (_isCompleted)
                 return true; // the closed connection is reported separately
-            if (_messageCount >= _capacity)
+            if (_messageCount >= capacity)
             {
                 nothingDropped = false;
                 if (message.IsDroppable || !RemoveOldestDroppable())
@@ -91,7 +79,7 @@ internal sealed class GossipSendQueue
             _items.Enqueue(new Item(message, null));
             _endsWithMarker = false;
             _messageCount++;
-            _isUrgent |= !message.IsDroppable || 2 * _messageCount >= _capacity;
+            _isUrgent |= !message.IsDroppable || 2 * _messageCount >= capacity;
             shouldWake = TryClaimWakeUp();
         }
 
@@ -141,7 +129,7 @@ internal sealed class GossipSendQueue
                 {
                     timeout = _isUrgent || _dequeuedAt is not { } lastDequeuedAt
                         ? TimeSpan.Zero
-                        : _interval - _timeProvider.GetElapsedTime(lastDequeuedAt);
+                        : interval - timeProvider.GetElapsedTime(lastDequeuedAt);
                     if (timeout <= TimeSpan.Zero)
                     {
                         DequeueAll(batch);
@@ -178,7 +166,7 @@ internal sealed class GossipSendQueue
         _dequeuedCount += _messageCount;
         _messageCount = 0;
         _isUrgent = false;
-        _dequeuedAt = _timeProvider.GetTimestamp();
+        _dequeuedAt = timeProvider.GetTimestamp();
     }
 
     /// <summary>Returns whether the caller must signal the sender. Marks the sender as busy, so that each wait is signaled only once.</summary>

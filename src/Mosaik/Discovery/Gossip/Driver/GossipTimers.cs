@@ -16,17 +16,7 @@ internal sealed class GossipTimers
 
     public void Set(TimeSpan dueAt, GossipEffect.Schedule timer) => _heap.Enqueue(new TimerWork(null, timer), (dueAt, ++_lastSequence));
 
-    public bool TryTakeDue(TimeSpan now, out TimerWork work)
-    {
-        if (_heap.TryPeek(out work, out var key) && key.At <= now)
-        {
-            _heap.Dequeue();
-            return true;
-        }
-
-        work = default;
-        return false;
-    }
+    public TimerWork? TakeDue(TimeSpan now) => NextDueAt <= now ? _heap.Dequeue() : null;
 
     /// <summary>The work to do when a timer fires: either a callback to run, or a protocol timer to pass to the gossip state machine.</summary>
     [StructLayout(LayoutKind.Auto)]

@@ -8,7 +8,6 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
 {
     private int _disposed;
 
-    /// <inheritdoc/>
     public TopicId Id => id;
 
     /// <inheritdoc/>
@@ -18,10 +17,7 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
     public int MaxContentBytes => GossipCodec.GetMaxContentLength(GossipScope.Swarm, driver.Options.MaxMessageSize);
 
     /// <inheritdoc/>
-    public IGossipEvents Events => events;
-
-    /// <summary>The same object as <see cref="Events"/>, typed so that the gossip event loop can post events to it.</summary>
-    public GossipEvents EventSink => events;
+    public GossipEvents Events => events;
 
     /// <summary>The topic's shared state. The gossip event loop sets it before the subscriber receives this handle.</summary>
     public TopicState? State { get; set; }
@@ -35,24 +31,21 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
         if (content.Length > limit)
             throw new GossipMessageTooLargeException(limit, content.Length);
         ObjectDisposedException.ThrowIf(IsDisposed, this);
-        var copy = content.ToArray();
-        return driver.BroadcastAsync(id, copy, scope, cancellationToken);
+        return driver.BroadcastAsync(id, content.ToArray(), scope, cancellationToken);
     }
 
     /// <inheritdoc/>
     public ValueTask JoinPeersAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default)
     {
         ObjectDisposedException.ThrowIf(IsDisposed, this);
-        PeerId[] copy = [.. peers];
-        return driver.JoinAsync(id, copy, cancellationToken);
+        return driver.JoinAsync(id, [.. peers], cancellationToken);
     }
 
     /// <inheritdoc/>
     public ValueTask CancelJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default)
     {
         ObjectDisposedException.ThrowIf(IsDisposed, this);
-        PeerId[] copy = [.. peers];
-        return driver.CancelJoinsAsync(id, copy, cancellationToken);
+        return driver.CancelJoinsAsync(id, [.. peers], cancellationToken);
     }
 
     /// <inheritdoc/>

@@ -7,12 +7,9 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <param name="Id">The BLAKE3 hash of the content. Decoding does not verify it.</param>
 /// <param name="Content">The bytes.</param>
 /// <param name="Scope">The delivery scope and hop count.</param>
-internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Content, GossipScope Scope) : GossipMessage
+internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Content, GossipScope Scope) : GossipMessage(GossipMessageKind.Gossip)
 {
     private const uint SwarmVariant = 0, NeighborsVariant = 1, ScopeVariantCount = 2;
-
-    /// <inheritdoc/>
-    public override GossipMessageKind Kind => GossipMessageKind.Gossip;
 
     private bool IsIdVerified { get; init; }
 
@@ -44,7 +41,7 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
         return new BroadcastMessage(id, isKnown ? payload : content.ToArray(), scope) { IsIdVerified = isKnown };
     }
 
-    private protected override void WriteBody(ref PostcardWriter writer)
+    public void Write(ref PostcardWriter writer)
     {
         Id.Write(ref writer);
         writer.WriteBytes(Content.Span);

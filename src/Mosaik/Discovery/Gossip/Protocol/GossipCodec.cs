@@ -18,13 +18,7 @@ internal static class GossipCodec
     private const int BroadcastOverhead = 1 + 1 + UniqueId.Length + 1 + 1;
 
     /// <summary>Encodes the first frame of a stream, which names its topic.</summary>
-    public static byte[] EncodeHeader(TopicId topic)
-    {
-        var frame = new byte[PrefixLength + UniqueId.Length];
-        BinaryPrimitives.WriteInt32BigEndian(frame, UniqueId.Length);
-        topic.Value.CopyTo(frame.AsSpan(PrefixLength));
-        return frame;
-    }
+    public static byte[] EncodeHeader(TopicId topic) => CreateFrame(topic.Value.AsSpan());
 
     /// <summary>Decodes the payload of a stream's first frame. Bytes after the topic are ignored.</summary>
     public static bool TryDecodeHeader(ReadOnlySpan<byte> payload, out TopicId topic)
@@ -42,11 +36,10 @@ internal static class GossipCodec
         var writer = new PostcardWriter(stackalloc byte[512]);
         try
         {
-            message.Write(ref writer);
-            var frame = new byte[PrefixLength + writer.Position];
-            BinaryPrimitives.WriteInt32BigEndian(frame, writer.Position);
-            writer.Written.CopyTo(frame.AsSpan(PrefixLength));
-            return frame;
+            writer.WriteVariant((uint)message.Kind >> 8); // the layer
+            writer.WriteVariant((uint)message.Kind & 0xff);
+            WriteBody(message, ref writer);
+            return CreateFrame(writer.Written);
         }
         finally
         {
@@ -96,11 +89,60 @@ internal static class GossipCodec
         _ => PruneMessage.Instance,
     };
 
-    private static int GetVarintLength(int value)
+    private static void WriteBody(GossipMessage message, ref PostcardWriter writer)
     {
-        var length = 1;
-        while ((value >>= 7) > 0)
-            length++;
-        return length;
+        switch (message)
+        {
+            case BroadcastMessage broadcast:
+                broadcast.Write(ref writer);
+                break;
+            case IHaveMessage iHave:
+                writer.WriteCount(iHave.Items.Count);
+                foreach (var item in iHave.Items)
+                {
+                    item.Id.Write(ref writer);
+                    writer.WriteUInt16(item.Round);
+                }
+
+                break;
+            case GraftMessage graft:
+                writer.WriteOption(graft.Id is not null);
+                graft.Id?.Write(ref writer);
+                writer.WriteUInt16(graft.Round);
+                break;
+            case JoinMessage join:
+                GossipPeerInfo.WriteData(ref writer, join.Data);
+                break;
+            case ForwardJoinMessage forwardJoin:
+                forwardJoin.Peer.Write(ref writer);
+                writer.WriteUInt16(forwardJoin.Ttl);
+                break;
+            case ShuffleMessage shuffle:
+                writer.WriteRaw(shuffle.Origin.AsSpan());
+                GossipPeerInfo.WriteList(ref writer, shuffle.Nodes);
+                writer.WriteUInt16(shuffle.Ttl);
+                break;
+            case ShuffleReplyMessage reply:
+                GossipPeerInfo.WriteList(ref writer, reply.Nodes);
+                break;
+            case NeighborMessage neighbor:
+                writer.WriteVariant((uint)neighbor.Priority);
+                GossipPeerInfo.WriteData(ref writer, neighbor.Data);
+                break;
+            case DisconnectMessage disconnect:
+                writer.WriteBool(disconnect.IsAlive);
+                writer.WriteBool(false); // an obsolete field
+                break;
+        }
     }
+
+    private static byte[] CreateFrame(ReadOnlySpan<byte> payload)
+    {
+        var frame = new byte[PrefixLength + payload.Length];
+        BinaryPrimitives.WriteInt32BigEndian(frame, payload.Length);
+        payload.CopyTo(frame.AsSpan(PrefixLength));
+        return frame;
+    }
+
+    private static int GetVarintLength(int value) => (int.Log2(value) / 7) + 1;
 }

@@ -13,37 +13,22 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <para>After each call, the driver must perform the effects in order and clear the list. The driver must pass every scheduled timer to
 /// <see cref="OnTimer"/>, no earlier than its due time.</para>
 /// </remarks>
-internal sealed class GossipCore
+/// <param name="localId">This node.</param>
+/// <param name="localPeerData">The peer data that this node advertises, or null for none.</param>
+/// <param name="options">Settings.</param>
+/// <param name="random">The random source that seeds each topic's random number generator.</param>
+/// <param name="emulatesIrohGossip">Whether to behave exactly like iroh-gossip. Only the simulator sets this.</param>
+internal sealed class GossipCore(PeerId localId, PeerData? localPeerData, GossipOptions options, RandomSource random, bool emulatesIrohGossip = false)
 {
-    private readonly PeerId _localId;
-    private readonly GossipOptions _options;
-    private readonly RandomSource _random;
-    private readonly bool _emulatesIrohGossip;
-    private readonly List<GossipEffect> _effects = [];
-    private readonly Dictionary<TopicId, TopicCore> _topics = [];
-    private readonly List<TopicId> _topicOrder = [];
+    private readonly OrderedDictionary<TopicId, TopicCore> _topics = [];
     private readonly Dictionary<PeerId, HashSet<TopicId>> _topicsByPeer = [];
-    private PeerData? _localPeerData;
-
-    /// <param name="localId">This node.</param>
-    /// <param name="localPeerData">The peer data that this node advertises, or null for none.</param>
-    /// <param name="options">Settings.</param>
-    /// <param name="random">The random source that seeds each topic's random number generator.</param>
-    /// <param name="emulatesIrohGossip">Whether to behave exactly like iroh-gossip. Only the simulator sets this.</param>
-    public GossipCore(PeerId localId, PeerData? localPeerData, GossipOptions options, RandomSource random, bool emulatesIrohGossip = false)
-    {
-        _localId = localId;
-        _localPeerData = localPeerData;
-        _options = options;
-        _random = random;
-        _emulatesIrohGossip = emulatesIrohGossip;
-    }
+    private PeerData? _localPeerData = localPeerData;
 
     /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
     public RttProvider RttProvider { get; init; } = RttProvider.None;
 
     /// <summary>The actions that the driver must perform, in order.</summary>
-    public List<GossipEffect> Effects => _effects;
+    public List<GossipEffect> Effects { get; } = [];
 
     /// <summary>The number of connected peers that have sent a message in any topic.</summary>
     public int TrackedPeerCount => _topicsByPeer.Count;
@@ -62,35 +47,29 @@ internal sealed class GossipCore
     {
         if (!_topics.TryGetValue(topic, out var core))
         {
-            core = new TopicCore(topic, _localId, _localPeerData, _options, Xoshiro256.Fork(_random), _emulatesIrohGossip, RttProvider, _effects);
+            core = new TopicCore(topic, localId, _localPeerData, options, Xoshiro256.Fork(random), emulatesIrohGossip, RttProvider, Effects);
             _topics.Add(topic, core);
-            _topicOrder.Add(topic);
         }
 
-        var firstEffect = _effects.Count;
+        var firstEffect = Effects.Count;
         core.Join(peers);
         FilterDisconnects(topic, firstEffect);
     }
 
     public void Broadcast(TopicId topic, ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now) =>
-        FindTopic(topic)?.Broadcast(content, scope, now);
+        FindTopic(topic)?.Broadcasts.Broadcast(content, scope, now);
 
     /// <summary>Leaves a topic and discards its state.</summary>
     public void Leave(TopicId topic)
     {
         if (!_topics.TryGetValue(topic, out var core))
             return;
-        var firstEffect = _effects.Count;
-        core.Leave();
+        var firstEffect = Effects.Count;
+        core.Membership.Leave();
         FilterDisconnects(topic, firstEffect);
         _topics.Remove(topic);
-        _topicOrder.Remove(topic);
-        foreach ((var peer, var topics) in _topicsByPeer.ToArray())
-        {
-            topics.Remove(topic);
-            if (topics.Count == 0)
-                _topicsByPeer.Remove(peer);
-        }
+        foreach (var peer in _topicsByPeer.Keys.ToArray())
+            ReleasePeer(topic, peer);
     }
 
     public void Receive(PeerId sender, TopicId topic, GossipMessage message, TimeSpan now)
@@ -100,7 +79,7 @@ internal sealed class GossipCore
         if (!_topicsByPeer.TryGetValue(sender, out var topics))
             _topicsByPeer[sender] = topics = [];
         topics.Add(topic);
-        var firstEffect = _effects.Count;
+        var firstEffect = Effects.Count;
         core.Receive(sender, message, now);
         FilterDisconnects(topic, firstEffect);
     }
@@ -109,42 +88,34 @@ internal sealed class GossipCore
     {
         if (!_topics.TryGetValue(topic, out var core))
             return;
-        var firstEffect = _effects.Count;
+        var firstEffect = Effects.Count;
         core.OnTimer(timer, now);
         FilterDisconnects(topic, firstEffect);
     }
 
     /// <summary>Handles a lost connection or a failed dial.</summary>
-    public void OnPeerDisconnected(PeerId peer)
-    {
-        foreach (var topic in _topicOrder)
-        {
-            var firstEffect = _effects.Count;
-            _topics[topic].OnPeerDisconnected(peer);
-            FilterDisconnects(topic, firstEffect);
-        }
-
-        _topicsByPeer.Remove(peer);
-    }
+    public void OnPeerDisconnected(PeerId peer) => RemoveFromAllTopics(peer, core => core.OnPeerDisconnected(peer));
 
     /// <summary>Handles the expected close of the last connection to a peer, after the core has requested the disconnect.</summary>
-    public void OnLastConnectionClosed(PeerId peer)
-    {
-        foreach (var topic in _topicOrder)
-        {
-            var firstEffect = _effects.Count;
-            _topics[topic].OnLastConnectionClosed(peer);
-            FilterDisconnects(topic, firstEffect);
-        }
-
-        _topicsByPeer.Remove(peer);
-    }
+    public void OnLastConnectionClosed(PeerId peer) => RemoveFromAllTopics(peer, core => core.OnLastConnectionClosed(peer));
 
     public void UpdatePeerData(PeerData data)
     {
         _localPeerData = data;
-        foreach (var topic in _topicOrder)
-            _topics[topic].UpdateLocalPeerData(data);
+        foreach (var core in _topics.Values)
+            core.Membership.UpdateLocalPeerData(data);
+    }
+
+    private void RemoveFromAllTopics(PeerId peer, Action<TopicCore> notify)
+    {
+        foreach (var (topic, core) in _topics)
+        {
+            var firstEffect = Effects.Count;
+            notify(core);
+            FilterDisconnects(topic, firstEffect);
+        }
+
+        _topicsByPeer.Remove(peer);
     }
 
     /// <summary>
@@ -153,10 +124,10 @@ internal sealed class GossipCore
     /// </summary>
     private void FilterDisconnects(TopicId topic, int firstEffect)
     {
-        for (var i = firstEffect; i < _effects.Count; i++)
+        for (var i = firstEffect; i < Effects.Count; i++)
         {
-            if (_effects[i] is GossipEffect.DisconnectPeer { Peer: var peer } && !ReleasePeer(topic, peer))
-                _effects.RemoveAt(i--);
+            if (Effects[i] is GossipEffect.DisconnectPeer { Peer: var peer } && !ReleasePeer(topic, peer))
+                Effects.RemoveAt(i--);
         }
     }
 

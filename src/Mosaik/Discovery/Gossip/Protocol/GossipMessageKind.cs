@@ -1,7 +1,7 @@
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>The message types. The high byte is the layer tag (0 = membership, 1 = broadcast), and the low byte is the message tag.</summary>
-internal enum GossipMessageKind
+internal enum GossipMessageKind : ushort
 {
     Join = 0x0000,
     ForwardJoin = 0x0001,

@@ -7,11 +7,11 @@ internal sealed partial class HyParViewCore
 {
     private void OnJoin(PeerId joiningPeer, JoinMessage message)
     {
-        if (joiningPeer == _localId && !_emulatesIrohGossip)
+        if (joiningPeer == localId && !emulatesIrohGossip)
             return;
         // A Join from an existing neighbor means that the neighbor has restarted. Clear any request that is still pending from before the
         // restart, because a pending request would suppress the reply.
-        if (_activeView.Contains(joiningPeer) && !_emulatesIrohGossip)
+        if (_activeView.Contains(joiningPeer) && !emulatesIrohGossip)
         {
             _pendingPeers.Remove(joiningPeer);
             _repliedTo.Remove(joiningPeer);
@@ -19,21 +19,21 @@ internal sealed partial class HyParViewCore
 
         var data = LimitPeerData(joiningPeer, message.Data);
         AddActive(joiningPeer, data, NeighborPriority.High, ReplyKind.ToJoin);
-        var forwardJoin = new ForwardJoinMessage(new GossipPeerInfo(joiningPeer, data), (ushort)_options.ActiveRandomWalkLength);
-        foreach (var peer in _activeView.Items)
+        var forwardJoin = new ForwardJoinMessage(new GossipPeerInfo(joiningPeer, data), (ushort)options.ActiveRandomWalkLength);
+        foreach (var peer in _activeView)
         {
             if (peer != joiningPeer)
-                _effects.Send(peer, forwardJoin);
+                effects.Send(peer, forwardJoin);
         }
     }
 
     private void OnForwardJoin(PeerId sender, ForwardJoinMessage message)
     {
         var joiningPeer = message.Peer.Id;
-        if (joiningPeer == _localId && !_emulatesIrohGossip)
+        if (joiningPeer == localId && !emulatesIrohGossip)
             return;
         var data = LimitPeerData(sender, message.Peer.Data);
-        var ttl = Math.Min(message.Ttl, _options.ActiveRandomWalkLength);
+        var ttl = Math.Min(message.Ttl, options.ActiveRandomWalkLength);
         if (_activeView.Contains(joiningPeer) || ttl == 0 || _activeView.Count <= 1)
         {
             // The peer becomes a neighbor only when it replies, which proves that it is reachable.
@@ -42,11 +42,11 @@ internal sealed partial class HyParViewCore
             return;
         }
 
-        if (ttl == _options.PassiveRandomWalkLength)
+        if (ttl == options.PassiveRandomWalkLength)
             AddPassive(joiningPeer, data);
         if (_pendingPeers.Contains(joiningPeer))
             return;
-        if (_activeView.PickRandom(_random, peer => peer != sender) is { } nextHop)
-            _effects.Send(nextHop, new ForwardJoinMessage(new GossipPeerInfo(joiningPeer, data), (ushort)(ttl - 1)));
+        if (_activeView.PickRandom(random, peer => peer != sender) is { } nextHop)
+            effects.Send(nextHop, new ForwardJoinMessage(new GossipPeerInfo(joiningPeer, data), (ushort)(ttl - 1)));
     }
 }

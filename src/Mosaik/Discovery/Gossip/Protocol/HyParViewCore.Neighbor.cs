@@ -43,11 +43,11 @@ internal sealed partial class HyParViewCore
     /// </summary>
     private void DisconnectIfNotNeighbor(PeerId peer)
     {
-        if (_emulatesIrohGossip || _activeView.Contains(peer) || _pendingPeers.Contains(peer) || _disconnectSent.Contains(peer))
+        if (emulatesIrohGossip || _activeView.Contains(peer) || _pendingPeers.Contains(peer) || _disconnectSent.Contains(peer))
             return;
         AddBounded(_disconnectSent, peer);
-        _effects.Send(peer, new DisconnectMessage(true));
-        _effects.DisconnectPeer(peer);
+        effects.Send(peer, new DisconnectMessage(true));
+        effects.DisconnectPeer(peer);
     }
 
     /// <summary>
@@ -56,7 +56,7 @@ internal sealed partial class HyParViewCore
     /// Otherwise two nodes that mistake replies for requests would reply to each other indefinitely.
     /// </summary>
     private bool TryAcceptRepeatedRequest(PeerId peer) =>
-        !_emulatesIrohGossip && _repliedTo.Contains(peer) && _repeatedRequests.Count < MaxTrackedPeers && _repeatedRequests.Add(peer);
+        !emulatesIrohGossip && _repliedTo.Contains(peer) && _repeatedRequests.Count < MaxTrackedPeers && _repeatedRequests.Add(peer);
 
     private static void AddBounded(HashSet<PeerId> peers, PeerId peer)
     {

@@ -11,33 +11,33 @@ internal sealed partial class HyParViewCore
         _repeatedRequests.Clear();
         _lateReplyExpected.Clear();
         _disconnectSent.Clear();
-        if (_activeView.PickRandom(_random) is { } target)
+        if (_activeView.PickRandom(random) is { } target)
         {
             List<GossipPeerInfo> nodes =
             [
-                .. _activeView.Sample(_random, _options.ShuffleActiveCount, target).Select(GetPeerInfo),
-                .. _passiveView.Sample(_random, _options.ShufflePassiveCount, target).Select(GetPeerInfo),
-                new GossipPeerInfo(_localId, _localPeerData),
+                .. _activeView.Sample(random, options.ShuffleActiveCount, target).Select(GetPeerInfo),
+                .. _passiveView.Sample(random, options.ShufflePassiveCount, target).Select(GetPeerInfo),
+                new GossipPeerInfo(localId, _localPeerData),
             ];
-            SendShuffle(target, _localId, nodes, _options.ShuffleRandomWalkLength);
+            SendShuffle(target, localId, nodes, options.ShuffleRandomWalkLength);
         }
 
-        _effects.Schedule(_options.ShuffleInterval, new GossipTimer.DoShuffle());
+        effects.Schedule(options.ShuffleInterval, new GossipTimer.DoShuffle());
     }
 
     private void OnShuffle(PeerId sender, ShuffleMessage message)
     {
-        if (message.Origin == _localId && !_emulatesIrohGossip)
+        if (message.Origin == localId && !emulatesIrohGossip)
             return; // correct peers never forward a shuffle to its origin
         var nodes = LimitPeerData(sender, message.Nodes);
-        var ttl = Math.Min(message.Ttl, _options.ShuffleRandomWalkLength);
+        var ttl = Math.Min(message.Ttl, options.ShuffleRandomWalkLength);
         if (ttl == 0 || _activeView.Count <= 1)
         {
             foreach (var node in nodes)
                 AddPassive(node.Id, node.Data);
             SendShuffleReply(message.Origin, nodes.Count);
         }
-        else if (_activeView.PickRandom(_random, peer => peer != sender && peer != message.Origin) is { } nextHop)
+        else if (_activeView.PickRandom(random, peer => peer != sender && peer != message.Origin) is { } nextHop)
         {
             SendShuffle(nextHop, message.Origin, nodes, ttl - 1);
         }
@@ -51,14 +51,14 @@ internal sealed partial class HyParViewCore
     }
 
     private void SendShuffle(PeerId recipient, PeerId origin, List<GossipPeerInfo> nodes, int ttl) =>
-        _effects.Send(recipient, new ShuffleMessage(origin, TrimToFrame(nodes, fixedSize: 2 + PeerId.Length + 3), (ushort)ttl));
+        effects.Send(recipient, new ShuffleMessage(origin, TrimToFrame(nodes, fixedSize: 2 + PeerId.Length + 3), (ushort)ttl));
 
     private void SendShuffleReply(PeerId recipient, int count)
     {
-        List<PeerId> peers = [.. _passiveView.Sample(_random, count)];
+        List<PeerId> peers = [.. _passiveView.Sample(random, count)];
         if (peers.Count < count)
-            peers.AddRange(_activeView.Sample(_random, count - peers.Count));
-        _effects.Send(recipient, new ShuffleReplyMessage(TrimToFrame([.. peers.Select(GetPeerInfo)], fixedSize: 2)));
+            peers.AddRange(_activeView.Sample(random, count - peers.Count));
+        effects.Send(recipient, new ShuffleReplyMessage(TrimToFrame([.. peers.Select(GetPeerInfo)], fixedSize: 2)));
     }
 
     /// <summary>
@@ -67,7 +67,7 @@ internal sealed partial class HyParViewCore
     /// </summary>
     private List<GossipPeerInfo> TrimToFrame(List<GossipPeerInfo> nodes, int fixedSize)
     {
-        var availableBytes = _options.MaxMessageSize - 1 - fixedSize - 1; // the last 1 is the list's one-byte count prefix
+        var availableBytes = options.MaxMessageSize - 1 - fixedSize - 1; // the last 1 is the list's one-byte count prefix
         var nodeCount = Math.Min(nodes.Count, availableBytes / GossipPeerInfo.MinimumSize);
         if (nodeCount < nodes.Count)
             nodes.RemoveRange(0, nodes.Count - nodeCount);
@@ -95,7 +95,7 @@ internal sealed partial class HyParViewCore
     {
         if (data is null || data.Length <= _maxPeerDataLength)
             return data;
-        _effects.ReportRejection(sender, GossipFault.BadPeerData);
+        effects.ReportRejection(sender, GossipFault.BadPeerData);
         return null;
     }
 

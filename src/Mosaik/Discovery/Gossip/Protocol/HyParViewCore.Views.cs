@@ -23,14 +23,14 @@ internal sealed partial class HyParViewCore
 
     private bool AddActive(PeerId peer, PeerData? data, NeighborPriority priority, ReplyKind reply)
     {
-        if (peer == _localId)
+        if (peer == localId)
             return false;
         StorePeerData(peer, data);
         if (!_activeView.Contains(peer))
         {
-            if (_activeView.Count >= _options.ActiveViewCapacity)
+            if (_activeView.Count >= options.ActiveViewCapacity)
             {
-                if (priority == NeighborPriority.Low || _activeView.PickRandom(_random) is not { } evictedPeer)
+                if (priority == NeighborPriority.Low || _activeView.PickRandom(random) is not { } evictedPeer)
                     return false;
                 RemoveActiveCore(evictedPeer, RemovalReason.Evicted);
             }
@@ -41,7 +41,7 @@ internal sealed partial class HyParViewCore
             _lateReplyExpected.Remove(peer);
             _disconnectSent.Remove(peer);
             _activeView.Add(peer);
-            _effects.Emit(new GossipEvent.NeighborUp(peer));
+            effects.Emit(new GossipEvent.NeighborUp(peer));
         }
 
         if (reply == ReplyKind.None)
@@ -54,21 +54,21 @@ internal sealed partial class HyParViewCore
 
     private void SendNeighbor(PeerId peer, NeighborPriority priority)
     {
-        if (peer == _localId && !_emulatesIrohGossip)
+        if (peer == localId && !emulatesIrohGossip)
             return;
         MarkForCleanup(peer);
         if (_pendingPeers.Add(peer))
-            _effects.Send(peer, new NeighborMessage(priority, _localPeerData));
+            effects.Send(peer, new NeighborMessage(priority, _localPeerData));
     }
 
     private void AddPassive(PeerId peer, PeerData? data)
     {
-        if (peer == _localId)
+        if (peer == localId)
             return;
         StorePeerData(peer, data);
         if (_activeView.Contains(peer) || _passiveView.Contains(peer))
             return;
-        if (_passiveView.Count >= _options.PassiveViewCapacity && _passiveView.PickRandom(_random) is { } evictedPeer)
+        if (_passiveView.Count >= options.PassiveViewCapacity && _passiveView.PickRandom(random) is { } evictedPeer)
         {
             _passiveView.Remove(evictedPeer);
             MarkForCleanup(evictedPeer);
@@ -79,14 +79,14 @@ internal sealed partial class HyParViewCore
 
     private void StorePeerData(PeerId peer, PeerData? data)
     {
-        if (peer == _localId)
+        if (peer == localId)
             return; // ignore data about this node
         MarkForCleanup(peer);
         if (data is null)
             return;
         var isSame = _peerData.TryGetValue(peer, out var storedData) && storedData.Equals(data);
         if (!isSame && data.Length > 0)
-            _effects.RecordPeerData(peer, data);
+            effects.RecordPeerData(peer, data);
         _peerData[peer] = data;
     }
 
@@ -100,13 +100,13 @@ internal sealed partial class HyParViewCore
     {
         MarkForCleanup(peer);
         _activeView.Remove(peer);
-        _effects.Emit(new GossipEvent.NeighborDown(peer));
-        if (!_emulatesIrohGossip)
+        effects.Emit(new GossipEvent.NeighborDown(peer));
+        if (!emulatesIrohGossip)
             EndHandshake(peer, reason);
         if (reason == RemovalReason.Evicted)
             SendDisconnect(peer, isAlive: true);
         else
-            _effects.DisconnectPeer(peer);
+            effects.DisconnectPeer(peer);
         var movesToPassiveView = reason is RemovalReason.Evicted or RemovalReason.Disconnected
             || (reason == RemovalReason.ConnectionClosed && _livePassivePeers.Remove(peer));
         if (!movesToPassiveView)
@@ -132,22 +132,22 @@ internal sealed partial class HyParViewCore
     {
         AddBounded(_disconnectSent, peer);
         SendShuffleReply(peer, ReplacementPeerCount);
-        _effects.Send(peer, new DisconnectMessage(isAlive));
-        _effects.DisconnectPeer(peer);
+        effects.Send(peer, new DisconnectMessage(isAlive));
+        effects.DisconnectPeer(peer);
     }
 
     /// <summary>Sends a neighbor request to one passive peer if the active view has a free slot.</summary>
     private void RefillActiveView(PeerId? excludedPeer)
     {
-        var usedSlots = _activeView.Count + (_emulatesIrohGossip ? _pendingPeers.Count : _pendingPeers.Count(p => !_activeView.Contains(p)));
-        if (usedSlots >= _options.ActiveViewCapacity)
+        var usedSlots = _activeView.Count + (emulatesIrohGossip ? _pendingPeers.Count : _pendingPeers.Count(p => !_activeView.Contains(p)));
+        if (usedSlots >= options.ActiveViewCapacity)
             return;
-        if (_passiveView.PickRandom(_random, p => p != excludedPeer && !_pendingPeers.Contains(p) && !HasRefused(p)) is not { } candidate)
+        if (_passiveView.PickRandom(random, p => p != excludedPeer && !_pendingPeers.Contains(p) && !HasRefused(p)) is not { } candidate)
             return;
         SendNeighbor(candidate, _activeView.Count == 0 ? NeighborPriority.High : NeighborPriority.Low);
 
         // Allow three round trips: handshake, reply and margin. The candidate's RTT is assumed to be similar to the neighbors'.
-        _effects.Schedule(_options.NeighborRequestTimeout + (3 * RttProvider.GetMaxRtt(_activeView.Items)), new GossipTimer.PendingNeighbor(candidate));
+        effects.Schedule(options.NeighborRequestTimeout + (3 * RttProvider.GetMaxRtt(_activeView)), new GossipTimer.PendingNeighbor(candidate));
     }
 
     /// <summary>
@@ -155,5 +155,5 @@ internal sealed partial class HyParViewCore
     /// ShuffleReply, which triggers another request, so asking the same peers again would cause a message loop. Always false if this node
     /// has no neighbors, because its requests then have high priority and cannot be refused.
     /// </summary>
-    private bool HasRefused(PeerId peer) => !_emulatesIrohGossip && _activeView.Count > 0 && _refusingPeers.Contains(peer);
+    private bool HasRefused(PeerId peer) => !emulatesIrohGossip && _activeView.Count > 0 && _refusingPeers.Contains(peer);
 }

@@ -23,19 +23,15 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <para>The class does no I/O. After each call, perform the requested actions (effects) in order. Pass timers to <see cref="OnTimer"/>,
 /// and report failed connections to <see cref="OnPeerDisconnected"/>.</para>
 /// </remarks>
-internal sealed partial class HyParViewCore
+internal sealed partial class HyParViewCore(
+    PeerId localId, PeerData? localPeerData, GossipOptions options, RandomSource random, bool emulatesIrohGossip, TopicEffects effects)
 {
     /// <summary>The size limit of the peer sets that are cleared at each shuffle.</summary>
     private const int MaxTrackedPeers = 4096;
 
-    private readonly PeerId _localId;
-    private readonly GossipOptions _options;
-    private readonly RandomSource _random;
-    private readonly bool _emulatesIrohGossip;
-    private readonly TopicEffects _effects;
-    private readonly int _maxPeerDataLength;
-    private readonly PeerSet _activeView = new();
-    private readonly PeerSet _passiveView = new();
+    private readonly int _maxPeerDataLength = PeerData.GetMaxLength(options.MaxMessageSize);
+    private readonly List<PeerId> _activeView = [];
+    private readonly List<PeerId> _passiveView = [];
     private readonly HashSet<PeerId> _pendingPeers = [];
     private readonly HashSet<PeerId> _livePassivePeers = [];
     private readonly HashSet<PeerId> _refusingPeers = [];
@@ -45,28 +41,16 @@ internal sealed partial class HyParViewCore
     private readonly HashSet<PeerId> _disconnectSent = [];
     private readonly Dictionary<PeerId, PeerData> _peerData = [];
     private readonly List<PeerId> _cleanupCandidates = [];
-    private PeerData? _localPeerData;
+    private PeerData? _localPeerData = localPeerData;
     private bool _shuffleScheduled;
-
-    public HyParViewCore(
-        PeerId localId, PeerData? localPeerData, GossipOptions options, RandomSource random, bool emulatesIrohGossip, TopicEffects effects)
-    {
-        _localId = localId;
-        _localPeerData = localPeerData;
-        _options = options;
-        _random = random;
-        _emulatesIrohGossip = emulatesIrohGossip;
-        _effects = effects;
-        _maxPeerDataLength = PeerData.GetMaxLength(options.MaxMessageSize);
-    }
 
     /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
     public RttProvider RttProvider { get; init; } = RttProvider.None;
 
     /// <summary>The active view (the neighbors), oldest first.</summary>
-    public IReadOnlyList<PeerId> ActiveView => _activeView.Items;
+    public IReadOnlyList<PeerId> ActiveView => _activeView;
 
-    public IReadOnlyList<PeerId> PassiveView => _passiveView.Items;
+    public IReadOnlyList<PeerId> PassiveView => _passiveView;
 
     /// <summary>Peers that were asked to be neighbors and have not answered.</summary>
     public IReadOnlyCollection<PeerId> PendingPeers => _pendingPeers;
@@ -83,8 +67,8 @@ internal sealed partial class HyParViewCore
     {
         foreach (var peer in peers)
         {
-            if (peer != _localId || _emulatesIrohGossip)
-                _effects.Send(peer, new JoinMessage(_localPeerData));
+            if (peer != localId || emulatesIrohGossip)
+                effects.Send(peer, new JoinMessage(_localPeerData));
         }
 
         CompleteStep();
@@ -121,7 +105,7 @@ internal sealed partial class HyParViewCore
         if (message is ForwardJoinMessage or ShuffleMessage)
             DisconnectIfNotNeighbor(sender);
         if (!_activeView.Contains(sender))
-            _effects.DisconnectPeer(sender);
+            effects.DisconnectPeer(sender);
         CompleteStep();
     }
 
@@ -184,7 +168,7 @@ internal sealed partial class HyParViewCore
     /// </summary>
     public void Leave()
     {
-        foreach (var peer in _activeView.Items.ToArray())
+        foreach (var peer in _activeView.ToArray())
         {
             _activeView.Remove(peer);
             SendDisconnect(peer, isAlive: false);
@@ -219,7 +203,7 @@ internal sealed partial class HyParViewCore
         if (!_shuffleScheduled)
         {
             _shuffleScheduled = true;
-            _effects.Schedule(_options.ShuffleInterval, new GossipTimer.DoShuffle());
+            effects.Schedule(options.ShuffleInterval, new GossipTimer.DoShuffle());
         }
 
         // Discard the state of peers that are no longer active, passive or pending.
@@ -242,12 +226,12 @@ internal sealed partial class HyParViewCore
     [Conditional("CHECKED")]
     private void CheckInvariants()
     {
-        Invariant.Holds(_activeView.Count <= _options.ActiveViewCapacity && _passiveView.Count <= _options.PassiveViewCapacity);
-        Invariant.Holds(!_activeView.Contains(_localId) && !_passiveView.Contains(_localId));
+        Invariant.Holds(_activeView.Count <= options.ActiveViewCapacity && _passiveView.Count <= options.PassiveViewCapacity);
+        Invariant.Holds(!_activeView.Contains(localId) && !_passiveView.Contains(localId));
         Invariant.Holds(_peerData.Count <= _activeView.Count + _passiveView.Count + _pendingPeers.Count, "peer data is kept only for active, passive and pending peers");
         Invariant.Holds(_lateReplyExpected.Count <= MaxTrackedPeers && _disconnectSent.Count <= MaxTrackedPeers);
         for (var i = 0; i < _activeView.Count; i++)
-            Invariant.Holds(!_passiveView.Contains(_activeView.Items[i]));
+            Invariant.Holds(!_passiveView.Contains(_activeView[i]));
     }
 
     private void MarkForCleanup(PeerId peer) => _cleanupCandidates.Add(peer);

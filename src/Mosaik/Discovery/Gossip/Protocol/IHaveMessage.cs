@@ -8,26 +8,13 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// payload with Graft.
 /// </summary>
 /// <param name="Items">The payloads.</param>
-internal sealed record IHaveMessage(IReadOnlyList<AdvertisedPayload> Items) : GossipMessage
+internal sealed record IHaveMessage(IReadOnlyList<AdvertisedPayload> Items) : GossipMessage(GossipMessageKind.IHave)
 {
     private const int MinItemSize = UniqueId.Length + 1, MaxItemSize = UniqueId.Length + 3;
-
-    /// <inheritdoc/>
-    public override GossipMessageKind Kind => GossipMessageKind.IHave;
 
     /// <summary>The maximum number of items per frame. As in Rust, space is reserved for the topic id, layer tag and message header.</summary>
     public static int GetMaxItemCount(int maxMessageSize) => (maxMessageSize - 33 - 3) / MaxItemSize;
 
     public static IHaveMessage Read(ref PostcardReader reader) =>
         new(reader.ReadList(int.MaxValue, static (ref r) => new AdvertisedPayload(new MessageId(r.ReadId()), r.ReadUInt16()), MinItemSize));
-
-    private protected override void WriteBody(ref PostcardWriter writer)
-    {
-        writer.WriteCount(Items.Count);
-        foreach (var item in Items)
-        {
-            item.Id.Write(ref writer);
-            writer.WriteUInt16(item.Round);
-        }
-    }
 }

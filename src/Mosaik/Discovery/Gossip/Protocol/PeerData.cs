@@ -1,21 +1,17 @@
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>The data that a peer advertises about itself. It is opaque to the gossip protocol.</summary>
-internal sealed class PeerData : IEquatable<PeerData>
+/// <param name="bytes">The encoded data. The instance takes ownership of the array.</param>
+internal sealed class PeerData(byte[] bytes) : IEquatable<PeerData>
 {
     /// <summary>
     /// The maximum number of bytes stored per peer. <see cref="GetMaxLength"/> returns a lower limit if gossip messages are small.
     /// </summary>
     public const int MaxStoredLength = 1024;
 
-    private readonly byte[] _bytes;
+    public ReadOnlySpan<byte> Span => bytes;
 
-    /// <summary>Takes ownership of the array.</summary>
-    public PeerData(byte[] bytes) => _bytes = bytes;
-
-    public ReadOnlySpan<byte> Span => _bytes;
-
-    public int Length => _bytes.Length;
+    public int Length => bytes.Length;
 
     /// <summary>
     /// Returns the maximum size of peer data, chosen so that any message about a single peer fits within <paramref name="maxMessageSize"/>.
@@ -23,7 +19,7 @@ internal sealed class PeerData : IEquatable<PeerData>
     public static int GetMaxLength(int maxMessageSize) => Math.Min(MaxStoredLength, maxMessageSize - 64);
 
     /// <inheritdoc/>
-    public bool Equals(PeerData? other) => other is not null && _bytes.AsSpan().SequenceEqual(other._bytes);
+    public bool Equals(PeerData? other) => other is not null && bytes.AsSpan().SequenceEqual(other.Span);
 
     /// <inheritdoc/>
     public override bool Equals(object? obj) => Equals(obj as PeerData);
@@ -32,10 +28,10 @@ internal sealed class PeerData : IEquatable<PeerData>
     public override int GetHashCode()
     {
         var hash = new HashCode();
-        hash.AddBytes(_bytes);
+        hash.AddBytes(bytes);
         return hash.ToHashCode();
     }
 
     /// <inheritdoc/>
-    public override string ToString() => Convert.ToHexStringLower(_bytes);
+    public override string ToString() => Convert.ToHexStringLower(bytes);
 }

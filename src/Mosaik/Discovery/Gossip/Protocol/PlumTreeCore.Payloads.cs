@@ -10,7 +10,7 @@ internal sealed partial class PlumTreeCore
     {
         if (!message.VerifyId())
         {
-            _effects.ReportRejection(sender, GossipFault.BadId);
+            effects.ReportRejection(sender, GossipFault.BadId);
             return;
         }
 
@@ -23,7 +23,7 @@ internal sealed partial class PlumTreeCore
 
         if (message.Scope.IsSwarm)
             OnNewPayload(sender, message, now);
-        _effects.Emit(new GossipEvent.Received(message.Content, message.Scope, sender));
+        effects.Emit(new GossipEvent.Received(message.Content, message.Scope, sender));
     }
 
     /// <summary>Caches a newly received payload and forwards it to the other neighbors.</summary>
@@ -61,12 +61,12 @@ internal sealed partial class PlumTreeCore
                 bestSource = source;
         }
 
-        if (bestSource is not { } closestSource || closestSource.Round >= round || round - closestSource.Round < _options.OptimizationThreshold)
+        if (bestSource is not { } closestSource || closestSource.Round >= round || round - closestSource.Round < options.OptimizationThreshold)
             return;
         if (!_eagerPeers.Contains(closestSource.Peer))
         {
             MakeEager(closestSource.Peer);
-            _effects.Send(closestSource.Peer, new GraftMessage(null, closestSource.Round));
+            effects.Send(closestSource.Peer, new GraftMessage(null, closestSource.Round));
         }
 
         Prune(sender);
@@ -84,14 +84,14 @@ internal sealed partial class PlumTreeCore
         _pruningWindowStart = now;
     }
 
-    private bool MayPrune(MessageId id) => _emulatesIrohGossip || id == _pruningPayload;
+    private bool MayPrune(MessageId id) => emulatesIrohGossip || id == _pruningPayload;
 
     private void Prune(PeerId peer)
     {
         if (!IsNeighbor(peer))
             return;
         MakeLazy(peer);
-        _effects.Send(peer, PruneMessage.Instance);
+        effects.Send(peer, PruneMessage.Instance);
     }
 
     private void OnIHave(PeerId sender, IHaveMessage message, TimeSpan now)
@@ -105,7 +105,7 @@ internal sealed partial class PlumTreeCore
                 continue;
             AddSource(item, sender, now);
             if (_graftTimers.Count < MaxMissingPayloads && _graftTimers.Add(item.Id))
-                _effects.Schedule(graftDelay ??= GetFirstGraftDelay(), new GossipTimer.SendGraft(item.Id));
+                effects.Schedule(graftDelay ??= GetFirstGraftDelay(), new GossipTimer.SendGraft(item.Id));
         }
     }
 
@@ -113,7 +113,7 @@ internal sealed partial class PlumTreeCore
     /// Returns how long to wait for an advertised payload before requesting it. The delay includes four round trips (eight hops), because
     /// the payload's path through the tree can be that much longer than the advertisement's path without needing replacement.
     /// </summary>
-    private TimeSpan GetFirstGraftDelay() => _options.GraftTimeout1 + (4 * RttProvider.GetMaxRtt(_eagerPeers.Concat(_lazyPeers)));
+    private TimeSpan GetFirstGraftDelay() => options.GraftTimeout1 + (4 * RttProvider.GetMaxRtt(_eagerPeers.Concat(_lazyPeers)));
 
     private void AddSource(AdvertisedPayload item, PeerId sender, TimeSpan now)
     {
@@ -146,8 +146,8 @@ internal sealed partial class PlumTreeCore
         if (sources.Count == 0)
             _missingPayloads.Remove(id, out _);
         MakeEager(source.Peer);
-        _effects.Send(source.Peer, new GraftMessage(id, source.Round));
-        _effects.Schedule(_options.GraftTimeout2 + (1.1 * RttProvider.GetRtt(source.Peer)), new GossipTimer.SendGraft(id));
+        effects.Send(source.Peer, new GraftMessage(id, source.Round));
+        effects.Schedule(options.GraftTimeout2 + (1.1 * RttProvider.GetRtt(source.Peer)), new GossipTimer.SendGraft(id));
     }
 
     private void OnGraft(PeerId sender, GraftMessage message)
@@ -156,7 +156,7 @@ internal sealed partial class PlumTreeCore
             return;
         MakeEager(sender);
         if (message.Id is { } id && _recentPayloads.TryGet(id, out var content, out var round))
-            _effects.Send(sender, new BroadcastMessage(id, content, GossipScope.FromSwarmRound(round)));
+            effects.Send(sender, new BroadcastMessage(id, content, GossipScope.FromSwarmRound(round)));
     }
 
     private void CachePayload(BroadcastMessage message, TimeSpan now)
@@ -175,8 +175,8 @@ internal sealed partial class PlumTreeCore
 
     private void Sweep(TimeSpan now)
     {
-        _recentPayloads.RemoveOlderThan(_options.MessageCacheRetention, _options.MessageIdRetention, now);
-        _missingPayloads.RemoveOlderThan(_options.MessageIdRetention, now);
-        _effects.Schedule(_options.CacheSweepInterval, new GossipTimer.Sweep());
+        _recentPayloads.RemoveOlderThan(options.MessageCacheRetention, options.MessageIdRetention, now);
+        _missingPayloads.RemoveOlderThan(options.MessageIdRetention, now);
+        effects.Schedule(options.CacheSweepInterval, new GossipTimer.Sweep());
     }
 }

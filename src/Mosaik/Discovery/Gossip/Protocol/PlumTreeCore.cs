@@ -21,7 +21,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <para>The class keeps up to 65,536 message ids for 90 s and 16 MiB of payloads for 30 s. It tracks up to 4096 missing payloads with 8
 /// sources each. The oldest items are evicted first.</para>
 /// </remarks>
-internal sealed partial class PlumTreeCore
+internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, bool> isActive, bool emulatesIrohGossip, TopicEffects effects)
 {
     /// <summary>The maximum number of ids kept for deduplication.</summary>
     internal const int MaxRecentIds = 65_536;
@@ -39,12 +39,8 @@ internal sealed partial class PlumTreeCore
     /// </summary>
     private static readonly TimeSpan PruningWindow = TimeSpan.FromSeconds(1);
 
-    private readonly GossipOptions _options;
-    private readonly Func<PeerId, bool> _isActive;
-    private readonly bool _emulatesIrohGossip;
-    private readonly TopicEffects _effects;
-    private readonly SortedPeers _eagerPeers = new();
-    private readonly SortedPeers _lazyPeers = new();
+    private readonly List<PeerId> _eagerPeers = [];
+    private readonly List<PeerId> _lazyPeers = [];
     private readonly SortedList<PeerId, List<AdvertisedPayload>> _lazyQueue = [];
     private readonly AgeOrderedMap<MessageId, List<Source>> _missingPayloads = new();
     private readonly RecentPayloads _recentPayloads = new();
@@ -54,14 +50,6 @@ internal sealed partial class PlumTreeCore
     private bool _dispatchScheduled;
     private TimeSpan _nextDispatchAt;
     private bool _sweepScheduled;
-
-    public PlumTreeCore(GossipOptions options, Func<PeerId, bool> isActive, bool emulatesIrohGossip, TopicEffects effects)
-    {
-        _options = options;
-        _isActive = isActive;
-        _emulatesIrohGossip = emulatesIrohGossip;
-        _effects = effects;
-    }
 
     /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
     public RttProvider RttProvider { get; init; } = RttProvider.None;
@@ -90,16 +78,13 @@ internal sealed partial class PlumTreeCore
     public void OnNeighborDown(PeerId peer)
     {
         EnsureSweepScheduled();
-        List<MessageId>? idsWithoutSource = null;
-        foreach ((var id, var sources) in _missingPayloads.Entries)
+        foreach ((var id, var sources) in _missingPayloads.Entries) // the map allows removal during enumeration
         {
             sources.RemoveAll(s => s.Peer == peer);
             if (sources.Count == 0)
-                (idsWithoutSource ??= []).Add(id);
+                _missingPayloads.Remove(id, out _);
         }
 
-        foreach (var id in idsWithoutSource ?? [])
-            _missingPayloads.Remove(id, out _);
         _eagerPeers.Remove(peer);
         _lazyPeers.Remove(peer);
         _lazyQueue.Remove(peer);
@@ -172,21 +157,22 @@ internal sealed partial class PlumTreeCore
         if (_sweepScheduled)
             return;
         _sweepScheduled = true;
-        _effects.Schedule(_options.CacheSweepInterval, new GossipTimer.Sweep());
+        effects.Schedule(options.CacheSweepInterval, new GossipTimer.Sweep());
     }
 
-    private bool IsNeighbor(PeerId peer) => _emulatesIrohGossip || _isActive(peer);
+    private bool IsNeighbor(PeerId peer) => emulatesIrohGossip || isActive(peer);
 
-    private void MakeEager(PeerId peer)
-    {
-        _lazyPeers.Remove(peer);
-        _eagerPeers.Add(peer);
-    }
+    private void MakeEager(PeerId peer) => Move(peer, _lazyPeers, _eagerPeers);
 
-    private void MakeLazy(PeerId peer)
+    private void MakeLazy(PeerId peer) => Move(peer, _eagerPeers, _lazyPeers);
+
+    // The lists stay sorted, so that the order of sends is deterministic. Unlike a SortedSet, a list is enumerated without allocating.
+    private static void Move(PeerId peer, List<PeerId> from, List<PeerId> to)
     {
-        _eagerPeers.Remove(peer);
-        _lazyPeers.Add(peer);
+        from.Remove(peer);
+        var index = to.BinarySearch(peer);
+        if (index < 0)
+            to.Insert(~index, peer);
     }
 
     private void EagerPush(BroadcastMessage message, PeerId? except)
@@ -194,7 +180,7 @@ internal sealed partial class PlumTreeCore
         foreach (var peer in _eagerPeers)
         {
             if (peer != except)
-                _effects.Send(peer, message);
+                effects.Send(peer, message);
         }
     }
 
@@ -214,27 +200,27 @@ internal sealed partial class PlumTreeCore
         _dispatchScheduled = true;
         // Send advertisements promptly when traffic is low. Under load, batch them, because they would otherwise make up most of the
         // messages.
-        var delay = _emulatesIrohGossip || now + _options.DispatchTimeout >= _nextDispatchAt
-            ? _options.DispatchTimeout
+        var delay = emulatesIrohGossip || now + options.DispatchTimeout >= _nextDispatchAt
+            ? options.DispatchTimeout
             : _nextDispatchAt - now;
-        _nextDispatchAt = now + delay + _options.DispatchInterval;
-        _effects.Schedule(delay, new GossipTimer.Dispatch());
+        _nextDispatchAt = now + delay + options.DispatchInterval;
+        effects.Schedule(delay, new GossipTimer.Dispatch());
     }
 
     private void DispatchAdvertisements()
     {
-        var limit = IHaveMessage.GetMaxItemCount(_options.MaxMessageSize);
+        var limit = IHaveMessage.GetMaxItemCount(options.MaxMessageSize);
         for (var index = 0; index < _lazyQueue.Count; index++)
         {
             (var peer, var queue) = (_lazyQueue.GetKeyAtIndex(index), _lazyQueue.GetValueAtIndex(index));
             if (queue.Count <= limit)
             {
-                _effects.Send(peer, new IHaveMessage(queue));
+                effects.Send(peer, new IHaveMessage(queue));
                 continue;
             }
 
             for (var i = 0; i < queue.Count; i += limit)
-                _effects.Send(peer, new IHaveMessage(queue.GetRange(i, Math.Min(limit, queue.Count - i))));
+                effects.Send(peer, new IHaveMessage(queue.GetRange(i, Math.Min(limit, queue.Count - i))));
         }
 
         _lazyQueue.Clear();

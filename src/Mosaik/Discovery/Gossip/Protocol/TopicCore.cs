@@ -38,9 +38,6 @@ internal sealed class TopicCore
 
     public void Join(IEnumerable<PeerId> peers) => RunMembershipStep(m => m.Join(peers));
 
-    public void Broadcast(ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now) =>
-        Broadcasts.Broadcast(content, scope, now);
-
     public void Receive(PeerId sender, GossipMessage message, TimeSpan now)
     {
         if (message.IsBroadcastLayer)
@@ -69,10 +66,6 @@ internal sealed class TopicCore
     }
 
     public void OnLastConnectionClosed(PeerId peer) => RunMembershipStep(m => m.OnLastConnectionClosed(peer));
-
-    public void UpdateLocalPeerData(PeerData data) => Membership.UpdateLocalPeerData(data);
-
-    public void Leave() => Membership.Leave();
 
     // A separate method, so that Receive does not allocate the closure for every payload.
     private void ReceiveMembership(PeerId sender, GossipMessage message) => RunMembershipStep(m => m.Receive(sender, message));

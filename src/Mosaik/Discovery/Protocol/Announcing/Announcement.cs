@@ -24,13 +24,7 @@ internal static class Announcement
     public static int GetEncodedLength(SignedPeerEntry entry) => 1 + entry.Bytes.Length;
 
     /// <summary>Encodes an entry. The same entry always yields the same bytes.</summary>
-    public static byte[] Encode(SignedPeerEntry entry)
-    {
-        var content = new byte[GetEncodedLength(entry)];
-        content[0] = (byte)EntryVariant;
-        entry.Bytes.Span.CopyTo(content.AsSpan(1));
-        return content;
-    }
+    public static byte[] Encode(SignedPeerEntry entry) => [(byte)EntryVariant, .. entry.Bytes.Span];
 
     public static byte[] Encode(Departure departure)
     {

@@ -80,15 +80,11 @@ internal sealed record Departure(
             PeerId.FromRawUnchecked(id), // validated by the signature check, which precedes any use
             version,
             Encoding.ASCII.GetString(timestampBytes),
-            FloorToMilliseconds(timestamp),
+            timestamp.ToUnixTimeMilliseconds(),
             Signature.FromRaw(signature));
         return true;
     }
 
     /// <summary>The maximum length of a received timestamp string. Any RFC 3339 time with nanoseconds and an offset fits.</summary>
     private const int MaxTimestampLength = 64;
-
-    // Divide before subtracting the epoch. Ticks are never negative, so the division also rounds down for times before 1970.
-    private static long FloorToMilliseconds(DateTimeOffset time) =>
-        (time.UtcTicks / TimeSpan.TicksPerMillisecond) - (DateTimeOffset.UnixEpoch.Ticks / TimeSpan.TicksPerMillisecond);
 }

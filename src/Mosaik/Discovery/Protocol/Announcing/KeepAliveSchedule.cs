@@ -1,3 +1,4 @@
+using Mosaik.Primitives;
 using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
@@ -23,9 +24,6 @@ internal sealed class KeepAliveSchedule(DiscoveryOptions options, RandomSource r
     }
 
     /// <summary>Returns a nonnegative delay that is uniformly distributed between interval × (1 − jitter) and interval × (1 + jitter).</summary>
-    public static TimeSpan ComputeDelay(TimeSpan interval, double jitter, double randomFraction)
-    {
-        var delay = interval * (1 - jitter + (2 * jitter * randomFraction));
-        return delay > TimeSpan.Zero ? delay : TimeSpan.Zero;
-    }
+    public static TimeSpan ComputeDelay(TimeSpan interval, double jitter, double randomFraction) =>
+        TimeMath.Max(interval * (1 - jitter + (2 * jitter * randomFraction)), TimeSpan.Zero);
 }

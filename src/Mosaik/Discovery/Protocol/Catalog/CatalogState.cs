@@ -95,15 +95,13 @@ internal sealed record CatalogState
     /// Checks whether the catalog would accept an entry, without verifying its signature. Returns the reason for rejection, or null.
     /// </summary>
     public UpsertResult? Precheck(in ParsedPeerEntry entry, long nowMs) =>
-        Precheck(entry.Id, entry.NetworkId, entry.Version, entry.IsRustPeer, nowMs);
-
-    private UpsertResult? Precheck(PeerId id, NetworkId network, PeerVersion newVersion, bool isRustPeer, long nowMs) => UpsertRules.Precheck(
-        network == Network,
-        id == LocalId,
-        newVersion,
-        SignedEntries.TryGetValue(id, out var storedEntry) ? storedEntry.Version : null,
-        Tombstones.TryGetValue(id, out var tombstone) && tombstone.IsUnexpired(nowMs) ? tombstone : null,
-        GetTimeLimits(nowMs, isRustPeer));
+        UpsertRules.Precheck(
+        entry.NetworkId == Network,
+        entry.Id == LocalId,
+        entry.Version,
+        SignedEntries.TryGetValue(entry.Id, out var storedEntry) ? storedEntry.Version : null,
+        Tombstones.TryGetValue(entry.Id, out var tombstone) && tombstone.IsUnexpired(nowMs) ? tombstone : null,
+        GetTimeLimits(nowMs, entry.IsRustPeer));
 }
 
 /// <summary>An unsigned entry that the local application inserted.</summary>

@@ -18,21 +18,17 @@ internal sealed class SnapshotScan
     /// <summary>The minimum encoded size of a signed entry: an empty protocol string, empty sets, one-byte varints and the signature.</summary>
     private const int MinimumEntrySize = 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
-    private readonly List<ParsedPeerEntry> _candidates = [];
-    private readonly List<(PeerId Id, UpsertResult Result)> _rejections = [];
-    private readonly List<PeerId> _listedPeers = [];
-
     private SnapshotScan()
     {
     }
 
     /// <summary>The entries to verify. They are either new to the catalog, or were signed under this node's id by another process.</summary>
-    public IReadOnlyList<ParsedPeerEntry> Candidates => _candidates;
+    public List<ParsedPeerEntry> Candidates { get; } = [];
 
     /// <summary>The entries that were rejected without verification, with the reasons.</summary>
-    public IReadOnlyList<(PeerId Id, UpsertResult Result)> Rejections => _rejections;
+    public List<(PeerId Id, UpsertResult Result)> Rejections { get; } = [];
 
-    public IReadOnlyList<PeerId> ListedPeers => _listedPeers;
+    public List<PeerId> ListedPeers { get; } = [];
 
     /// <summary>
     /// Whether the sender is an observer (a read-only node). Observers identify themselves with a special, already expired version.
@@ -89,7 +85,7 @@ internal sealed class SnapshotScan
         if (!PeerEntryLayout.TryReadHead(ref reader, out var layout))
             return false;
         var id = PeerId.FromRawUnchecked(payload.Span.Slice(start + layout.AddressStart, PeerId.Length));
-        _listedPeers.Add(id);
+        ListedPeers.Add(id);
         if (state.SignedEntries.TryGetValue(id, out var storedEntry) && payload.Span[start..].StartsWith(storedEntry.Bytes.Span))
         {
             UnchangedCount++;
@@ -106,9 +102,9 @@ internal sealed class SnapshotScan
             ? UpsertResult.Invalid
             : state.Precheck(entry, nowMs);
         if (rejection is null || (rejection == UpsertResult.Self && !isOwnVersion(layout.Version)))
-            _candidates.Add(entry);
+            Candidates.Add(entry);
         else
-            _rejections.Add((id, rejection.Value));
+            Rejections.Add((id, rejection.Value));
         return true;
     }
 }

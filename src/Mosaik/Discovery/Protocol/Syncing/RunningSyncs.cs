@@ -7,17 +7,14 @@ internal sealed class RunningSyncs
 {
     private readonly Dictionary<PeerId, List<RunningSync>> _byPeer = [];
     private readonly Dictionary<long, RunningSync> _byId = [];
+    private readonly int[] _countsByKind = new int[Enum.GetValues<SyncKind>().Length];
     private long _lastId;
 
     public int BackgroundCount { get; private set; }
 
-    public int RefreshCount { get; private set; }
-
-    public int LearnedPeerCount { get; private set; }
-
-    public int ReconnectCount { get; private set; }
-
     public int GetCount(PeerId peer) => GetPeerSyncs(peer).Count;
+
+    public int GetCount(SyncKind kind) => _countsByKind[(int)kind];
 
     /// <summary>Returns the most recently started sync with a peer, or null.</summary>
     public RunningSync? FindLatest(PeerId peer) => GetPeerSyncs(peer) is [.., var latest] ? latest : null;
@@ -34,7 +31,7 @@ internal sealed class RunningSyncs
     public SyncStart Start(PeerId peer, SyncKind kind, bool isBackground)
     {
         var sync = new RunningSync(++_lastId, peer, kind);
-        AdjustCount(kind, 1);
+        _countsByKind[(int)kind]++;
         if (!_byPeer.TryGetValue(peer, out var peerSyncs))
             _byPeer[peer] = peerSyncs = [];
         peerSyncs.Add(sync);
@@ -63,24 +60,8 @@ internal sealed class RunningSyncs
             _byPeer.Remove(sync.Peer);
         if (sync.IsBackground)
             BackgroundCount--;
-        AdjustCount(sync.Kind, -1);
+        _countsByKind[(int)sync.Kind]--;
         return sync;
-    }
-
-    private void AdjustCount(SyncKind kind, int delta)
-    {
-        switch (kind)
-        {
-            case SyncKind.Refresh:
-                RefreshCount += delta;
-                break;
-            case SyncKind.Learned:
-                LearnedPeerCount += delta;
-                break;
-            case SyncKind.Reconnect:
-                ReconnectCount += delta;
-                break;
-        }
     }
 
     private List<RunningSync> GetPeerSyncs(PeerId peer) => _byPeer.GetValueOrDefault(peer) ?? [];

@@ -127,19 +127,15 @@ internal sealed partial class SyncTable
             else if (isFresh(timer.Id) || peer.IsPersistent(now))
                 Enqueue(timer.Id, peer);
             else if (!peer.IsBootstrap)
-                Remove(timer.Id, peer);
+                _peers.Remove(timer.Id);
         }
     }
 
     private void RecheckSynced(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> isFresh)
     {
-        if (peer.HasLostConnection)
+        if (peer.HasLostConnection || peer.IsMissing)
         {
             peer.HasLostConnection = false;
-            Enqueue(id, peer);
-        }
-        else if (peer.IsMissing)
-        {
             Enqueue(id, peer);
         }
         else if (_refreshInterval is not null)
@@ -169,7 +165,7 @@ internal sealed partial class SyncTable
         }
         else
         {
-            Remove(id, peer);
+            _peers.Remove(id);
         }
     }
 }

@@ -62,7 +62,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     /// <summary>Whether gossip distributes this node's entry. If so, syncs are needed only to recover entries that gossip has missed.</summary>
     private bool UsesGossip => _refreshInterval is null;
 
-    private bool CanStartLearnedPeerSync => !UsesGossip || _runningSyncs.LearnedPeerCount < MaxLearnedPeerSyncs;
+    private bool CanStartLearnedPeerSync => !UsesGossip || _runningSyncs.GetCount(SyncKind.Learned) < MaxLearnedPeerSyncs;
 
     public void AddCandidate(PeerId id, SyncReason reason, TimeSpan now, TimeSpan retryPeriod)
     {
@@ -139,7 +139,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
         if (_skippedPeers.Remove(id))
             return;
         if (_peers.TryGetValue(id, out var peer) && !peer.IsBootstrap)
-            Remove(id, peer);
+            _peers.Remove(id);
         else if (peer is not null)
         {
             peer.IsMissing = false;
@@ -291,12 +291,6 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
 
     private PeerSyncState FindOrAdd(PeerId id) => Find(id) ?? (_peers[id] = new PeerSyncState());
 
-    private void Remove(PeerId id, PeerSyncState peer)
-    {
-        peer.InvalidateTimers();
-        _peers.Remove(id);
-    }
-
     /// <summary>
     /// Marks the peer as synced without running a sync. The last sync time is not updated, so the peer is due immediately if periodic syncs
     /// are enabled later.
@@ -323,10 +317,10 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
         if (_priorityQueue.TryTake(IsQueued, out var nextPeer))
             return nextPeer;
         kind = SyncKind.Refresh;
-        if (_runningSyncs.RefreshCount < MaxRefreshSyncs && _refreshQueue.TryTake(IsQueued, out nextPeer))
+        if (_runningSyncs.GetCount(SyncKind.Refresh) < MaxRefreshSyncs && _refreshQueue.TryTake(IsQueued, out nextPeer))
             return nextPeer;
         kind = SyncKind.Reconnect;
-        if (_runningSyncs.ReconnectCount < MaxReconnectSyncs && _reconnectQueue.TryTake(IsQueued, out nextPeer))
+        if (_runningSyncs.GetCount(SyncKind.Reconnect) < MaxReconnectSyncs && _reconnectQueue.TryTake(IsQueued, out nextPeer))
             return nextPeer;
         kind = SyncKind.Learned;
         return CanStartLearnedPeerSync && _learnedQueue.TryTake(IsQueued, UsesGossip, out nextPeer) ? nextPeer : null;

@@ -122,12 +122,12 @@ internal sealed partial class BondManager
         }
 
         var driver = _context.Discovery.Driver;
-        var (verifiedEntries, failedCount) = await driver.Verification.VerifyAsync(unverifiedEntries, CancellationToken.None).ConfigureAwait(false);
-        if (failedCount > 0)
+        var (verifiedEntries, faults) = await driver.Verification.VerifyWithFaultsAsync(unverifiedEntries, CancellationToken.None).ConfigureAwait(false);
+        if (faults.Count > 0)
         {
-            _context.Metrics.Bonds.RecordRejectedEntries(failedCount);
+            _context.Metrics.Bonds.RecordRejectedEntries(faults.Count);
             if (_context.LogLimiter.ShouldLog(nameof(GroupsLog.InvalidEntries), out var suppressed))
-                GroupsLog.InvalidEntries(_context.Logger, _context.GroupId, sender, failedCount, suppressed);
+                GroupsLog.InvalidEntries(_context.Logger, _context.GroupId, sender, faults.Count, suppressed);
         }
 
         if (verifiedEntries.Count > 0)
