@@ -163,7 +163,7 @@ public sealed class StreamDiagnosticsTests : IDisposable
     [Fact]
     public void Reads_complete_after_the_producer_discovery_loop_fails() => _world.Run(async () =>
     {
-        var clock = new FailingClock(_world.Time, "FollowAsync");
+        var clock = new FailingClock(_world.Time, "TrackProducersAsync");
         var node = await _world.StartAsync(clock: clock);
         var consumer = node.Streams.Consume<int>(Name);
         var reading = consumer.WaitToReadAsync();
