@@ -55,6 +55,25 @@ public sealed class RelayPathsTests
     }
 
     [Fact]
+    public void Probing_speeds_up_again_after_the_home_relay_is_lost() => Run(async world =>
+    {
+        world.Relays.Start(First);
+        world.Relays.Start(Second);
+        await using var paths = PathsOf(world.Scheduler, world.Relays);
+        paths.Start();
+        await world.DelayAsync(100);
+        Assert.NotNull(paths.HomeUrl);
+        world.Relays.Stop(First);
+        world.Relays.Stop(Second);
+        while (paths.HomeUrl is not null)
+            await world.DelayAsync(0.1);
+
+        world.Relays.Start(First);
+        await world.DelayAsync(5);
+        Assert.Equal(First, paths.HomeUrl);
+    });
+
+    [Fact]
     public void A_relay_only_node_detects_a_network_change()
     {
         var scheduler = new SimulationScheduler();

@@ -162,12 +162,14 @@ internal sealed class RelayManager : IAsyncDisposable
     {
         try
         {
-            var interval = MinProbeInterval;
+            var backoff = MinProbeInterval;
             while (true)
             {
                 await ProbeAllAsync(_stop.Token).ConfigureAwait(false);
                 // Without a home relay, probe more often, with exponential backoff.
-                interval = HomeUrl is null ? Min(2 * interval, ProbeInterval) : ProbeInterval;
+                var hasHome = HomeUrl is not null;
+                backoff = hasHome ? MinProbeInterval : Min(2 * backoff, ProbeInterval);
+                var interval = hasHome ? ProbeInterval : backoff;
                 await WaitForNextRoundAsync(interval * (1 - Jitter + (2 * Jitter * _options.Random.NextDouble()))).ConfigureAwait(false);
             }
         }
