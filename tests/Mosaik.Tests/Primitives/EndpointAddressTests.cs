@@ -101,9 +101,10 @@ public sealed class EndpointAddressTests
     [InlineData("""{"id":"00","addrs":[]}""")]
     [InlineData("""{"id":"3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29","addrs":[{"Ip":"x"}]}""")]
     [InlineData("""{"id":"3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29","addrs":[{"Custom":{"id":1,"data":"0"}}]}""")]
+    [InlineData("""{"id":"3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29","addrs":[{"Custom":{"id":"1","data":"00"}}]}""")]
     [InlineData("""{"id":"3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29","addrs":{}}""")]
     public void Malformed_json_is_refused(string json) =>
-        Assert.Throws<JsonException>(() => JsonSerializer.Deserialize<EndpointAddress>(json));
+        Assert.Null(Assert.Throws<JsonException>(() => JsonSerializer.Deserialize<EndpointAddress>(json)).InnerException);
 
     [Theory]
     [InlineData("")]

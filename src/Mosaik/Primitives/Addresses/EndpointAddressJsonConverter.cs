@@ -81,7 +81,7 @@ internal sealed class EndpointAddressJsonConverter : JsonConverter<EndpointAddre
     private static TransportAddress.Custom? TryReadCustom(JsonElement element)
     {
         if (element.ValueKind != JsonValueKind.Object
-            || !element.TryGetProperty("id", out var id) || !id.TryGetUInt64(out var transport)
+            || !element.TryGetProperty("id", out var id) || id.ValueKind != JsonValueKind.Number || !id.TryGetUInt64(out var transport)
             || !element.TryGetProperty("data", out var data) || data.ValueKind != JsonValueKind.String)
         {
             return null;
