@@ -315,7 +315,8 @@ public sealed record QuicOptions
         ThrowIfOutOfRange(AcceptQueueCapacity, 1, int.MaxValue, nameof(AcceptQueueCapacity));
         ThrowIfOutOfRange(MaxConnections, 1, int.MaxValue, nameof(MaxConnections));
         ThrowIfOutOfRange(EndpointReceiveBudget, 1, long.MaxValue, nameof(EndpointReceiveBudget));
-        if (BusyPolling < TimeSpan.Zero || BusyPolling > LongestBusyPolling)
+        ThrowIfNegative(BusyPolling, nameof(BusyPolling));
+        if (BusyPolling > LongestBusyPolling)
             throw CreateInvalidOptionException(nameof(BusyPolling), $"is {BusyPolling}, but must be at most {LongestBusyPolling}");
         if (TimeProvider is null)
             throw CreateInvalidOptionException(nameof(TimeProvider), "must not be null");

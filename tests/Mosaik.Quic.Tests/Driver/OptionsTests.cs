@@ -48,6 +48,12 @@ public sealed class OptionsTests
     }
 
     [Fact]
+    public void Negative_busy_polling_is_reported_as_negative() => Assert.StartsWith(
+        "BusyPolling must not be negative.",
+        Assert.Throws<ArgumentException>((Valid with { BusyPolling = TimeSpan.FromTicks(-1) }).Validate).Message,
+        StringComparison.Ordinal);
+
+    [Fact]
     public void An_explicit_window_grows_only_if_a_maximum_is_set()
     {
         static (long, long) Largest(QuicOptions o) => (o.MaxStreamReceiveWindow, o.MaxConnectionReceiveWindow);
