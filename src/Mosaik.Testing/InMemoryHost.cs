@@ -61,6 +61,10 @@ public sealed class InMemoryHost
     public void Rebind()
     {
         foreach (var socket in _sockets)
-            socket.MoveTo(new IPEndPoint(Address, _nextPort++));
+        {
+            while (!socket.TryMoveTo(new IPEndPoint(Address, _nextPort)))
+                _nextPort++;
+            _nextPort++;
+        }
     }
 }

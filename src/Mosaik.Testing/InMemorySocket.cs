@@ -19,12 +19,14 @@ internal sealed class InMemorySocket(InMemoryDatagramNetwork network, IPEndPoint
     public DatagramSendResult Send(in OutgoingDatagrams datagrams) =>
         Receiver is null ? DatagramSendResult.Unreachable : network.Send(this, datagrams);
 
-    /// <summary>Changes the socket's address, to simulate NAT rebinding.</summary>
-    public void MoveTo(IPEndPoint endPoint)
+    /// <summary>Moves the socket to another endpoint. Returns false, without changes, if that endpoint is in use.</summary>
+    public bool TryMoveTo(IPEndPoint endPoint)
     {
+        if (!network.TryBind(endPoint, this))
+            return false;
         network.Unbind(LocalEndPoint, this);
         LocalEndPoint = endPoint;
-        network.TryBind(endPoint, this);
+        return true;
     }
 
     public void Dispose()

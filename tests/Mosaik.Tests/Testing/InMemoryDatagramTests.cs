@@ -147,6 +147,15 @@ public sealed class InMemoryDatagramTests : IDisposable
     }
 
     [Fact]
+    public void Rebinding_skips_a_port_that_is_in_use()
+    {
+        using var neighbor = _a.OpenSocket(new IPEndPoint(_a.Address, _from.LocalEndPoint.Port + 1));
+        _a.Rebind();
+        Assert.NotEqual(neighbor.LocalEndPoint, _from.LocalEndPoint);
+        Assert.Throws<SocketException>(() => _a.OpenSocket(_from.LocalEndPoint));
+    }
+
+    [Fact]
     public void Ports_and_addresses_are_checked()
     {
         Assert.Throws<SocketException>(() => _a.OpenSocket(_from.LocalEndPoint));
