@@ -1,5 +1,6 @@
 using System.Net;
 using System.Reflection;
+using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Streams;
@@ -38,6 +39,37 @@ public sealed class QuicLifecycleTests : IDisposable
         Assert.Equal(7, await consumer.ReadAsync());
         // A host is not notified of a NAT rebinding, so only the subscriber's next keep-alive reveals its new port.
         Assert.InRange((_scheduler.Now - start).TotalSeconds, 0, moving == 0 ? 0.5 : 5);
+    });
+
+    [Fact]
+    public void A_canceled_address_race_closes_a_connection_that_has_just_won() => Run(async () =>
+    {
+        await using var server = Bind();
+        await using var client = Bind();
+        using var cancellation = new CancellationTokenSource();
+        QuicConnection? winner = null;
+        var race = new AddressRace(
+            async (address, token) =>
+            {
+                winner = await client.ConnectAsync(address, server.PublicKey, ["test"], token);
+                cancellation.Cancel();
+                return winner;
+            },
+            _scheduler.TimeProvider, _scheduler);
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await race.RunAsync(server.LocalEndPoints, cancellation.Token));
+        await DelayAsync(1); // the endpoint reports the close in its next turn
+        Assert.NotNull(winner?.CloseInfo);
+
+        QuicEndpoint Bind() => QuicEndpoint.Bind(new QuicOptions
+        {
+            IdentitySeed = SecretKey.Random(_seed).ExportSeed(),
+            AcceptedAlpn = ["test"],
+            SocketFactory = _net.AddHost().OpenSocket,
+            TimeProvider = _scheduler.TimeProvider,
+            Scheduler = _scheduler,
+            Random = _seed,
+        });
     });
 
     /// <summary>There is no relay, and, as behind a firewall, no packet from the publisher reveals a working path.</summary>

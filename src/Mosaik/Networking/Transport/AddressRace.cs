@@ -89,6 +89,13 @@ internal sealed class AddressRace
                 await _attemptCompleted.WaitAsync(delay, cancellationToken).ConfigureAwait(false);
             }
         }
+        catch (OperationCanceledException)
+        {
+            lock (_lock)
+                _isFinished = true;
+            _winner?.Abort(); // an attempt may have won just as the caller canceled
+            throw;
+        }
         finally
         {
             lock (_lock)
