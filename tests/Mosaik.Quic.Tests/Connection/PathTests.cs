@@ -29,31 +29,30 @@ public sealed class PathTests
     [Fact]
     public void New_address_is_challenged_within_the_amplification_limit()
     {
-        (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
+        (var world, var clientNode, _, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.5);
-        var id = peer.Open();
-        peer.Write(id, Scenarios.Bytes(200_000), finish: true);
         var moved = IPEndPoint.Parse("10.9.9.9:4444");
         long toMoved = 0, fromMoved = 0;
-        var validated = false;
         world.Filter = d =>
         {
             if (d.From.Equals(moved))
                 fromMoved += d.Bytes.Length;
-            if (d.To.Equals(moved))
-            {
-                toMoved += d.Bytes.Length;
-                validated |= client.Received.Count > 0;
-                if (!peer.Core.Path.Remote.Equals(moved))
-                    Assert.Fail("answered to an address that is not the path");
-            }
-            return true;
+            if (!d.To.Equals(moved))
+                return true;
+            toMoved += d.Bytes.Length;
+            Assert.Equal(moved, peer.Core.Path.Remote);
+            return false;   // the challenge is lost, so the address stays unvalidated
         };
         clientNode.Address = moved;
-        world.RunFor(0.004);
-        Assert.InRange(toMoved, 0, 3 * fromMoved);
+        client.Write(client.Open(), Scenarios.Bytes(100), finish: true);
+        world.RunUntil(() => peer.Core.Path.Remote.Equals(moved), 1);
+        var id = peer.Open();
+        peer.Write(id, Scenarios.Bytes(200_000), finish: true);
+        world.RunFor(0.1);
+        Assert.InRange(toMoved, 1, 3 * fromMoved);
+
+        world.Filter = _ => true;
         world.RunUntil(() => client.Ended.Contains(id), 20);
-        _ = server;
     }
 
     [Fact]
