@@ -52,7 +52,7 @@ public sealed class CloseTests
         var readable = peer.StreamEvents.FindIndex(e => e.Kind == StreamEventKind.Readable);
         Assert.True(readable >= 0, "the readable event came after the close or not at all");
         peer.ReadAll(id);
-        Assert.Equal(Scenarios.Bytes(3000), peer.Received[id]);
+        Scenarios.AssertSameBytes(Scenarios.Bytes(3000), peer.Received[id]);
         Assert.Contains(id.Value, peer.Ended);
         world.RunUntil(() => peer.Drained, 5);
     }

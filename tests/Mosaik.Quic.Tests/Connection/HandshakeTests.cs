@@ -24,7 +24,7 @@ public sealed class HandshakeTests
         var data = Scenarios.Bytes(100_000);
         peer.Write(id, data, finish: true);
         world.RunUntil(() => peer.Ended.Contains(id), what: "echo");
-        Assert.Equal(data, peer.Received[id]);
+        Scenarios.AssertSameBytes(data, peer.Received[id]);
     }
 
     [Fact]
@@ -64,7 +64,7 @@ public sealed class HandshakeTests
         var id = peer.Open();
         peer.Write(id, Scenarios.Bytes(5000), finish: true);
         world.RunUntil(() => peer.Ended.Contains(id));
-        Assert.Equal(Scenarios.Bytes(5000), peer.Received[id]);
+        Scenarios.AssertSameBytes(Scenarios.Bytes(5000), peer.Received[id]);
     }
 
     [Fact]

@@ -174,7 +174,7 @@ public sealed class KeyUpdateTests
         client.Write(id, Scenarios.Bytes(length), finish: true);
         world.RunUntil(() => client.Ended.Contains(id) || client.Closed, 60);
         Assert.Null(client.CloseInfo);
-        Assert.Equal(Scenarios.Bytes(length), client.Received[id]);
+        Scenarios.AssertSameBytes(Scenarios.Bytes(length), client.Received[id]);
     }
 
     /// <summary>

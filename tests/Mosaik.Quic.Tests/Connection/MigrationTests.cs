@@ -49,8 +49,8 @@ public sealed class MigrationTests
             Assert.Equal(Other, client.Core.Path.Remote);
             Assert.NotSame(before, client.Core.Recovery.Congestion);
             world.RunUntil(() => peer.Ended.Contains(up) && client.Ended.Contains(down), 30, "the data of both");
-            Assert.Equal(Scenarios.Bytes(250_000), peer.Received[up]);
-            Assert.Equal(Scenarios.Bytes(250_000, salt: 3), client.Received[down]);
+            Scenarios.AssertSameBytes(Scenarios.Bytes(250_000), peer.Received[up]);
+            Scenarios.AssertSameBytes(Scenarios.Bytes(250_000, salt: 3), client.Received[down]);
             world.RunFor(6);    // time for a keep-alive and the retransmissions that it triggers
             Assert.Equal(clientThere, peer.Core.Path.Remote);
             Assert.Equal(Other.Address, peer.Core.Path.Local);
@@ -119,7 +119,7 @@ public sealed class MigrationTests
         client.Core.BeginMigration(world.Now, new PathAddress(Other));
         world.RunUntil(() => peer.Ended.Contains(id), 1, "the data on the other way");
         Assert.Equal(0, client.Core.ProbeTimeoutCount);
-        Assert.Equal(Scenarios.Bytes(100_000), peer.Received[id]);
+        Scenarios.AssertSameBytes(Scenarios.Bytes(100_000), peer.Received[id]);
     }
 
     [Fact]

@@ -22,7 +22,7 @@ public sealed class MovedServerTests
             var id = peer.Open();
             peer.Write(id, Scenarios.Bytes(20_000), finish: true);
             world.RunUntil(() => client.Ended.Contains(id), seconds, $"the data, with seed {seed}");
-            Assert.Equal(Scenarios.Bytes(20_000), client.Received[id]);
+            Scenarios.AssertSameBytes(Scenarios.Bytes(20_000), client.Received[id]);
             Assert.Equal((NewAddress, 0), (client.Core.Path.Remote, client.MigrationsEnded));
         }
     }

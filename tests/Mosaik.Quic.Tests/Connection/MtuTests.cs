@@ -78,6 +78,6 @@ public sealed class MtuTests
                 from.Core.Finish(id);
             return to.Ended.Contains(id);
         }, 30, "all data");
-        Assert.Equal(data, to.Received[id]);
+        Scenarios.AssertSameBytes(data, to.Received[id]);
     }
 }

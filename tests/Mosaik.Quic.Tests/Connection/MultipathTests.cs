@@ -125,7 +125,7 @@ public sealed class MultipathTests
             }
         }
         pair.World.RunUntil(() => to.BytesRead == data.Length);
-        Assert.Equal(data, to.Received[id]);
+        Scenarios.AssertSameBytes(data, to.Received[id]);
         Assert.InRange(longest, TimeSpan.Zero, 1.5 * RelayedPair.RoundTrip);
         Assert.True(pair.IsDirect);
     }

@@ -78,7 +78,7 @@ public sealed class NoqLikePeerTests
             client.Write(id, Scenarios.Bytes(200_000, i), finish: true);
             world.RunUntil(() => client.Ended.Contains(id) || client.Closed, 60);
             Assert.Null(client.CloseInfo);
-            Assert.Equal(Scenarios.Bytes(200_000, i), client.Received[id]);
+            Scenarios.AssertSameBytes(Scenarios.Bytes(200_000, i), client.Received[id]);
         }
         client.Close(204, "GracefulShutdown");
         world.RunUntil(() => serverNode.Peers[0].Closed, 40);

@@ -21,7 +21,7 @@ public sealed class PathTests
         var id = client.Open();
         client.Write(id, Scenarios.Bytes(50_000), finish: true);
         world.RunUntil(() => client.Ended.Contains(id), 20);
-        Assert.Equal(Scenarios.Bytes(50_000), client.Received[id]);
+        Scenarios.AssertSameBytes(Scenarios.Bytes(50_000), client.Received[id]);
         Assert.Equal(clientNode.Address, peer.Core.Path.Remote);
         Assert.Equal(1UL, peer.Core.Statistics.Migrations);
     }

@@ -40,6 +40,6 @@ public sealed class ProbeAfterValidationTests
         world.Filter = null;
         // The deadline is well before the client's keep-alive would elicit a response.
         world.RunUntil(() => dialled.Ended.Count == 1, 3, "the server's data");
-        Assert.Equal(data, dialled.Received.Values.Single());
+        Scenarios.AssertSameBytes(data, dialled.Received.Values.Single());
     }
 }

@@ -76,7 +76,7 @@ internal sealed class RelayedPair
         var (to, id, data) = (from == Client ? Server : Client, from.Open(bidirectional: false), Scenarios.Bytes(length));
         from.Write(id, data, finish: true);
         World.RunUntil(() => to.Ended.Contains(id), what: "all has arrived");
-        Assert.Equal(data, to.Received[id]);
+        Scenarios.AssertSameBytes(data, to.Received[id]);
     }
 
     private Node Add(string address, IPEndPoint atRelay, Func<ConnectionSettings, ConnectionSettings>? configure, bool knowsAddress)

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Mosaik.Quic.Connection;
 using Mosaik.Quic.Streams;
 
@@ -13,6 +14,13 @@ internal static class Scenarios
         for (var i = 0; i < length; i++)
             data[i] = (byte)(i * 31 + (i >> 8) * 7 + salt);
         return data;
+    }
+
+    /// <summary>Compares the bytes as spans, because xunit compares a list element by element through reflection, which is slow.</summary>
+    public static void AssertSameBytes(ReadOnlySpan<byte> expected, List<byte> actual)
+    {
+        Assert.Equal(expected.Length, actual.Count);
+        Assert.Equal(expected.Length, expected.CommonPrefixLength(CollectionsMarshal.AsSpan(actual)));
     }
 
     /// <summary>The node answers each finished bidirectional stream with the same bytes.</summary>

@@ -55,7 +55,7 @@ public sealed class StreamScenarioTests
                 var id = from.Open(bidirectional);
                 from.Write(id, Scenarios.Bytes(3000, (int)id.Value), finish: true);
                 world.RunUntil(() => to.Ended.Contains(id), 1);
-                Assert.Equal(Scenarios.Bytes(3000, (int)id.Value), to.Received[id]);
+                Scenarios.AssertSameBytes(Scenarios.Bytes(3000, (int)id.Value), to.Received[id]);
             }
         }
     }
@@ -96,7 +96,7 @@ public sealed class StreamScenarioTests
         peer.AutoRead = true;
         peer.ReadAll(id);
         world.RunUntil(() => peer.Ended.Contains(id), 2);
-        Assert.Equal(Scenarios.Bytes(30_000), peer.Received[id]);
+        Scenarios.AssertSameBytes(Scenarios.Bytes(30_000), peer.Received[id]);
     }
 
     [Fact]
@@ -134,7 +134,7 @@ public sealed class StreamScenarioTests
         }
         client.Core.Finish(id);
         world.RunUntil(() => peer.Ended.Contains(id), 5);
-        Assert.Equal(data, peer.Received[id]);
+        Scenarios.AssertSameBytes(data, peer.Received[id]);
     }
 
     [Fact]
@@ -169,7 +169,7 @@ public sealed class StreamScenarioTests
             client.Write(id, Scenarios.Bytes(150_000, (int)id.Value), finish: true);
         world.RunUntil(() => ids.All(id => client.Ended.Contains(id)), 300);
         foreach (var id in ids)
-            Assert.Equal(Scenarios.Bytes(150_000, (int)id.Value), client.Received[id]);
+            Scenarios.AssertSameBytes(Scenarios.Bytes(150_000, (int)id.Value), client.Received[id]);
     }
 
     [Fact]
@@ -214,7 +214,7 @@ public sealed class StreamScenarioTests
         // 5 MB at 1 MB/s: link utilization is at least 70 %, and the queue is never full for long.
         Assert.InRange(seconds, 5, 7.2);
         Assert.True(client.Core.Recovery.Congestion.CongestionEvents > 0);
-        Assert.Equal(data, peer.Received[id]);
+        Scenarios.AssertSameBytes(data, peer.Received[id]);
     }
 
     [Fact]
@@ -289,7 +289,7 @@ public sealed class StreamScenarioTests
         peer.AutoRead = true;
         peer.ReadAll(id);
         world.RunUntil(() => peer.Ended.Contains(id), 5);
-        Assert.Equal(Scenarios.Bytes(60_000), peer.Received[id]);
+        Scenarios.AssertSameBytes(Scenarios.Bytes(60_000), peer.Received[id]);
         world.RunFor(0.1);
         Assert.Equal(0, server.Core.BufferedReceiveBytes);
     }

@@ -532,7 +532,7 @@ public sealed class EndpointTests
             peer.Write(peer.Open(), Scenarios.Bytes(2000, (int)peer.Core.Id), finish: true);
         world.RunUntil(() => peers.All(p => p.Ended.Count == 1), 20);
         foreach (var peer in peers)
-            Assert.Equal(Scenarios.Bytes(2000, (int)peer.Core.Id), peer.Received[0]);
+            Scenarios.AssertSameBytes(Scenarios.Bytes(2000, (int)peer.Core.Id), peer.Received[0]);
         foreach (var peer in peers)
             peer.Close(1, "");
         world.RunUntil(() => server.Core.ConnectionCount == 0 && client.Core.ConnectionCount == 0, 10);

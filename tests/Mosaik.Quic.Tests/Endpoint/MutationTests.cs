@@ -65,7 +65,7 @@ public sealed class MutationTests
             client.Write(id, Scenarios.Bytes(20_000, injected), finish: true);
             world.RunUntil(() => client.Ended.Contains(id) || client.Closed, 60);
             Assert.Null(client.CloseInfo);
-            Assert.Equal(Scenarios.Bytes(20_000, injected), client.Received[id]);
+            Scenarios.AssertSameBytes(Scenarios.Bytes(20_000, injected), client.Received[id]);
             recording = false;
             for (var i = 0; i < 1500; i++, injected++)
             {

@@ -51,7 +51,7 @@ public sealed class UdpSocketDriverTests
         Send(a, b, Bytes((20 * 1200) + 77), 1200);
         received.WaitFor(21);
         Assert.Equal(Enumerable.Repeat(1200, 20).Append(77), received.Datagrams.Select(static d => d.Bytes.Length));
-        Assert.Equal(Bytes((20 * 1200) + 77), received.Datagrams.SelectMany(static d => d.Bytes));
+        Assert.Equal(Bytes((20 * 1200) + 77), received.Datagrams.SelectMany(static d => d.Bytes).ToArray());
     }
 
     [Theory]
@@ -176,7 +176,7 @@ public sealed class UdpSocketDriverTests
         b.Send(new OutgoingDatagrams(Bytes(2500), 1200, remote, Ecn.NotEct) { LocalAddress = local });
         receivedByA.WaitFor(3);
         Assert.All(receivedByA.Datagrams, d => Assert.Equal(target, d.Remote));
-        Assert.Equal(Bytes(2500), receivedByA.Datagrams.SelectMany(static d => d.Bytes));
+        Assert.Equal(Bytes(2500), receivedByA.Datagrams.SelectMany(static d => d.Bytes).ToArray());
     }
 
     [Theory]
@@ -190,7 +190,7 @@ public sealed class UdpSocketDriverTests
         var gone = IPAddress.Parse("192.0.2.1"); // a documentation address, which no host has
         b.Send(new OutgoingDatagrams(Bytes(2500), 1200, a.LocalEndPoint, Ecn.NotEct) { LocalAddress = gone });
         received.WaitFor(3);
-        Assert.Equal(Bytes(2500), received.Datagrams.SelectMany(static d => d.Bytes));
+        Assert.Equal(Bytes(2500), received.Datagrams.SelectMany(static d => d.Bytes).ToArray());
         Assert.Equal(a.MaxSegments, b.MaxSegments); // the failure does not disable segmentation
     }
 
