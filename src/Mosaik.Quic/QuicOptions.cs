@@ -286,11 +286,8 @@ public sealed record QuicOptions
         ValidateAlpn(AcceptedAlpn, nameof(AcceptedAlpn));
         if (BindEndPoints is null or { Count: 0 })
             throw CreateInvalidOptionException(nameof(BindEndPoints), "must not be empty");
-        foreach (var endPoint in BindEndPoints)
-        {
-            if (endPoint is null)
-                throw CreateInvalidOptionException(nameof(BindEndPoints), "must not contain null");
-        }
+        if (BindEndPoints.Any(static endPoint => endPoint is null))
+            throw CreateInvalidOptionException(nameof(BindEndPoints), "must not contain null");
         ThrowIfNegative(IdleTimeout, nameof(IdleTimeout));
         ThrowIfNegative(KeepAliveInterval, nameof(KeepAliveInterval));
         if (HandshakeTimeout <= TimeSpan.Zero)

@@ -276,8 +276,7 @@ internal sealed class RelayClient : IAsyncDisposable
             lock (_lock)
             {
                 _core.OnWritten();
-                if (!_core.TryDequeue(Now, out message))
-                    message = default;
+                _core.TryDequeue(Now, out message);
                 (isOpen, isClosing) = (_core.IsOpen, _core.IsClosing);
             }
 

@@ -8,54 +8,39 @@ using Mosaik.Waiting;
 namespace Mosaik.Testing;
 
 /// <summary>One side of an in-memory connection.</summary>
-internal sealed class InMemoryConnection : ITransportConnection
+internal sealed class InMemoryConnection(
+    InMemoryTransportNetwork network,
+    InMemoryTransport transport,
+    InMemoryTransport remote,
+    long id,
+    string alpn,
+    bool isDialler,
+    byte[] exporterSecret) : ITransportConnection
 {
     private const int InitialStreamLimit = 100;
 
     /// <summary>The duration of the closing state: about three probe timeouts (RFC 9000 §10.2).</summary>
     private static readonly TimeSpan ClosingPeriod = TimeSpan.FromSeconds(1);
 
-    private readonly InMemoryTransportNetwork _network;
-    private readonly byte[] _exporterSecret;
-    private readonly Completion<TransportCloseInfo> _closeCompletion;
+    private readonly Completion<TransportCloseInfo> _closeCompletion = new(transport.Options.Scheduler);
     private readonly List<InMemoryStream> _streams = [];
     private readonly List<InMemoryStream> _incomingStreams = [];
     private readonly List<PendingAccept> _pendingAccepts = [];
     private readonly List<(TransportStreamDirection Direction, Completion<bool> Granted)> _pendingOpens = [];
     private readonly int[] _openCount = new int[2];
     private readonly int[] _openLimit = [InitialStreamLimit, InitialStreamLimit];
-    private long _nextStreamId;
+    private long _nextStreamId = isDialler ? 0 : 1;
     private bool _isIdleTimerRunning;
     private int _idleTimerGeneration;
     private long _closedAt;
 
-    internal InMemoryConnection(
-        InMemoryTransportNetwork network,
-        InMemoryTransport transport,
-        InMemoryTransport remote,
-        long id,
-        string alpn,
-        bool isDialler,
-        byte[] exporterSecret)
-    {
-        _network = network;
-        _exporterSecret = exporterSecret;
-        Transport = transport;
-        RemoteTransport = remote;
-        Id = id;
-        Alpn = alpn;
-        IsDialler = isDialler;
-        _closeCompletion = new Completion<TransportCloseInfo>(transport.Options.Scheduler);
-        _nextStreamId = isDialler ? 0 : 1;
-    }
-
-    public long Id { get; }
+    public long Id { get; } = id;
 
     public PeerId RemoteId => RemoteTransport.LocalId;
 
-    public string Alpn { get; }
+    public string Alpn { get; } = alpn;
 
-    public bool IsDialler { get; }
+    public bool IsDialler { get; } = isDialler;
 
     public IPEndPoint RemoteEndPoint => RemoteTransport.EndPoint;
 
@@ -64,17 +49,17 @@ internal sealed class InMemoryConnection : ITransportConnection
         get
         {
             var (local, remote) = (Transport.EndPoint.Address, RemoteTransport.EndPoint.Address);
-            return _network.Links.GetConditions(local, remote).MinLatency + _network.Links.GetConditions(remote, local).MinLatency;
+            return Network.Links.GetConditions(local, remote).MinLatency + Network.Links.GetConditions(remote, local).MinLatency;
         }
     }
 
     public TransportCloseInfo? CloseInfo { get; private set; }
 
-    internal InMemoryTransportNetwork Network => _network;
+    internal InMemoryTransportNetwork Network { get; } = network;
 
-    internal InMemoryTransport Transport { get; }
+    internal InMemoryTransport Transport { get; } = transport;
 
-    internal InMemoryTransport RemoteTransport { get; }
+    internal InMemoryTransport RemoteTransport { get; } = remote;
 
     /// <summary>This connection's element in the network's linked list. It allows O(1) removal, which matters in large simulations.</summary>
     internal LinkedListNode<InMemoryConnection>? NetworkListNode { get; set; }
@@ -90,7 +75,7 @@ internal sealed class InMemoryConnection : ITransportConnection
     {
         cancellationToken.ThrowIfCancellationRequested();
         Completion<bool> slotGranted;
-        lock (_network.Lock)
+        lock (Network.Lock)
         {
             ThrowIfClosed();
             if (_openCount[(int)direction] < _openLimit[(int)direction])
@@ -109,7 +94,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         }
         catch (OperationCanceledException)
         {
-            lock (_network.Lock)
+            lock (Network.Lock)
             {
                 if (_pendingOpens.RemoveAll(o => ReferenceEquals(o.Granted, slotGranted)) == 0)
                     ReleaseStreamSlot(direction); // a slot was already granted: pass it to the next waiter
@@ -118,7 +103,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             throw;
         }
 
-        lock (_network.Lock)
+        lock (Network.Lock)
         {
             ThrowIfClosed();
             return CreateStreamPair(direction);
@@ -130,7 +115,7 @@ internal sealed class InMemoryConnection : ITransportConnection
     {
         cancellationToken.ThrowIfCancellationRequested();
         PendingAccept pendingAccept;
-        lock (_network.Lock)
+        lock (Network.Lock)
         {
             var queuedStream = _incomingStreams.Find(s => s.Direction == direction);
             if (queuedStream is not null)
@@ -150,7 +135,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         }
         catch (OperationCanceledException)
         {
-            lock (_network.Lock)
+            lock (Network.Lock)
             {
                 _pendingAccepts.Remove(pendingAccept);
                 if (pendingAccept.Result.TryGetResult(out var stream))
@@ -163,11 +148,11 @@ internal sealed class InMemoryConnection : ITransportConnection
 
     public void AllowStreams(TransportStreamDirection direction, int count)
     {
-        lock (_network.Lock)
+        lock (Network.Lock)
         {
             if (CloseInfo is not null)
                 return;
-            _network.Deliver(this, () =>
+            Network.Deliver(this, () =>
             {
                 RemoteSide._openLimit[(int)direction] = Math.Max(RemoteSide._openLimit[(int)direction], count);
                 RemoteSide.GrantStreamSlots(direction);
@@ -183,24 +168,21 @@ internal sealed class InMemoryConnection : ITransportConnection
 
     public void Abort(CloseCode code, string reason)
     {
-        lock (_network.Lock)
+        lock (Network.Lock)
         {
             if (CloseInfo is not null)
                 return;
 
             // The close message is retransmitted only in response to further data from the peer, so it is lost during a partition.
             var remote = RemoteSide;
-            if (_network.TrySampleLatency(Transport.EndPoint.Address, RemoteTransport.EndPoint.Address, out var latency))
+            if (Network.TrySampleLatency(Transport.EndPoint.Address, RemoteTransport.EndPoint.Address, out var latency))
             {
-                _network.Actions.ScheduleAfter(latency, () =>
+                Network.ScheduleLocked(latency, () =>
                 {
-                    lock (_network.Lock)
-                    {
-                        if (_network.Links.IsBlocked(Transport.EndPoint.Address, RemoteTransport.EndPoint.Address))
-                            remote.UpdateIdleTimer();
-                        else
-                            remote.MarkClosed(new TransportCloseInfo(TransportCloseKind.Application, true, code, reason));
-                    }
+                    if (Network.Links.IsBlocked(Transport.EndPoint.Address, RemoteTransport.EndPoint.Address))
+                        remote.UpdateIdleTimer();
+                    else
+                        remote.MarkClosed(new TransportCloseInfo(TransportCloseKind.Application, true, code, reason));
                 });
             }
 
@@ -217,13 +199,13 @@ internal sealed class InMemoryConnection : ITransportConnection
         if (label.Length is 0 or > 249)
             throw new ArgumentException("The label must be 1 to 249 bytes long.", nameof(label));
         byte[] info = [(byte)label.Length, .. label, .. context];
-        HKDF.Expand(HashAlgorithmName.SHA256, _exporterSecret, output, info);
+        HKDF.Expand(HashAlgorithmName.SHA256, exporterSecret, output, info);
     }
 
     /// <summary>Simulates a crash: closes this side without notifying the peer.</summary>
     internal void CloseSilently()
     {
-        lock (_network.Lock)
+        lock (Network.Lock)
         {
             MarkClosed(new TransportCloseInfo(TransportCloseKind.Local, false, CloseCode.None, "the transport was aborted"));
             RemoteSide.UpdateIdleTimer();
@@ -239,23 +221,20 @@ internal sealed class InMemoryConnection : ITransportConnection
         if (CloseInfo is not null)
             return;
         var isPeerSilent = RemoteSide.CloseInfo is not null
-            || _network.Links.IsBlocked(RemoteTransport.EndPoint.Address, Transport.EndPoint.Address);
+            || Network.Links.IsBlocked(RemoteTransport.EndPoint.Address, Transport.EndPoint.Address);
         if (isPeerSilent == _isIdleTimerRunning)
             return;
         _isIdleTimerRunning = isPeerSilent;
         var generation = ++_idleTimerGeneration;
         if (!isPeerSilent)
             return;
-        _network.Actions.ScheduleAfter(InMemoryTransportNetwork.IdleTimeout, () =>
+        Network.ScheduleLocked(InMemoryTransportNetwork.IdleTimeout, () =>
         {
-            lock (_network.Lock)
-            {
-                if (generation != _idleTimerGeneration || CloseInfo is not null)
-                    return;
-                MarkClosed(new TransportCloseInfo(TransportCloseKind.TimedOut, false, CloseCode.None,
-                    "nothing was received from the peer"));
-                RemoteSide.UpdateIdleTimer();
-            }
+            if (generation != _idleTimerGeneration || CloseInfo is not null)
+                return;
+            MarkClosed(new TransportCloseInfo(TransportCloseKind.TimedOut, false, CloseCode.None,
+                "nothing was received from the peer"));
+            RemoteSide.UpdateIdleTimer();
         });
     }
 
@@ -266,21 +245,18 @@ internal sealed class InMemoryConnection : ITransportConnection
     internal void RespondAfterClose()
     {
         var (local, remote) = (Transport.EndPoint.Address, RemoteTransport.EndPoint.Address);
-        if (RemoteSide.CloseInfo is not null || _network.FindTransport(Transport.EndPoint)?.LocalId != Transport.LocalId
-            || !_network.TrySampleLatency(local, remote, out var latency))
+        if (RemoteSide.CloseInfo is not null || Network.FindTransport(Transport.EndPoint)?.LocalId != Transport.LocalId
+            || !Network.TrySampleLatency(local, remote, out var latency))
             return;
         var response = CloseInfo is { Kind: TransportCloseKind.Application, IsRemote: false } localClose
-            && _network.FindTransport(Transport.EndPoint) == Transport
+            && Network.FindTransport(Transport.EndPoint) == Transport
             && Transport.Options.TimeProvider.GetElapsedTime(_closedAt) < ClosingPeriod
                 ? localClose with { IsRemote = true }
                 : new TransportCloseInfo(TransportCloseKind.Reset, true, CloseCode.None, "");
-        _network.Actions.ScheduleAfter(latency, () =>
+        Network.ScheduleLocked(latency, () =>
         {
-            lock (_network.Lock)
-            {
-                if (!_network.Links.IsBlocked(local, remote))
-                    RemoteSide.MarkClosed(response);
-            }
+            if (!Network.Links.IsBlocked(local, remote))
+                RemoteSide.MarkClosed(response);
         });
     }
 
@@ -308,7 +284,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         CloseInfo = info;
         _closedAt = Transport.Options.TimeProvider.GetTimestamp();
         _idleTimerGeneration++;
-        _network.Unregister(this);
+        Network.Unregister(this);
         foreach (var stream in _streams)
             stream.OnConnectionEnded();
         foreach (var pendingAccept in _pendingAccepts)
@@ -322,8 +298,8 @@ internal sealed class InMemoryConnection : ITransportConnection
 
     private InMemoryStream CreateStreamPair(TransportStreamDirection direction)
     {
-        var stream = new InMemoryStream(_network, this, _nextStreamId, direction, isLocal: true);
-        var remote = new InMemoryStream(_network, RemoteSide, _nextStreamId, direction, isLocal: false) { RemoteSide = stream };
+        var stream = new InMemoryStream(Network, this, _nextStreamId, direction, isLocal: true);
+        var remote = new InMemoryStream(Network, RemoteSide, _nextStreamId, direction, isLocal: false) { RemoteSide = stream };
         stream.RemoteSide = remote;
         _nextStreamId += 2;
         _streams.Add(stream);
@@ -362,7 +338,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         }
     }
 
-    private void ThrowIfClosed()
+    internal void ThrowIfClosed()
     {
         if (CloseInfo is not null)
             throw CreateClosedException();

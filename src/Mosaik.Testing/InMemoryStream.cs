@@ -11,12 +11,16 @@ namespace Mosaik.Testing;
 /// receiver's queue when it is sent and marked when it arrives, so reordered chunks are still read in order. All state is guarded by the
 /// network's lock.
 /// </remarks>
-internal sealed class InMemoryStream : ITransportStream
+internal sealed class InMemoryStream(
+    InMemoryTransportNetwork network,
+    InMemoryConnection connection,
+    long id,
+    TransportStreamDirection direction,
+    bool isLocal) : ITransportStream
 {
     private const int MaxUnsentBytes = 256 * 1024;
 
-    private readonly InMemoryTransportNetwork _network;
-    private readonly InMemoryConnection _connection;
+    private readonly InMemoryConnection _connection = connection;
     private readonly List<(long Target, Completion Done)> _ackWaiters = [];
 
     // Created lazily, because streams are numerous and few need both signals.
@@ -29,47 +33,29 @@ internal sealed class InMemoryStream : ITransportStream
     private long _unsentBytes;
     private long _writtenBytes;
     private long _acknowledgedBytes;
-    private long _sendCredit;
+    private long _sendCredit = network.StreamWindow;
     private bool _finWritten;
     private bool _finSent;
     private bool _finAcknowledged;
-    private bool _isSendClosed;
+    private bool _isSendClosed = !isLocal && direction == TransportStreamDirection.Unidirectional;
     private TransportException? _sendError;
 
     // Receive state.
     private readonly Queue<StreamChunk> _chunks = new();
     private int _headOffset;
     private int _bytesReadSinceGrant;
-    private bool _isKnownToConnection;
+    private bool _isKnownToConnection = isLocal;
     private bool _finRead;
-    private bool _isReceiveClosed;
+    private bool _isReceiveClosed = isLocal && direction == TransportStreamDirection.Unidirectional;
     private TransportException? _receiveError;
 
-    internal InMemoryStream(
-        InMemoryTransportNetwork network,
-        InMemoryConnection connection,
-        long id,
-        TransportStreamDirection direction,
-        bool isLocal)
-    {
-        _network = network;
-        _connection = connection;
-        Id = id;
-        Direction = direction;
-        IsLocal = isLocal;
-        _sendCredit = network.StreamWindow;
-        _isKnownToConnection = isLocal;
-        _isSendClosed = !isLocal && direction == TransportStreamDirection.Unidirectional;
-        _isReceiveClosed = isLocal && direction == TransportStreamDirection.Unidirectional;
-    }
+    public long Id { get; } = id;
 
-    public long Id { get; }
-
-    public TransportStreamDirection Direction { get; }
+    public TransportStreamDirection Direction { get; } = direction;
 
     public long? AcknowledgedBytes => Volatile.Read(ref _acknowledgedBytes);
 
-    internal bool IsLocal { get; }
+    internal bool IsLocal { get; } = isLocal;
 
     /// <summary>The peer's side of this stream.</summary>
     internal InMemoryStream RemoteSide { get; set; } = null!; // set by the connection right after it creates both sides
@@ -81,7 +67,7 @@ internal sealed class InMemoryStream : ITransportStream
         while (true)
         {
             Signal readable;
-            lock (_network.Lock)
+            lock (network.Lock)
             {
                 if (TryRead(destination.Span, out var read))
                     return read;
@@ -96,12 +82,12 @@ internal sealed class InMemoryStream : ITransportStream
         ReadOnlyMemory<byte> data, bool completeWrites = false, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        lock (_network.Lock)
+        lock (network.Lock)
         {
             ThrowIfNotWritable();
             // Copy the data in chunks, so that each buffer can be reused as soon as it has been read.
-            for (var offset = 0; offset < data.Length; offset += _network.MaxChunkBytes)
-                _unsentBuffers.Enqueue(CopyToPooledBuffer(data.Span.Slice(offset, Math.Min(data.Length - offset, _network.MaxChunkBytes))));
+            for (var offset = 0; offset < data.Length; offset += network.MaxChunkBytes)
+                _unsentBuffers.Enqueue(CopyToPooledBuffer(data.Span.Slice(offset, Math.Min(data.Length - offset, network.MaxChunkBytes))));
             _unsentBytes += data.Length;
             _writtenBytes += data.Length;
 
@@ -112,10 +98,9 @@ internal sealed class InMemoryStream : ITransportStream
         while (true)
         {
             Signal writable;
-            lock (_network.Lock)
+            lock (network.Lock)
             {
-                if (_connection.CloseInfo is not null)
-                    throw _connection.CreateClosedException();
+                _connection.ThrowIfClosed();
                 if (_sendError is not null)
                     throw _sendError;
                 if (_unsentBytes <= MaxUnsentBytes)
@@ -129,7 +114,7 @@ internal sealed class InMemoryStream : ITransportStream
 
     public void CompleteWrites()
     {
-        lock (_network.Lock)
+        lock (network.Lock)
         {
             if (_isSendClosed || _finWritten || _sendError is not null || _connection.CloseInfo is not null)
                 return;
@@ -140,25 +125,25 @@ internal sealed class InMemoryStream : ITransportStream
 
     public void Reset(CloseCode code)
     {
-        lock (_network.Lock)
+        lock (network.Lock)
         {
             if (_isSendClosed || _sendError is not null || _connection.CloseInfo is not null)
                 return;
             FailSending(new TransportException(TransportErrorKind.StreamEnded, "The stream was reset locally."));
-            _network.Deliver(_connection, () => RemoteSide.OnReset(code));
+            network.Deliver(_connection, () => RemoteSide.OnReset(code));
         }
     }
 
     public void StopSending(CloseCode code)
     {
-        lock (_network.Lock)
+        lock (network.Lock)
         {
             if (_isReceiveClosed || _receiveError is not null || _connection.CloseInfo is not null)
                 return;
             _receiveError = new TransportException(TransportErrorKind.StreamEnded,
                 "Reading from the stream was stopped locally.");
             _readableSignal?.Set();
-            _network.Deliver(_connection, () => RemoteSide.OnStopped(code));
+            network.Deliver(_connection, () => RemoteSide.OnStopped(code));
             EndReceiving();
         }
     }
@@ -166,10 +151,9 @@ internal sealed class InMemoryStream : ITransportStream
     public async ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken = default)
     {
         Completion completion;
-        lock (_network.Lock)
+        lock (network.Lock)
         {
-            if (_connection.CloseInfo is not null)
-                throw _connection.CreateClosedException();
+            _connection.ThrowIfClosed();
             if (_sendError is not null)
                 throw _sendError;
             if (_acknowledgedBytes >= _writtenBytes)
@@ -193,7 +177,7 @@ internal sealed class InMemoryStream : ITransportStream
 
     private (byte[] Buffer, int Length) CopyToPooledBuffer(ReadOnlySpan<byte> data)
     {
-        var buffer = _network.BufferPool.Rent(data.Length);
+        var buffer = network.BufferPool.Rent(data.Length);
         data.CopyTo(buffer);
         return (buffer, data.Length);
     }
@@ -216,7 +200,7 @@ internal sealed class InMemoryStream : ITransportStream
             _chunks.Dequeue();
             _finRead = chunk.Fin;
             if (chunk.ReleaseBuffer() is { } buffer)
-                _network.BufferPool.Return(buffer);
+                network.BufferPool.Return(buffer);
         }
 
         if (read > 0)
@@ -231,8 +215,7 @@ internal sealed class InMemoryStream : ITransportStream
             return true;
         }
 
-        if (_connection.CloseInfo is not null)
-            throw _connection.CreateClosedException();
+        _connection.ThrowIfClosed();
         return false;
     }
 
@@ -244,11 +227,11 @@ internal sealed class InMemoryStream : ITransportStream
     {
         _bytesReadSinceGrant += byteCount;
         var isSenderBlocked = RemoteSide._sendCredit == 0 && RemoteSide._unsentBuffers.Count > 0;
-        if (_bytesReadSinceGrant < _network.StreamWindow / (isSenderBlocked ? 8 : 2) || _connection.CloseInfo is not null)
+        if (_bytesReadSinceGrant < network.StreamWindow / (isSenderBlocked ? 8 : 2) || _connection.CloseInfo is not null)
             return;
         var credit = _bytesReadSinceGrant;
         _bytesReadSinceGrant = 0;
-        _network.Deliver(_connection, () => RemoteSide.OnCredit(credit));
+        network.Deliver(_connection, () => RemoteSide.OnCredit(credit));
     }
 
     /// <summary>Sends as many chunks as the flow control window allows.</summary>
@@ -285,7 +268,7 @@ internal sealed class InMemoryStream : ITransportStream
     private void Send(StreamChunk chunk)
     {
         RemoteSide._chunks.Enqueue(chunk);
-        _network.Deliver(chunk);
+        network.Deliver(chunk);
     }
 
     private void OnArrived(StreamChunk chunk)
@@ -299,7 +282,7 @@ internal sealed class InMemoryStream : ITransportStream
         EnsureKnownToConnection();
         _readableSignal?.Set();
         chunk.ConvertToAcknowledgement(_connection);
-        _network.Deliver(chunk);
+        network.Deliver(chunk);
     }
 
     private void OnAcknowledged(StreamChunk chunk)
@@ -399,8 +382,7 @@ internal sealed class InMemoryStream : ITransportStream
 
     private void ThrowIfNotWritable()
     {
-        if (_connection.CloseInfo is not null)
-            throw _connection.CreateClosedException();
+        _connection.ThrowIfClosed();
         if (_sendError is not null)
             throw _sendError;
         if (_finWritten || _isSendClosed)

@@ -7,7 +7,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Testing;
 
 /// <summary>The transport of one node on an <see cref="InMemoryTransportNetwork"/>.</summary>
-internal sealed class InMemoryTransport : ITransport
+internal sealed class InMemoryTransport(InMemoryTransportNetwork network, TransportOptions options, IPEndPoint endPoint) : ITransport
 {
     private const ulong NoApplicationProtocol = 0x178;
     private const ulong ConnectionRefused = 0x02;
@@ -16,19 +16,9 @@ internal sealed class InMemoryTransport : ITransport
     private static readonly TimeSpan AttemptInterval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan InitialProbeTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly InMemoryTransportNetwork _network;
-    private readonly Mailbox<ITransportConnection> _acceptQueue;
+    private readonly Mailbox<ITransportConnection> _acceptQueue = new(InMemoryTransportNetwork.AcceptQueueCapacity, options.Scheduler);
     private string[] _acceptedAlpn = [];
     private bool _isClosed;
-
-    internal InMemoryTransport(InMemoryTransportNetwork network, TransportOptions options, IPEndPoint endPoint)
-    {
-        _network = network;
-        Options = options;
-        EndPoint = endPoint;
-        LocalId = options.SecretKey.PeerId;
-        _acceptQueue = new Mailbox<ITransportConnection>(InMemoryTransportNetwork.AcceptQueueCapacity, options.Scheduler);
-    }
 
     /// <inheritdoc/>
     public event EventHandler? LocalAddressesChanged
@@ -37,22 +27,22 @@ internal sealed class InMemoryTransport : ITransport
         remove { }
     }
 
-    public PeerId LocalId { get; }
+    public PeerId LocalId { get; } = options.SecretKey.PeerId;
 
     public IReadOnlyList<IPEndPoint> LocalEndPoints => [EndPoint];
 
     public IReadOnlyList<IPEndPoint> LocalAddresses => [EndPoint];
 
-    internal TransportOptions Options { get; }
+    internal TransportOptions Options { get; } = options;
 
-    internal IPEndPoint EndPoint { get; }
+    internal IPEndPoint EndPoint { get; } = endPoint;
 
     /// <summary>This transport's connections in creation order. The list avoids scanning all connections of the network.</summary>
     internal LinkedList<InMemoryConnection> Connections { get; } = [];
 
     public void SetAcceptedAlpn(IReadOnlyList<string> protocols)
     {
-        lock (_network.Lock)
+        lock (network.Lock)
             _acceptedAlpn = [.. protocols];
     }
 
@@ -83,16 +73,16 @@ internal sealed class InMemoryTransport : ITransport
         if (targets.Length == 0)
             throw new TransportException(TransportErrorKind.ConnectFailed, $"Peer {peer:S} has no usable address.");
         var operation = new PendingConnect(peer, protocols, targets.Length, Options.Scheduler);
-        lock (_network.Lock)
+        lock (network.Lock)
         {
             ThrowIfClosed();
             for (var i = 0; i < targets.Length; i++)
             {
                 var target = targets[i];
-                _network.Actions.ScheduleAfter(AttemptInterval * i, () => SendInitial(operation, target, InitialProbeTimeout));
+                network.ScheduleLocked(AttemptInterval * i, () => SendInitial(operation, target, InitialProbeTimeout));
             }
 
-            _network.Actions.ScheduleAfter(InMemoryTransportNetwork.HandshakeTimeout, () => operation.Fail(new TransportCloseInfo(
+            network.Actions.ScheduleAfter(InMemoryTransportNetwork.HandshakeTimeout, () => operation.Fail(new TransportCloseInfo(
                 TransportCloseKind.TimedOut, false, CloseCode.None, "the handshake did not complete in time")));
         }
 
@@ -109,8 +99,17 @@ internal sealed class InMemoryTransport : ITransport
         }
     }
 
-    public ValueTask<ITransportConnection> AcceptAsync(CancellationToken cancellationToken = default) =>
-        AcceptCoreAsync(_acceptQueue.ReadAsync(cancellationToken));
+    public async ValueTask<ITransportConnection> AcceptAsync(CancellationToken cancellationToken = default)
+    {
+        try
+        {
+            return await _acceptQueue.ReadAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (MailboxCompletedException e)
+        {
+            throw new TransportException(TransportErrorKind.TransportClosed, "The transport is closed.", null, e);
+        }
+    }
 
     public void Abort()
     {
@@ -128,74 +127,65 @@ internal sealed class InMemoryTransport : ITransport
     /// <summary>Sends the first handshake message to one address, and retransmits it with exponential backoff.</summary>
     private void SendInitial(PendingConnect operation, IPEndPoint target, TimeSpan probeTimeout)
     {
-        lock (_network.Lock)
-        {
-            if (_isClosed || operation.Result.IsCompleted)
-                return;
-            if (_network.TrySampleLatency(EndPoint.Address, target.Address, out var latency)
-                && !_network.SampleLoss(EndPoint.Address, target.Address))
-                _network.Actions.ScheduleAfter(latency, () => OnInitialArrived(operation, target));
-            _network.Actions.ScheduleAfter(probeTimeout, () => SendInitial(operation, target, probeTimeout * 2));
-        }
+        if (_isClosed || operation.Result.IsCompleted)
+            return;
+        if (network.TrySampleLatency(EndPoint.Address, target.Address, out var latency)
+            && !network.SampleLoss(EndPoint.Address, target.Address))
+            network.ScheduleLocked(latency, () => OnInitialArrived(operation, target));
+        network.ScheduleLocked(probeTimeout, () => SendInitial(operation, target, probeTimeout * 2));
     }
 
     private void OnInitialArrived(PendingConnect operation, IPEndPoint target)
     {
-        lock (_network.Lock)
+        // As on a real network, an unused address does not respond. Duplicates of the first message are ignored.
+        if (network.FindTransport(target) is not { } remote || operation.Result.IsCompleted || !operation.ReachedTargets.Add(target))
+            return;
+        if (!network.TrySampleLatency(target.Address, EndPoint.Address, out var returnLatency))
         {
-            // As on a real network, an unused address does not respond. Duplicates of the first message are ignored.
-            if (_network.FindTransport(target) is not { } remote || operation.Result.IsCompleted || !operation.TryMarkReached(target))
-                return;
-            if (!_network.TrySampleLatency(target.Address, EndPoint.Address, out var returnLatency))
-            {
-                operation.ClearReached(target);
-                return;
-            }
-
-            var alpn = Array.Find(remote._acceptedAlpn, name => operation.Protocols.Contains(name, StringComparer.Ordinal));
-            var rejection = operation.Peer is { } expectedPeer && remote.LocalId != expectedPeer ? CreateRejection(BadCertificate, "the peer has an unexpected identity")
-                : alpn is null ? CreateRejection(NoApplicationProtocol, "no common protocol")
-                : remote._acceptQueue.Count >= InMemoryTransportNetwork.AcceptQueueCapacity ? CreateRejection(ConnectionRefused, "accept queue full")
-                : null;
-            if (rejection is not null)
-            {
-                _network.Actions.ScheduleAfter(returnLatency, () => operation.FailAttempt(rejection));
-                return;
-            }
-
-            _network.Actions.ScheduleAfter(returnLatency, () => CompleteHandshake(operation, remote, alpn!)); // a null ALPN was refused above
+            operation.ReachedTargets.Remove(target);
+            return;
         }
+
+        var alpn = Array.Find(remote._acceptedAlpn, name => operation.Protocols.Contains(name, StringComparer.Ordinal));
+        var rejection = operation.Peer is { } expectedPeer && remote.LocalId != expectedPeer ? CreateRejection(BadCertificate, "the peer has an unexpected identity")
+            : alpn is null ? CreateRejection(NoApplicationProtocol, "no common protocol")
+            : remote._acceptQueue.Count >= InMemoryTransportNetwork.AcceptQueueCapacity ? CreateRejection(ConnectionRefused, "accept queue full")
+            : null;
+        if (rejection is not null)
+        {
+            network.Actions.ScheduleAfter(returnLatency, () => operation.FailAttempt(rejection));
+            return;
+        }
+
+        network.ScheduleLocked(returnLatency, () => CompleteHandshake(operation, remote, alpn!)); // a null ALPN was refused above
     }
 
     private void CompleteHandshake(PendingConnect operation, InMemoryTransport remote, string alpn)
     {
-        lock (_network.Lock)
-        {
-            if (_isClosed || remote._isClosed || operation.Result.IsCompleted)
-                return;
-            var (client, server) = _network.CreateConnectionPair(this, remote, alpn);
-            client.UpdateIdleTimer();
-            server.UpdateIdleTimer();
+        if (_isClosed || remote._isClosed || operation.Result.IsCompleted)
+            return;
+        var (client, server) = network.CreateConnectionPair(this, remote, alpn);
+        client.UpdateIdleTimer();
+        server.UpdateIdleTimer();
 
-            // The peer accepts the connection when the client's final handshake message arrives.
-            _network.Deliver(client, () =>
-            {
-                if (server.CloseInfo is null && !remote._acceptQueue.TryPost(server))
-                    server.Abort(CloseCode.None, "");
-            });
-            if (!operation.Result.TrySetResult(client))
-                client.Abort(CloseCode.None, "");
-        }
+        // The peer accepts the connection when the client's final handshake message arrives.
+        network.Deliver(client, () =>
+        {
+            if (server.CloseInfo is null && !remote._acceptQueue.TryPost(server))
+                server.Abort(CloseCode.None, "");
+        });
+        if (!operation.Result.TrySetResult(client))
+            client.Abort(CloseCode.None, "");
     }
 
     private InMemoryConnection[] Close()
     {
-        lock (_network.Lock)
+        lock (network.Lock)
         {
             if (_isClosed)
                 return [];
             _isClosed = true;
-            _network.Remove(this);
+            network.Remove(this);
             _acceptQueue.Complete();
             return [.. Connections];
         }
@@ -207,36 +197,22 @@ internal sealed class InMemoryTransport : ITransport
             throw new TransportException(TransportErrorKind.TransportClosed, "The transport is closed.");
     }
 
-    private static async ValueTask<ITransportConnection> AcceptCoreAsync(ValueTask<ITransportConnection> readTask)
-    {
-        try
-        {
-            return await readTask.ConfigureAwait(false);
-        }
-        catch (MailboxCompletedException e)
-        {
-            throw new TransportException(TransportErrorKind.TransportClosed, "The transport is closed.", null, e);
-        }
-    }
-
     private static TransportCloseInfo CreateRejection(ulong code, string reason) =>
         new(TransportCloseKind.Protocol, true, new CloseCode(code), reason);
 
     /// <summary>The state of one connect call, shared by its attempts on all addresses.</summary>
     private sealed class PendingConnect(PeerId? peer, IReadOnlyList<string> protocols, int attemptCount, TaskScheduler scheduler)
     {
-        private readonly HashSet<IPEndPoint> _reachedTargets = [];
         private int _remainingAttempts = attemptCount;
 
         public PeerId? Peer { get; } = peer;
 
         public IReadOnlyList<string> Protocols { get; } = protocols;
 
+        /// <summary>The addresses that have answered. Retransmissions to these addresses are ignored.</summary>
+        public HashSet<IPEndPoint> ReachedTargets { get; } = [];
+
         public Completion<ITransportConnection> Result { get; } = new(scheduler);
-
-        public bool TryMarkReached(IPEndPoint target) => _reachedTargets.Add(target);
-
-        public void ClearReached(IPEndPoint target) => _reachedTargets.Remove(target);
 
         /// <summary>Records that one address refused. When all have refused, the call fails with the last error.</summary>
         public void FailAttempt(TransportCloseInfo info)

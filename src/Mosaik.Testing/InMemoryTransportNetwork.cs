@@ -143,6 +143,13 @@ public sealed class InMemoryTransportNetwork : IDisposable
 
     internal InMemoryTransport? FindTransport(IPEndPoint endPoint) => _transports.GetValueOrDefault(endPoint);
 
+    /// <summary>Runs an action under the network's lock after a delay.</summary>
+    internal void ScheduleLocked(TimeSpan delay, Action action) => Actions.ScheduleAfter(delay, () =>
+    {
+        lock (Lock)
+            action();
+    });
+
     internal void Remove(InMemoryTransport transport)
     {
         if (_transports.TryGetValue(transport.EndPoint, out var registeredTransport) && ReferenceEquals(registeredTransport, transport))
@@ -234,13 +241,10 @@ public sealed class InMemoryTransportNetwork : IDisposable
 
                 // The sender notices the healed link with its next probe.
                 var probeDelay = MaxProbeDelay * (Links.NextBelow(1000) / 1000.0);
-                Actions.ScheduleAfter(probeDelay, () =>
+                ScheduleLocked(probeDelay, () =>
                 {
-                    lock (Lock)
-                    {
-                        if (message.Sender.CloseInfo is null)
-                            Deliver(message);
-                    }
+                    if (message.Sender.CloseInfo is null)
+                        Deliver(message);
                 });
             }
 

@@ -86,7 +86,8 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     {
         var task = this.Start(body);
         RunLoop(() => task.IsCompleted, limit, what);
-        ThrowIfFailed(task);
+        if (!task.IsCompletedSuccessfully)
+            ExceptionDispatchInfo.Throw(task.Exception?.InnerException ?? new OperationCanceledException("cancelled"));
     }
 
     /// <summary>Runs the simulation until an async method completes, and returns the method's result.</summary>
@@ -156,13 +157,6 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     {
         lock (_lock)
             return _readyQueue.OfType<Task>().ToArray();
-    }
-
-    private static void ThrowIfFailed(Task task)
-    {
-        if (task.IsCompletedSuccessfully)
-            return;
-        ExceptionDispatchInfo.Throw(task.Exception?.InnerException ?? new OperationCanceledException("cancelled"));
     }
 
     private void RunLoop(Func<bool> isDone, TimeSpan limit, string what)

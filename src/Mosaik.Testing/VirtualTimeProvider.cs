@@ -117,17 +117,7 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
         PendingTimerCount--;
     }
 
-    private void RemoveStaleEntries()
-    {
-        var liveEntries = new PriorityQueue<TimerQueueEntry, (long, long)>();
-        foreach (var (entry, key) in _queue.UnorderedItems)
-        {
-            if (entry.Sequence == entry.Timer.Sequence)
-                liveEntries.Enqueue(entry, key);
-        }
-
-        _queue = liveEntries;
-    }
+    private void RemoveStaleEntries() => _queue = new(_queue.UnorderedItems.Where(static item => item.Element.Sequence == item.Element.Timer.Sequence));
 
     private readonly record struct TimerQueueEntry(VirtualTimer Timer, long Sequence);
 

@@ -215,7 +215,7 @@ public sealed class CoreTests
         stuck.Reads = false;
         Assert.True(one.Send(stuck, 1));
         relay.Run(TimeSpan.Zero);
-        Assert.True(RelayServerCore.TryDequeue(stuck.Client!, relay.Now, out var message)); // starts a write that never completes
+        Assert.True(stuck.Client!.Link.TryDequeue(relay.Now, out var message)); // starts a write that never completes
         message.Release();
         relay.Run(TimeSpan.FromSeconds(4));
         Assert.Equal(["it has not accepted any data for 2 s"], stuck.Aborted);

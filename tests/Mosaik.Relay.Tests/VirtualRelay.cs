@@ -159,8 +159,8 @@ internal sealed class VirtualNode : IRelayConnection
         Assert.Equal(RelayId.FromBytes(Id), id);
         _server = _relay.Core;
         Client = _server.Add(id, _supportsStatus, this, _relay.Now);
-        Assert.True(RelayServerCore.TryDequeue(Client, _relay.Now, out var first));
-        RelayServerCore.OnWritten(Client);
+        Assert.True(Client.Link.TryDequeue(_relay.Now, out var first));
+        Client.Link.OnWritten();
         node.Receive(first.Span);
         first.Release();
         Assert.True(node.IsAdmitted);
@@ -181,14 +181,14 @@ internal sealed class VirtualNode : IRelayConnection
 
     private bool ReceiveNext(RelayServerClient client)
     {
-        if (!Reads || !RelayServerCore.TryDequeue(client, _relay.Now, out var message))
+        if (!Reads || !client.Link.TryDequeue(_relay.Now, out var message))
         {
             if (Reads && client.IsClosing)
                 Core.OnConnectionLost("closed", _relay.Now);
             return false;
         }
 
-        RelayServerCore.OnWritten(client);
+        client.Link.OnWritten();
         Assert.True(RelayFrame.TryRead(message.Span, out var frame));
         Received.Add((frame.Type, frame.Payload.IsEmpty ? 0 : frame.Payload[0]));
         if (frame.Type is RelayFrameType.RelayToClientDatagram or RelayFrameType.RelayToClientDatagramBatch)

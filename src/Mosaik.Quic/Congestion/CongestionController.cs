@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Congestion;
 /// For each packet, call <see cref="OnPacketSent"/>, and then <see cref="OnPacketRemoved"/> when the packet is no longer in flight. For
 /// each ACK frame, call <see cref="OnLost"/> before <see cref="OnAcknowledged"/>.
 /// </remarks>
-internal abstract class CongestionController
+internal abstract class CongestionController(int maxDatagramSize = 1200)
 {
     /// <summary>The datagram size that every path must support (RFC 9000 §14).</summary>
     public const int MinDatagramSize = 1200;
@@ -16,21 +16,14 @@ internal abstract class CongestionController
     /// <summary>The window counts as fully used with up to this many datagrams free, because the pacer sends in small bursts.</summary>
     private const int MaxUnusedDatagrams = 3;
 
-    /// <summary>Starts in slow start with the initial window: 12,000 bytes for 1200-byte datagrams.</summary>
-    protected CongestionController(int maxDatagramSize = 1200)
-    {
-        MaxDatagramSize = maxDatagramSize;
-        Window = Math.Min(10L * maxDatagramSize, Math.Max(MaxInitialWindowBytes, 2L * maxDatagramSize));
-    }
-
     public EcnMarking Ecn { get; } = new();
 
-    public int MaxDatagramSize { get; set; }
+    public int MaxDatagramSize { get; set; } = maxDatagramSize;
 
     public long MinimumWindow => 2L * MaxDatagramSize;
 
     /// <summary>Bytes that may be in flight.</summary>
-    public long Window { get; protected set; }
+    public long Window { get; protected set; } = Math.Min(10L * maxDatagramSize, Math.Max(MaxInitialWindowBytes, 2L * maxDatagramSize));
 
     /// <summary>The window size at which slow start ends; initially <see cref="long.MaxValue"/>.</summary>
     public long SlowStartThreshold { get; protected set; } = long.MaxValue;

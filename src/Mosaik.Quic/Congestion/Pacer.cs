@@ -37,7 +37,6 @@ internal sealed class Pacer
     private double _capacity;
     private int _maxDatagramSize;
     private TimeSpan _filledAt;
-    private bool _isStarted;
     private bool _isRefilling;
     private bool _isPaced;
 
@@ -102,9 +101,8 @@ internal sealed class Pacer
         _capacity = Math.Clamp(
             _bytesPerTick * (explicitRate > 0 ? ExplicitRateBurstTime : BurstTime).Ticks,
             (double)MinBurstDatagrams * maxDatagramSize, (double)MaxBurstDatagrams * maxDatagramSize);
-        if (!_isStarted || !wasPaced)
+        if (!wasPaced)
         {
-            _isStarted = true;
             _isRefilling = false;
             _tokens = _capacity;
         }

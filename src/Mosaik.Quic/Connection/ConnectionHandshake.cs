@@ -12,39 +12,25 @@ namespace Mosaik.Quic.Connection;
 /// The handshake state of a connection: TLS, transport parameters, initial connection ids and tokens, and the server's HANDSHAKE_DONE and
 /// NEW_TOKEN frames (RFC 9000 §6, §7, §17.2.5; RFC 9001 §4).
 /// </summary>
-internal sealed class ConnectionHandshake : IDisposable
+/// <param name="settings">The endpoint's connection settings.</param>
+/// <param name="isClient">Whether this side is the client.</param>
+/// <param name="alpn">The application protocols, in order of preference.</param>
+/// <param name="originalDestination">The destination id of the client's very first Initial.</param>
+/// <param name="retrySource">On a server, the source id of its Retry.</param>
+/// <param name="token">On a client, the token of an earlier connection.</param>
+internal sealed class ConnectionHandshake(
+    ConnectionSettings settings, bool isClient, IReadOnlyList<string> alpn, in ConnectionId originalDestination,
+    ConnectionId? retrySource = null, byte[]? token = null) : IDisposable
 {
-    private readonly ConnectionSettings _settings;
-    private readonly bool _isClient;
-    private readonly IReadOnlyList<string> _alpn;
     private TlsHandshakeCore? _tls;
-    private ConnectionId? _retrySource;
+    private ConnectionId? _retrySource = retrySource;
     private ConnectionId? _peerInitialId;
     private bool _hasTlsProgress;
     private bool _handshakeDonePending;
     private byte[]? _newToken;              // kept until the client acknowledges NEW_TOKEN
     private bool _newTokenPending;
 
-    /// <summary>Creates the handshake without starting it.</summary>
-    /// <param name="settings">The endpoint's connection settings.</param>
-    /// <param name="isClient">Whether this side is the client.</param>
-    /// <param name="alpn">The application protocols, in order of preference.</param>
-    /// <param name="originalDestination">The destination id of the client's very first Initial.</param>
-    /// <param name="retrySource">On a server, the source id of its Retry.</param>
-    /// <param name="token">On a client, the token of an earlier connection.</param>
-    public ConnectionHandshake(
-        ConnectionSettings settings, bool isClient, IReadOnlyList<string> alpn, in ConnectionId originalDestination,
-        ConnectionId? retrySource = null, byte[]? token = null)
-    {
-        _settings = settings;
-        _isClient = isClient;
-        _alpn = alpn;
-        OriginalDestination = originalDestination;
-        _retrySource = retrySource;
-        Token = token ?? [];
-    }
-
-    public bool IsClient => _isClient;
+    public bool IsClient { get; } = isClient;
 
     /// <summary>Whether our parameters offer multipath and NAT traversal.</summary>
     public bool OffersMultipath { get; init; }
@@ -59,10 +45,10 @@ internal sealed class ConnectionHandshake : IDisposable
     public FrameExtensions Extensions { get; private set; }
 
     /// <summary>The destination id of the client's very first Initial.</summary>
-    public ConnectionId OriginalDestination { get; }
+    public ConnectionId OriginalDestination { get; } = originalDestination;
 
     /// <summary>The address validation token that a client sends in its Initial packets.</summary>
-    public byte[] Token { get; private set; }
+    public byte[] Token { get; private set; } = token ?? [];
 
     /// <summary>The peer's transport parameters, once they are known.</summary>
     public TransportParameters? PeerParameters { get; private set; }
@@ -88,17 +74,17 @@ internal sealed class ConnectionHandshake : IDisposable
     {
         _tls = TlsHandshakeCore.CreateClient(new TlsClientSettings
         {
-            Identity = _settings.Identity,
-            Alpn = _alpn,
+            Identity = settings.Identity,
+            Alpn = alpn,
             TransportParameters = EncodeParameters(ids),
-            Random = _settings.Random,
-            CipherSuites = _settings.CipherSuites,
-            Groups = _settings.Groups,
-            KeyLog = _settings.KeyLog,
-            FixedX25519PrivateKey = _settings.TestOptions.FixedX25519PrivateKey,
+            Random = settings.Random,
+            CipherSuites = settings.CipherSuites,
+            Groups = settings.Groups,
+            KeyLog = settings.KeyLog,
+            FixedX25519PrivateKey = settings.TestOptions.FixedX25519PrivateKey,
             ExpectedPeerKey = peerKey,
             IsAnonymous = IsAddressDiscovery,
-            ServerName = _settings.TestOptions.OmitServerName ? null : serverName,
+            ServerName = settings.TestOptions.OmitServerName ? null : serverName,
         });
         _tls.Start();
     }
@@ -121,10 +107,8 @@ internal sealed class ConnectionHandshake : IDisposable
     /// </summary>
     public bool TryAcceptRetry(in IncomingPacket packet)
     {
-        Span<byte> originalId = stackalloc byte[ConnectionId.MaxLength];
-        originalId = originalId[..OriginalDestination.CopyTo(originalId)];
         if (!IsAwaitingServer || packet.Header.SourceConnectionId == OriginalDestination
-            || !RetryIntegrityTag.Verify(originalId, packet.Bytes))
+            || !RetryIntegrityTag.Verify(OriginalDestination.ToArray(), packet.Bytes))
         {
             return false;
         }
@@ -144,7 +128,7 @@ internal sealed class ConnectionHandshake : IDisposable
         (var offset, var length) = packet.Header.VersionsRange;
         for (var versions = packet.Datagram.Slice(offset, length); !versions.IsEmpty; versions = versions[4..])
         {
-            if (BinaryPrimitives.ReadUInt32BigEndian(versions) == _settings.InitialVersion)
+            if (BinaryPrimitives.ReadUInt32BigEndian(versions) == settings.InitialVersion)
                 return false;
         }
         return true;
@@ -189,7 +173,7 @@ internal sealed class ConnectionHandshake : IDisposable
     public TransportParameters? TryAcceptParameters(ReadOnlySpan<byte> encoded, out string reason)
     {
         var parameters = TransportParameters.TryParse(encoded, out var error);
-        error ??= parameters?.Validate(senderIsServer: _isClient, _peerInitialId.GetValueOrDefault(), OriginalDestination, _retrySource);
+        error ??= parameters?.Validate(senderIsServer: IsClient, _peerInitialId.GetValueOrDefault(), OriginalDestination, _retrySource);
         if (OffersMultipath && parameters?.InitialMaxPathId is not null)
         {
             // Multipath requires non-empty connection ids, because the destination id identifies a packet's path.
@@ -244,9 +228,9 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _tls?.Dispose();
 
-    private AddressDiscoveryRole LocalRole => _isClient ? AddressDiscoveryRole.Requester : AddressDiscoveryRole.Provider;
+    private AddressDiscoveryRole LocalRole => IsClient ? AddressDiscoveryRole.Requester : AddressDiscoveryRole.Provider;
 
-    private bool IsAwaitingServer => _isClient && _retrySource is null && !HasReceivedFromPeer;
+    private bool IsAwaitingServer => IsClient && _retrySource is null && !HasReceivedFromPeer;
 
     /// <summary>
     /// Starts TLS as a server. Called only when CRYPTO data arrives, to avoid the setup cost for Initial packets that contain no CRYPTO
@@ -256,15 +240,15 @@ internal sealed class ConnectionHandshake : IDisposable
     {
         _tls = TlsHandshakeCore.CreateServer(new TlsServerSettings
         {
-            Identity = _settings.Identity,
-            Alpn = _alpn,
+            Identity = settings.Identity,
+            Alpn = alpn,
             TransportParameters = EncodeParameters(ids),
-            Random = _settings.Random,
-            CipherSuites = _settings.CipherSuites,
-            Groups = _settings.Groups,
-            KeyLog = _settings.KeyLog,
-            FixedX25519PrivateKey = _settings.TestOptions.FixedX25519PrivateKey,
-            Certificate = _settings.CertificateProvider?.Invoke(),
+            Random = settings.Random,
+            CipherSuites = settings.CipherSuites,
+            Groups = settings.Groups,
+            KeyLog = settings.KeyLog,
+            FixedX25519PrivateKey = settings.TestOptions.FixedX25519PrivateKey,
+            Certificate = settings.CertificateProvider?.Invoke(),
         });
         _tls.Start();
         return _tls;
@@ -272,26 +256,20 @@ internal sealed class ConnectionHandshake : IDisposable
 
     private byte[] EncodeParameters(ConnectionIds ids)
     {
-        var encoded = new TransportParameters
+        var encoded = (settings.CreateStreamLimits() with
         {
-            OriginalDestinationConnectionId = _isClient ? null : OriginalDestination,
-            MaxIdleTimeoutMilliseconds = (ulong)_settings.IdleTimeout.TotalMilliseconds,
-            StatelessResetToken = _isClient ? default : ids.GetInitialResetToken(),
-            MaxUdpPayloadSize = _settings.MaxUdpPayloadSize,
-            InitialMaxData = _settings.ConnectionReceiveWindow,
-            InitialMaxStreamDataBidiLocal = _settings.StreamReceiveWindow,
-            InitialMaxStreamDataBidiRemote = _settings.StreamReceiveWindow,
-            InitialMaxStreamDataUni = _settings.StreamReceiveWindow,
-            InitialMaxStreamsBidi = _settings.MaxBidirectionalStreams,
-            InitialMaxStreamsUni = _settings.MaxUnidirectionalStreams,
-            ActiveConnectionIdLimit = (ulong)_settings.ActiveConnectionIdLimit,
+            OriginalDestinationConnectionId = IsClient ? null : OriginalDestination,
+            MaxIdleTimeoutMilliseconds = (ulong)settings.IdleTimeout.TotalMilliseconds,
+            StatelessResetToken = IsClient ? default : ids.GetInitialResetToken(),
+            MaxUdpPayloadSize = settings.MaxUdpPayloadSize,
+            ActiveConnectionIdLimit = (ulong)settings.ActiveConnectionIdLimit,
             InitialSourceConnectionId = ids.InitialLocalId,
-            RetrySourceConnectionId = _isClient ? null : _retrySource,
-            MaxDatagramFrameSize = _settings.DatagramQueueLength > 0 ? ushort.MaxValue : 0ul,
+            RetrySourceConnectionId = IsClient ? null : _retrySource,
+            MaxDatagramFrameSize = settings.DatagramQueueLength > 0 ? ushort.MaxValue : 0ul,
             InitialMaxPathId = OffersMultipath ? PathTable.MaxPaths - 1 : null,
             AddressDiscovery = IsAddressDiscovery ? LocalRole : null,
             MaxPeerAddresses = OffersMultipath ? AddressExchange.MaxPeerAddresses : default,
-        }.Encode();
-        return _settings.TestOptions.RewriteTransportParameters?.Invoke(encoded) ?? encoded;
+        }).Encode();
+        return settings.TestOptions.RewriteTransportParameters?.Invoke(encoded) ?? encoded;
     }
 }

@@ -65,12 +65,7 @@ internal sealed class ConnectionIds
     }
 
     /// <summary>Returns the reset token for the first local id, which is sent in the transport parameters.</summary>
-    public ReadOnlyMemory<byte> GetInitialResetToken()
-    {
-        var token = new byte[StatelessResetToken.Length];
-        _owner.GetResetToken(InitialLocalId.AsUInt64).CopyTo(token);
-        return token;
-    }
+    public ReadOnlyMemory<byte> GetInitialResetToken() => _owner.GetResetToken(InitialLocalId.AsUInt64).Bytes.ToArray();
 
     /// <summary>Stores the initial reset token from the server's transport parameters.</summary>
     public void ApplyPeerParameters(TransportParameters peer)

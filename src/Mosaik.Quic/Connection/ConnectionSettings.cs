@@ -136,5 +136,15 @@ internal sealed record ConnectionSettings
             KeyLog = keyLog,
         };
 
+    public TransportParameters CreateStreamLimits() => new()
+    {
+        InitialMaxData = ConnectionReceiveWindow,
+        InitialMaxStreamDataBidiLocal = StreamReceiveWindow,
+        InitialMaxStreamDataBidiRemote = StreamReceiveWindow,
+        InitialMaxStreamDataUni = StreamReceiveWindow,
+        InitialMaxStreamsBidi = MaxBidirectionalStreams,
+        InitialMaxStreamsUni = MaxUnidirectionalStreams,
+    };
+
     private static TimeSpan ClampTimeout(TimeSpan timeout) => timeout < MaxTimeout ? timeout : MaxTimeout;
 }

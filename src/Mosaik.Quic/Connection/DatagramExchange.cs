@@ -11,8 +11,8 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
     /// <summary>The maximum 1-RTT header size without the connection id: flags and packet number.</summary>
     private const int ShortHeaderOverhead = 1 + 4;
 
-    private readonly DatagramQueue _outgoing = new(queueLength);
-    private readonly DatagramQueue _incoming = new(queueLength);
+    private readonly Queue<byte[]> _outgoing = new();
+    private readonly Queue<byte[]> _incoming = new();
 
     /// <summary>The active path.</summary>
     public ConnectionPath Path { get; set; } = path;
@@ -30,7 +30,7 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
     }
 
     /// <summary>Datagrams dropped locally, in either direction, because a queue was full or the path MTU decreased.</summary>
-    public long DroppedCount => _outgoing.DroppedCount + _incoming.DroppedCount;
+    public long DroppedCount { get; private set; }
 
     public bool HasPendingFrames => _outgoing.Count > 0;
 
@@ -39,13 +39,13 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
     {
         if (MaxLength is var maxLength && (maxLength == 0 || datagram.Length > maxLength))
             return false;
-        _outgoing.Add(datagram);
+        Enqueue(_outgoing, datagram);
         return true;
     }
 
-    public void OnReceived(ReadOnlySpan<byte> datagram) => _incoming.Add(datagram);
+    public void OnReceived(ReadOnlySpan<byte> datagram) => Enqueue(_incoming, datagram);
 
-    public bool TryRead([NotNullWhen(true)] out byte[]? datagram) => _incoming.TryTake(out datagram);
+    public bool TryRead([NotNullWhen(true)] out byte[]? datagram) => _incoming.TryDequeue(out datagram);
 
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
@@ -53,13 +53,22 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
         {
             if (datagram.Length > MaxLength)
             {
-                _outgoing.DropOldest();
+                _outgoing.Dequeue();
+                DroppedCount++;
                 continue;
             }
             if (!writer.TryWriteDatagram(datagram))
                 return;     // retry in the next packet
-            _outgoing.TryTake(out _);
+            _outgoing.Dequeue();
             frames.Add(new SentFrame(SentFrameKind.Datagram));
         }
+    }
+
+    /// <summary>Adds a copy of the datagram. A full queue drops its oldest datagram, because newer data is more useful.</summary>
+    private void Enqueue(Queue<byte[]> queue, ReadOnlySpan<byte> datagram)
+    {
+        if (queue.Count == queueLength && queue.TryDequeue(out _))
+            DroppedCount++;
+        queue.Enqueue(datagram.ToArray());
     }
 }

@@ -77,11 +77,7 @@ internal sealed class EncryptionLevels
     public bool HasUnreadDataAtPreviousLevel(EncryptionLevel level) => level != EncryptionLevel.Initial && this[level - 1].Crypto.HasUnreadData;
 
     /// <summary>Derives the Initial keys from <paramref name="id"/> and installs them (RFC 9001 §5.2).</summary>
-    public void InstallInitialKeys(in ConnectionId id)
-    {
-        Span<byte> bytes = stackalloc byte[ConnectionId.MaxLength];
-        InstallInitialKeys(InitialKeys.Derive(bytes[..id.CopyTo(bytes)]));
-    }
+    public void InstallInitialKeys(in ConnectionId id) => InstallInitialKeys(InitialKeys.Derive(id.ToArray()));
 
     /// <summary>Takes ownership of the Initial keys.</summary>
     public void InstallInitialKeys((PacketKeys Client, PacketKeys Server) keys)

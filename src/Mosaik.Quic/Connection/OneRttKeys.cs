@@ -34,7 +34,8 @@ internal enum OpenResult
 /// <see cref="TryUpdate"/> when <see cref="NeedsUpdate"/> is true, and <see cref="DiscardPreviousKeys"/> at <see cref="PreviousKeysExpireAt"/>. The
 /// caller counts authentication failures, across all encryption levels.</para>
 /// </remarks>
-internal sealed class OneRttKeys : IDisposable
+/// <param name="updateAfterPackets">The packet count that triggers an update; 0 = shortly before the cipher suite's limit.</param>
+internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
 {
     /// <summary>An update starts this many packets before the confidentiality limit.</summary>
     private const ulong UpdateMargin = 10_000;
@@ -55,11 +56,7 @@ internal sealed class OneRttKeys : IDisposable
     private bool _readPhaseAcknowledged;            // we have sent an ACK for a packet of the current read phase
     private ulong _firstWriteNumber;                      // first number that may be sealed with the current write keys
     private bool _writePhaseAcknowledged;           // the peer has acknowledged a packet of the current write phase
-    private readonly ulong _updateAfterPackets;
-
-    /// <summary>Creates an instance without keys.</summary>
-    /// <param name="updateAfterPackets">The packet count that triggers an update; 0 = shortly before the cipher suite's limit.</param>
-    public OneRttKeys(ulong updateAfterPackets) => _updateAfterPackets = updateAfterPackets;
+    private readonly ulong _updateAfterPackets = updateAfterPackets;
 
     public bool CanRead => _readKeys is not null;
 
@@ -228,38 +225,26 @@ internal sealed class OneRttKeys : IDisposable
         ReadOnlySpan<byte> header, Span<byte> payload, out ulong generation)
     {
         generation = ReadGeneration + 1;
-        byte[]? copy = null;
-        if (_previousReadKeys is not null)
+        var aboveCurrent = _highestReadNumber is not { } highest || packetNumber > highest;
+        // Failed decryption overwrites the payload, so keep a copy for the second attempt with the previous keys.
+        if (aboveCurrent && (_previousReadKeys is null
+            ? NextReadKeys.TryOpen(packetNumber, header, payload)
+            : TryOpenOrRestore(NextReadKeys, pathId: 0, packetNumber, header, payload)))
         {
-            // Failed decryption overwrites the payload, so keep a copy for the second attempt with the previous keys.
-            copy = ArrayPool<byte>.Shared.Rent(payload.Length);
-            payload.CopyTo(copy);
-        }
-        try
-        {
-            var aboveCurrent = _highestReadNumber is not { } highest || packetNumber > highest;
-            if (aboveCurrent && NextReadKeys.TryOpen(packetNumber, header, payload))
+            // The rule against consecutive updates applies only if the peer started this update.
+            var peerStarted = WriteGeneration == ReadGeneration;
+            if (peerStarted && ReadGeneration > 0 && !_readPhaseAcknowledged)
             {
-                // The rule against consecutive updates applies only if the peer started this update.
-                var peerStarted = WriteGeneration == ReadGeneration;
-                if (peerStarted && ReadGeneration > 0 && !_readPhaseAcknowledged)
-                {
-                    ViolationReason = "second key update before the first was acknowledged";
-                    return OpenResult.UpdateViolation;
-                }
-                RotateReadKeys(now + threeProbeTimeouts, packetNumber, nextWriteNumber);
-                return OpenResult.OpenedWithUpdate;
+                ViolationReason = "second key update before the first was acknowledged";
+                return OpenResult.UpdateViolation;
             }
-            if (copy is null || !_previousReadKeys!.TryOpen(packetNumber, header, copy.AsSpan(0, payload.Length)))
-                return OpenResult.Failed;
-            ViolationReason = "old keys used after a key update";
-            return OpenResult.UpdateViolation;
+            RotateReadKeys(now + threeProbeTimeouts, packetNumber, nextWriteNumber);
+            return OpenResult.OpenedWithUpdate;
         }
-        finally
-        {
-            if (copy is not null)
-                ArrayPool<byte>.Shared.Return(copy);
-        }
+        if (_previousReadKeys is null || !_previousReadKeys.TryOpen(packetNumber, header, payload))
+            return OpenResult.Failed;
+        ViolationReason = "old keys used after a key update";
+        return OpenResult.UpdateViolation;
     }
 
     private void RotateReadKeys(TimeSpan previousExpiry, ulong packetNumber, ulong nextWriteNumber)

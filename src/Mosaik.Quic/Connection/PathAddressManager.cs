@@ -252,7 +252,7 @@ internal sealed class PathAddressManager(
             _offPathResponse = null;
             // If the challenge used a new connection id, the response does too (RFC 9000 §9.5).
             var id = response.HasNewId && ids.Remote.TryReserve(response.To.Remote, out var reservedId)
-                ? reservedId : ids.Remote.UsedFor(response.To.Remote);
+                ? reservedId : ids.Remote.GetIdForAddress(response.To.Remote);
             // If only our local address differs, the challenge was also credited to the current path. Do not spend that credit twice.
             var maxSize = response.To == Current.Address ? (int)Math.Min(response.MaxSize, Current.SendAllowance) : response.MaxSize;
             packet = new OffPathPacket(response.To, id, new SentFrame(SentFrameKind.PathResponse, 0, response.Data), maxSize);
@@ -260,7 +260,7 @@ internal sealed class PathAddressManager(
         }
         if (migration.TryTakeFallbackChallenge(out var previous, out var data))
         {
-            packet = CreateChallenge(previous, ids.Remote.UsedFor(previous.Remote), data);
+            packet = CreateChallenge(previous, ids.Remote.GetIdForAddress(previous.Remote), data);
             return true;
         }
         // Prefer a connection id that was not used with any other address. If the server's address has changed, we cannot receive new ids

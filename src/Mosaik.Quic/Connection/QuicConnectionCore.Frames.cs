@@ -110,7 +110,7 @@ internal sealed partial class QuicConnectionCore
             case FrameType.MaxStreamsBidirectional or FrameType.MaxStreamsUnidirectional:
                 return _streams.OnMaxStreams(frame.Type == FrameType.MaxStreamsBidirectional, frame.Limit);
             case FrameType.DataBlocked:
-                return _streams.OnDataBlocked(frame.Limit);
+                return null;    // informational: credit is granted when the application reads
             case FrameType.StreamDataBlocked:
                 return _streams.OnStreamDataBlocked(frame.StreamId);
             case FrameType.StreamsBlockedBidirectional or FrameType.StreamsBlockedUnidirectional:

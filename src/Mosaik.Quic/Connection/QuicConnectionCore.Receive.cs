@@ -13,7 +13,10 @@ internal sealed partial class QuicConnectionCore
     /// </summary>
     private const int MaxUnconfirmedAcks = 32_768;
 
-    private EarlyPacketBuffer? _earlyPackets;       // created on demand during the handshake
+    /// <summary>The limit on buffered packets that arrived before their keys (RFC 9001 §5.7).</summary>
+    private const int MaxEarlyPackets = 8;
+
+    private List<(PathAddress Path, Ecn Ecn, byte[] Bytes, int DatagramLength)>? _earlyPackets;       // created on demand during the handshake
 
     /// <summary>The number of packets that are buffered until their keys are available. For tests.</summary>
     public int EarlyPacketCount => _earlyPackets?.Count ?? 0;
@@ -190,14 +193,18 @@ internal sealed partial class QuicConnectionCore
     {
         if (_levels[packet.Level].IsDiscarded)
             Drop(packet, PacketDropReason.KeysDiscarded);
-        else if (State != ConnectionState.Handshaking || !(_earlyPackets ??= new EarlyPacketBuffer(_settings.MaxUdpPayloadSize)).TryAdd(packet))
+        else if (State != ConnectionState.Handshaking || EarlyPacketCount == MaxEarlyPackets || (ulong)packet.Size > _settings.MaxUdpPayloadSize)
             Drop(packet, PacketDropReason.KeysUnavailable);
+        else
+            (_earlyPackets ??= []).Add((packet.Path, packet.Ecn, packet.Bytes.ToArray(), packet.DatagramLength));
     }
 
     /// <summary>Retries the buffered packets after keys were installed.</summary>
     private void ReplayEarlyPackets(TimeSpan now)
     {
-        foreach (var earlyPacket in _earlyPackets?.TakeAll() ?? [])
+        var earlyPackets = _earlyPackets;
+        _earlyPackets = null;   // a packet that still has no keys is buffered again
+        foreach (var earlyPacket in earlyPackets ?? [])
         {
             // The amplification allowance must come from the packet's own datagram, not from the datagram that delivered the keys.
             var packet = new IncomingPacket(now, _activePath, earlyPacket.Path, earlyPacket.Ecn, earlyPacket.Bytes, earlyPacket.DatagramLength);

@@ -55,7 +55,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         var loss = CreateLossDetector(initialPath);
         _levels = new EncryptionLevels(settings, IsClient, loss, _trace);
         _streams = new StreamSet(
-            !IsClient, CreateLocalStreamLimits(), settings.Buffers, settings.StreamSendBuffer, (int)Math.Min(settings.SendWindow, int.MaxValue),
+            !IsClient, settings.CreateStreamLimits(), settings.Buffers, settings.StreamSendBuffer, (int)Math.Min(settings.SendWindow, int.MaxValue),
             settings.MaxStreamReceiveWindow, settings.MaxConnectionReceiveWindow);
         _events = new ConnectionEventQueue(_streams);
         _idleTimer = new IdleTimer(settings, loss, now);
@@ -218,16 +218,6 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _idleTimer.Loss = path.Loss;
         _datagrams?.Path = path;
     }
-
-    private TransportParameters CreateLocalStreamLimits() => new()
-    {
-        InitialMaxData = _settings.ConnectionReceiveWindow,
-        InitialMaxStreamDataBidiLocal = _settings.StreamReceiveWindow,
-        InitialMaxStreamDataBidiRemote = _settings.StreamReceiveWindow,
-        InitialMaxStreamDataUni = _settings.StreamReceiveWindow,
-        InitialMaxStreamsBidi = _settings.MaxBidirectionalStreams,
-        InitialMaxStreamsUni = _settings.MaxUnidirectionalStreams,
-    };
 
     /// <summary>Notifies the endpoint that there may be data to send, a new deadline or an event.</summary>
     private void SignalWork() => _owner.OnWorkAvailable(this);

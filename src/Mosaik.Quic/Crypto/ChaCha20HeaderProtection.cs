@@ -18,7 +18,7 @@ internal sealed class ChaCha20HeaderProtection : HeaderProtection
     private const int KeyLength = 32;
     private const int DoubleRounds = 10;
 
-    private KeyWords _key;
+    private InlineArray8<uint> _key;
 
     internal ChaCha20HeaderProtection(ReadOnlySpan<byte> key)
     {
@@ -71,11 +71,5 @@ internal sealed class ChaCha20HeaderProtection : HeaderProtection
         d = BitOperations.RotateLeft(d ^ a, 8);
         c += d;
         b = BitOperations.RotateLeft(b ^ c, 7);
-    }
-
-    [InlineArray(KeyLength / sizeof(uint))]
-    private struct KeyWords
-    {
-        private uint _first;
     }
 }

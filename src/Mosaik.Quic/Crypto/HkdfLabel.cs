@@ -46,10 +46,7 @@ internal static class HkdfLabel
         // exporter ever requests more than one block.
         info[length++] = 1;
         Span<byte> block = stackalloc byte[HMACSHA384.HashSizeInBytes];
-        if (isSha384)
-            HMACSHA384.HashData(secret, info[..length], block);
-        else
-            HMACSHA256.HashData(secret, info[..length], block);
+        CryptographicOperations.HmacData(hash, secret, info[..length], block);
         block[..output.Length].CopyTo(output);
         CryptographicOperations.ZeroMemory(block);
     }

@@ -30,7 +30,7 @@ internal sealed class P256Exchange : KeyExchange
     private readonly ECDiffieHellman _key;
     private readonly byte[] _share = new byte[ShareLength];
 
-    private P256Exchange(byte[] privateKey)
+    internal P256Exchange(byte[] privateKey)
     {
         _key = ECDiffieHellman.Create(new ECParameters { Curve = ECCurve.NamedCurves.nistP256, D = privateKey });
         var point = _key.ExportParameters(includePrivateParameters: false).Q;
@@ -59,13 +59,6 @@ internal sealed class P256Exchange : KeyExchange
             CryptographicOperations.ZeroMemory(privateKey);
         }
         throw new CryptographicException("The random source did not produce a valid P-256 key.");
-    }
-
-    /// <summary>Uses a fixed private key, for test vectors.</summary>
-    internal static P256Exchange FromPrivateKey(ReadOnlySpan<byte> privateKey)
-    {
-        ArgumentOutOfRangeException.ThrowIfNotEqual(privateKey.Length, CoordinateLength, nameof(privateKey));
-        return new P256Exchange(privateKey.ToArray());
     }
 
     /// <inheritdoc/>

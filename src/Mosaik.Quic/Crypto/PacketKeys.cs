@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
@@ -17,7 +18,7 @@ internal sealed class PacketKeys : IDisposable
     private readonly byte[] _secret;
     private readonly Aead _aead;
     private readonly SharedHeaderProtection _sharedProtection;
-    private IvBuffer _iv;
+    private InlineArray12<byte> _iv;
     private bool _disposed;
 
     private PacketKeys(CipherSuite suite, ReadOnlySpan<byte> secret, SharedHeaderProtection? sharedProtection)
@@ -25,8 +26,7 @@ internal sealed class PacketKeys : IDisposable
         _suite = suite;
         _secret = secret.ToArray();
         var hash = suite.Hash;
-        Span<byte> key = stackalloc byte[32];
-        key = key[..suite.KeyLength];
+        Span<byte> key = stackalloc byte[suite.KeyLength];
         HkdfLabel.Expand(hash, secret, "quic iv"u8, default, _iv);
         HkdfLabel.Expand(hash, secret, "quic key"u8, default, key);
         _aead = Aead.Create(suite, key);
@@ -56,15 +56,12 @@ internal sealed class PacketKeys : IDisposable
     internal PacketKeys DeriveNextGeneration()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        Span<byte> nextSecret = stackalloc byte[48];
-        nextSecret = nextSecret[.._secret.Length];
+        Span<byte> nextSecret = stackalloc byte[_secret.Length];
         HkdfLabel.Expand(_suite.Hash, _secret, "quic ku"u8, default, nextSecret);
         var keys = new PacketKeys(_suite, nextSecret, _sharedProtection);
         CryptographicOperations.ZeroMemory(nextSecret);
         return keys;
     }
-
-    internal CipherSuite Suite => _suite;
 
     /// <summary>The header protection of this level and direction, the same for every generation.</summary>
     internal HeaderProtection HeaderProtection => _sharedProtection.Protection;
@@ -125,12 +122,6 @@ internal sealed class PacketKeys : IDisposable
             BinaryPrimitives.WriteUInt32BigEndian(nonce, BinaryPrimitives.ReadUInt32BigEndian(nonce) ^ pathId);
         var lowBytes = nonce[4..];
         BinaryPrimitives.WriteUInt64BigEndian(lowBytes, BinaryPrimitives.ReadUInt64BigEndian(lowBytes) ^ packetNumber);
-    }
-
-    [System.Runtime.CompilerServices.InlineArray(Aead.NonceLength)]
-    private struct IvBuffer
-    {
-        private byte _first;
     }
 
     /// <summary>A reference-counted header protection instance that all key generations share.</summary>

@@ -30,10 +30,7 @@ internal static class RetryIntegrityTag
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(
             originalDestination.Length, MaxConnectionIdLength, nameof(originalDestination));
-        var pseudoPacket = new byte[1 + originalDestination.Length + retryWithoutTag.Length];
-        pseudoPacket[0] = (byte)originalDestination.Length;
-        originalDestination.CopyTo(pseudoPacket.AsSpan(1));
-        retryWithoutTag.CopyTo(pseudoPacket.AsSpan(1 + originalDestination.Length));
+        byte[] pseudoPacket = [(byte)originalDestination.Length, .. originalDestination, .. retryWithoutTag];
         // Retry packets are rare, so creating a cipher object per packet is acceptable.
         using var aes = new AesGcm(Key, Length);
         aes.Encrypt(Nonce, default, default, tag[..Length], pseudoPacket);

@@ -35,6 +35,9 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     private readonly Queue<QuicConnectionCore> _handshakeQueue = new();
     private readonly Queue<QuicConnectionCore> _connectionsWithEvents = new();
     private readonly List<QuicConnectionCore> _creditWithholdingConnections = [];
+
+    // Reset tokens are looked up by a keyed hash, so that timing reveals nothing about stored tokens. After the lookup, the connection
+    // compares the full token in constant time (RFC 9000 §10.3.1).
     private readonly SipHash _tokenTableHash;
     private readonly byte[] _retryKey = new byte[SecretLength];
     private bool _preferHandshake;
@@ -210,7 +213,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     void IConnectionOwner.AddPeerResetToken(QuicConnectionCore connection, in StatelessResetToken token)
     {
-        var key = HashResetToken(token);
+        var key = _tokenTableHash.Compute(token.Bytes);
         if (!_byResetToken.TryGetValue(key, out var list))
             _byResetToken.Add(key, list = new List<QuicConnectionCore>(1));
         list.Add(connection);
@@ -218,23 +221,12 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     void IConnectionOwner.RemovePeerResetToken(QuicConnectionCore connection, in StatelessResetToken token)
     {
-        var key = HashResetToken(token);
+        var key = _tokenTableHash.Compute(token.Bytes);
         if (!_byResetToken.TryGetValue(key, out var list))
             return;
         list.Remove(connection);
         if (list.Count == 0)
             _byResetToken.Remove(key);
-    }
-
-    /// <summary>
-    /// Returns the dictionary key for a reset token. The hash is keyed, so that lookup timing reveals nothing about stored tokens. After
-    /// the lookup, the connection compares the full token in constant time (RFC 9000 §10.3.1).
-    /// </summary>
-    private ulong HashResetToken(in StatelessResetToken token)
-    {
-        Span<byte> bytes = stackalloc byte[StatelessResetToken.Length];
-        token.CopyTo(bytes);
-        return _tokenTableHash.Compute(bytes);
     }
 
     private void Register(QuicConnectionCore connection)

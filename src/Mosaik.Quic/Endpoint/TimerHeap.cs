@@ -8,16 +8,14 @@ namespace Mosaik.Quic.Endpoint;
 /// </summary>
 internal sealed class TimerHeap
 {
-    private QuicConnectionCore[] _heap = new QuicConnectionCore[16];
-    private int _count;
+    private readonly List<QuicConnectionCore> _heap = [];
 
-    /// <summary>Connections with a deadline.</summary>
-    public int Count => _count;
+    public int Count => _heap.Count;
 
-    public TimeSpan? EarliestDeadline => _count == 0 ? null : _heap[0].Bookkeeping.Deadline;
+    public TimeSpan? EarliestDeadline => Count == 0 ? null : _heap[0].Bookkeeping.Deadline;
 
     /// <summary>The connection with the earliest deadline. The heap must not be empty.</summary>
-    public QuicConnectionCore EarliestConnection => _count > 0 ? _heap[0] : throw new InvalidOperationException(
+    public QuicConnectionCore EarliestConnection => Count > 0 ? _heap[0] : throw new InvalidOperationException(
         "The timer heap is empty.");
 
     /// <summary>Sets a connection's deadline. A null deadline removes the connection from the heap.</summary>
@@ -32,12 +30,8 @@ internal sealed class TimerHeap
         }
         if (connection.Bookkeeping.Deadline is null)
         {
-            if (_count == _heap.Length)
-                Array.Resize(ref _heap, _count * 2);
-            connection.Bookkeeping.Deadline = deadline;
-            Place(connection, _count++);
-            SiftUp(connection.Bookkeeping.HeapIndex);
-            return;
+            connection.Bookkeeping.HeapIndex = Count;
+            _heap.Add(connection);
         }
         connection.Bookkeeping.Deadline = deadline;
         SiftUp(connection.Bookkeeping.HeapIndex);
@@ -48,8 +42,8 @@ internal sealed class TimerHeap
     {
         var index = connection.Bookkeeping.HeapIndex;
         connection.Bookkeeping.Deadline = null;
-        var last = _heap[--_count];
-        _heap[_count] = null!;      // unused slots are never read
+        var last = _heap[^1];
+        _heap.RemoveAt(Count - 1);
         if (ReferenceEquals(last, connection))
             return;
         Place(last, index);
@@ -77,9 +71,9 @@ internal sealed class TimerHeap
         while (true)
         {
             var child = 2 * index + 1;
-            if (child >= _count)
+            if (child >= Count)
                 break;
-            if (child + 1 < _count && IsBefore(_heap[child + 1], _heap[child]))
+            if (child + 1 < Count && IsBefore(_heap[child + 1], _heap[child]))
                 child++;
             if (!IsBefore(_heap[child], connection))
                 break;

@@ -19,7 +19,6 @@ internal sealed class LocalConnectionIds
 
     private readonly Entry[] _entries = new Entry[MaxActiveIds];
     private readonly uint _pathId;
-    private int _count;
     private int _targetCount = 1;
     private int _pendingCount;
     private ulong _nextSequence;
@@ -28,7 +27,7 @@ internal sealed class LocalConnectionIds
     public LocalConnectionIds(in ConnectionId initialId)
     {
         _entries[0] = new Entry { Id = initialId };
-        _count = 1;
+        Count = 1;
         _nextSequence = 1;
     }
 
@@ -36,30 +35,30 @@ internal sealed class LocalConnectionIds
     public LocalConnectionIds(uint pathId) => (_pathId, _targetCount) = (pathId, 0);
 
     /// <summary>The number of active ids, including ids that have not been sent yet.</summary>
-    public int Count => _count;
+    public int Count { get; private set; }
 
     /// <summary>The number of ids that need to be issued.</summary>
-    public int MissingCount => Math.Max(0, _targetCount - _count);
+    public int MissingCount => Math.Max(0, _targetCount - Count);
 
     public bool HasPendingFrames => _pendingCount > 0;
 
-    public ConnectionId this[int index] => index < _count ? _entries[index].Id : throw new ArgumentOutOfRangeException(nameof(index));
+    public ConnectionId this[int index] => index < Count ? _entries[index].Id : throw new ArgumentOutOfRangeException(nameof(index));
 
     public void SetPeerLimit(ulong activeConnectionIdLimit) => _targetCount = (int)Math.Min(activeConnectionIdLimit, MaxActiveIds);
 
     /// <summary>Adds an id and returns its sequence number. The endpoint must already route the id to this connection.</summary>
     public ulong Add(in ConnectionId id, in StatelessResetToken token)
     {
-        if (_count == MaxActiveIds)
+        if (Count == MaxActiveIds)
             throw new InvalidOperationException("The peer already holds the maximum number of connection ids.");
-        _entries[_count++] = new Entry { Sequence = _nextSequence, Id = id, Token = token, MustSend = true };
+        _entries[Count++] = new Entry { Sequence = _nextSequence, Id = id, Token = token, MustSend = true };
         _pendingCount++;
         return _nextSequence++;
     }
 
     public bool Contains(in ConnectionId id)
     {
-        for (var i = 0; i < _count; i++)
+        for (var i = 0; i < Count; i++)
         {
             if (_entries[i].Id == id)
                 return true;
@@ -72,7 +71,7 @@ internal sealed class LocalConnectionIds
     {
         if (_pendingCount == 0)
             return;
-        for (var i = 0; i < _count; i++)
+        for (var i = 0; i < Count; i++)
         {
             ref var entry = ref _entries[i];
             if (!entry.MustSend)
@@ -104,8 +103,8 @@ internal sealed class LocalConnectionIds
         if (entry.MustSend)
             _pendingCount--;
         retiredId = entry.Id;
-        _entries.AsSpan((index + 1).._count).CopyTo(_entries.AsSpan(index));
-        _count--;
+        _entries.AsSpan((index + 1)..Count).CopyTo(_entries.AsSpan(index));
+        Count--;
         return null;
     }
 
@@ -121,7 +120,7 @@ internal sealed class LocalConnectionIds
 
     private int IndexOf(ulong sequence)
     {
-        for (var i = 0; i < _count; i++)
+        for (var i = 0; i < Count; i++)
         {
             if (_entries[i].Sequence == sequence)
                 return i;

@@ -15,7 +15,10 @@ namespace Mosaik.Quic.Paths;
 /// the caller passes the RTT estimator and congestion controller of <see cref="Current"/> to
 /// <see cref="LossDetector.OnPathChanged"/>.</para>
 /// </remarks>
-internal sealed class PathMigration
+/// <param name="initialPath">The path in use.</param>
+/// <param name="random">Generates challenge data.</param>
+/// <param name="createController">Creates a congestion controller for a datagram size.</param>
+internal sealed class PathMigration(PathState initialPath, RandomSource random, Func<int, CongestionController> createController)
 {
     public const int MaxChangesPerSecond = 4;
 
@@ -28,36 +31,21 @@ internal sealed class PathMigration
     /// </summary>
     public static readonly TimeSpan LatePacketWindow = TimeSpan.FromSeconds(3);
 
-    private readonly RandomSource _random;
-    private readonly Func<int, CongestionController> _createController;
-    private PathState? _fallback;
     private PathState? _previousPath;
     private TimeSpan _migratedAt;
     private bool _mustChallengeFallback;
-    private TimeSpan _rateWindowStart;
-    private int _changeCount;
-
-    /// <summary>Begins with the path of the handshake.</summary>
-    /// <param name="initialPath">The path in use.</param>
-    /// <param name="random">Generates challenge data.</param>
-    /// <param name="createController">Creates a congestion controller for a datagram size.</param>
-    public PathMigration(PathState initialPath, RandomSource random, Func<int, CongestionController> createController)
-    {
-        Current = initialPath;
-        _random = random;
-        _createController = createController;
-    }
+    private RateWindow _changeLimiter = new(MaxChangesPerSecond, TimeSpan.FromSeconds(1));
 
     /// <summary>The path packets are sent on.</summary>
-    public PathState Current { get; private set; }
+    public PathState Current { get; private set; } = initialPath;
 
     /// <summary>The validated path to return to, while the current one is being validated.</summary>
-    public PathState? Fallback => _fallback;
+    public PathState? Fallback { get; private set; }
 
     /// <summary>
     /// Whether the address belongs to the fallback path or the previous path. Delayed packets can still arrive from such an address.
     /// </summary>
-    public bool IsPreviousAddress(in PathAddress address) => address == _fallback?.Address || address == _previousPath?.Address;
+    public bool IsPreviousAddress(in PathAddress address) => address == Fallback?.Address || address == _previousPath?.Address;
 
     /// <summary>Whether a client has migrated within the last <see cref="LatePacketWindow"/>.</summary>
     public bool HasJustMigrated(TimeSpan now) => now - _migratedAt < LatePacketWindow;
@@ -71,37 +59,33 @@ internal sealed class PathMigration
         // Use roundTrip as the initial RTT estimate but not as an RTT sample, because the response may have been delayed (RFC 9002 §6.2.2).
         Current = _previousPath is not null && to.IsSamePath(_previousPath.Address) && now - _migratedAt < StateRetention
             ? _previousPath
-            : new PathState(to, isValidated: true, _random, new RttEstimator(roundTrip), _createController(PathState.MinDatagramSize));
+            : new PathState(to, isValidated: true, random, new RttEstimator(roundTrip), createController(PathState.MinDatagramSize));
         (_previousPath, _migratedAt) = (oldPath, now);
     }
 
     /// <summary>Follows the source address of the newest non-probing packet. Returns true if the path changed.</summary>
     public bool TryMigrate(TimeSpan now, in PathAddress to, TimeSpan probeTimeout)
     {
-        if (to.IsSamePath(Current.Address))
+        if (to.IsSamePath(Current.Address) || !_changeLimiter.TryAcquire(now))
             return false;
-        if (_fallback is not null && to.IsSamePath(_fallback.Address))
+        if (Fallback is not null && to.IsSamePath(Fallback.Address))
         {
-            if (!TryAcquireChangePermit(now))
-                return false;
-            Current = _fallback;
-            _fallback = null;
+            Current = Fallback;
+            Fallback = null;
             return true;
         }
-        if (!TryAcquireChangePermit(now))
-            return false;
 
         // If the peer migrates again before validation completes, follow it but keep the original fallback.
-        var oldPath = _fallback ?? Current;
+        var oldPath = Fallback ?? Current;
         var sameHost = to.HasSameHost(oldPath.Address);
         Current = new PathState(
             to,
             isValidated: oldPath.IsValidated && to == oldPath.Address,   // only our local address changed
-            _random,
+            random,
             sameHost ? oldPath.Rtt : new RttEstimator(),
-            sameHost ? oldPath.Congestion : _createController(PathState.MinDatagramSize));
+            sameHost ? oldPath.Congestion : createController(PathState.MinDatagramSize));
         Current.BeginValidation(now, probeTimeout);
-        _fallback = oldPath;
+        Fallback = oldPath;
         _mustChallengeFallback = true;
         return true;
     }
@@ -113,10 +97,10 @@ internal sealed class PathMigration
     public bool TryTakeFallbackChallenge(out PathAddress to, out ulong data)
     {
         (to, data) = (default, 0);
-        if (!_mustChallengeFallback || _fallback is not { IsValidated: true })
+        if (!_mustChallengeFallback || Fallback is not { IsValidated: true })
             return false;
         _mustChallengeFallback = false;
-        (to, data) = (_fallback.Address, _random.NextUInt64());
+        (to, data) = (Fallback.Address, random.NextUInt64());
         return true;
     }
 
@@ -125,10 +109,10 @@ internal sealed class PathMigration
     {
         if (!Current.OnPathResponse(data))
             return false;
-        if (Current.IsValidating || _fallback is null)
+        if (Current.IsValidating || Fallback is null)
             return true;
-        _previousPath = _fallback;
-        _fallback = null;
+        _previousPath = Fallback;
+        Fallback = null;
         return true;
     }
 
@@ -140,23 +124,10 @@ internal sealed class PathMigration
     {
         Current.OnTimeout(now);
         _mustChallengeFallback |= Current.HasPendingChallenge;
-        if (!Current.ValidationFailed || _fallback is null)
+        if (!Current.ValidationFailed || Fallback is null)
             return false;
-        Current = _fallback;
-        _fallback = null;
-        return true;
-    }
-
-    private bool TryAcquireChangePermit(TimeSpan now)
-    {
-        if (_changeCount == 0 || now - _rateWindowStart >= TimeSpan.FromSeconds(1))
-        {
-            _rateWindowStart = now;
-            _changeCount = 0;
-        }
-        if (_changeCount == MaxChangesPerSecond)
-            return false;
-        _changeCount++;
+        Current = Fallback;
+        Fallback = null;
         return true;
     }
 }

@@ -12,7 +12,8 @@ namespace Mosaik.Quic.Paths;
 /// <see cref="SendAllowance"/> before sending, and call <see cref="OnDatagramSent"/> afterwards. The packet writer calls
 /// <see cref="TryTakeChallenge"/> and pads the datagram to 1200 bytes.</para>
 /// </remarks>
-internal sealed class PathState
+internal sealed class PathState(
+    in PathAddress address, bool isValidated, RandomSource random, RttEstimator rtt, CongestionController congestion)
 {
     /// <summary>The maximum ratio of sent to received bytes for an unvalidated address (RFC 9000 §8.1).</summary>
     public const int AmplificationFactor = 3;
@@ -23,41 +24,26 @@ internal sealed class PathState
     /// <summary>The datagram size that every path must support (RFC 9000 §14).</summary>
     public const int MinDatagramSize = CongestionController.MinDatagramSize;
 
-    private readonly RandomSource _random;
     private readonly (ulong Data, bool IsFullSize)[] _challenges = new (ulong, bool)[MaxOutstandingChallenges];
     private int _challengeCount;
-    private bool _challengePending;
     private TimeSpan _challengeInterval;
     private TimeSpan _validationDeadline;
     private TimeSpan _nextChallengeAt;
     private long _bytesReceived;
     private long _bytesSent;
 
-    /// <summary>
-    /// Creates a path. Set <paramref name="isValidated"/> if the address needs no validation, such as the server address that a client
-    /// connects to.
-    /// </summary>
-    public PathState(in PathAddress address, bool isValidated, RandomSource random, RttEstimator rtt, CongestionController congestion)
-    {
-        Address = address;
-        IsValidated = isValidated;
-        Rtt = rtt;
-        Congestion = congestion;
-        _random = random;
-    }
+    public PathAddress Address { get; } = address;
 
-    public PathAddress Address { get; }
+    public RttEstimator Rtt { get; } = rtt;
 
-    public RttEstimator Rtt { get; }
-
-    public CongestionController Congestion { get; }
+    public CongestionController Congestion { get; } = congestion;
 
     public Pacer Pacer { get; } = new();
 
     public int MaxDatagramSize => Congestion.MaxDatagramSize;
 
     /// <summary>Whether the peer has proved that it can receive packets at this address.</summary>
-    public bool IsValidated { get; private set; }
+    public bool IsValidated { get; private set; } = isValidated;
 
     /// <summary>Whether validation by challenge is in progress.</summary>
     public bool IsValidating { get; private set; }
@@ -71,7 +57,7 @@ internal sealed class PathState
     /// <summary>Whether the allowance is less than a full datagram, which suspends the probe timer (RFC 9002 §6.2.2.1).</summary>
     public bool IsAmplificationLimited => SendAllowance < MaxDatagramSize;
 
-    public bool HasPendingChallenge => _challengePending;
+    public bool HasPendingChallenge { get; private set; }
 
     /// <summary>When <see cref="OnTimeout"/> must be called, or null.</summary>
     public TimeSpan? NextTimeout => IsValidating ? (_nextChallengeAt < _validationDeadline ? _nextChallengeAt : _validationDeadline) : null;
@@ -102,7 +88,7 @@ internal sealed class PathState
         _validationDeadline = now + _challengeInterval * 3;
         _nextChallengeAt = now + _challengeInterval;
         _challengeCount = 0;
-        _challengePending = true;
+        HasPendingChallenge = true;
         ValidationFailed = false;
         IsValidating = true;
     }
@@ -116,10 +102,10 @@ internal sealed class PathState
     public bool TryTakeChallenge(bool isFullSize, out ulong data)
     {
         data = 0;
-        if (!_challengePending)
+        if (!HasPendingChallenge)
             return false;
-        _challengePending = false;
-        data = _random.NextUInt64();
+        HasPendingChallenge = false;
+        data = random.NextUInt64();
         _challenges[_challengeCount++ % MaxOutstandingChallenges] = (data, isFullSize);
         return true;
     }
@@ -137,7 +123,7 @@ internal sealed class PathState
         if (_challenges[index].IsFullSize)
             EndValidation();
         else
-            _challengePending = true;
+            HasPendingChallenge = true;
         return true;
     }
 
@@ -153,7 +139,7 @@ internal sealed class PathState
         }
         else if (now >= _nextChallengeAt)
         {
-            _challengePending = true;
+            HasPendingChallenge = true;
             _nextChallengeAt = now + _challengeInterval;
         }
     }
@@ -172,7 +158,7 @@ internal sealed class PathState
     private void EndValidation()
     {
         IsValidating = false;
-        _challengePending = false;
+        HasPendingChallenge = false;
         _challengeCount = 0;
     }
 }

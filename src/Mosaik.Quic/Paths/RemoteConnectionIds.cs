@@ -30,13 +30,11 @@ internal sealed class RemoteConnectionIds
     private const int MaxLocalRetirements = MaxRetirements - MaxActiveIds;
 
     // All ids except the current one, by ascending sequence number. One extra slot holds an id that exceeds the limit.
-    private readonly Entry[] _spares = new Entry[MaxActiveIds];
-    private readonly Retirement[] _retirements = new Retirement[MaxRetirements + MaxActiveIds + 1];
+    private readonly List<Entry> _spares = new(MaxActiveIds);
+    private readonly List<Retirement> _retirements = [];
     private readonly uint _pathId;
     private Entry _current;
-    private int _spareCount;
     private ulong _highestUsedSequence;
-    private int _retirementCount;
     private int _unsentRetirementCount;
     private ulong _retirePriorTo;
 
@@ -55,17 +53,17 @@ internal sealed class RemoteConnectionIds
     public StatelessResetToken? CurrentResetToken => _current.Token;
 
     /// <summary>The number of stored ids, including the current one.</summary>
-    public int Count => _spareCount + 1;
+    public int Count => _spares.Count + 1;
 
     /// <summary>RETIRE_CONNECTION_ID frames that are queued or not acknowledged.</summary>
-    public int RetirementCount => _retirementCount;
+    public int RetirementCount => _retirements.Count;
 
     public bool HasPendingFrames => _unsentRetirementCount > 0;
 
     /// <summary>Replaces the handshake's id with the source id of a Retry or of the peer's first packet.</summary>
     public void SetInitial(in ConnectionId id)
     {
-        if (_spareCount > 0 || _current.Sequence != 0)
+        if (_spares.Count > 0 || _current.Sequence != 0)
             throw new InvalidOperationException("The handshake has already completed.");
         _current = _current with { Id = id };
     }
@@ -91,7 +89,7 @@ internal sealed class RemoteConnectionIds
         var isKnown = sequence == CurrentSequence;
         if (AreConflicting(_current, newEntry))
             return QuicError.ProtocolViolation;
-        foreach (ref readonly var existingEntry in _spares.AsSpan(0, _spareCount))
+        foreach (var existingEntry in _spares)
         {
             isKnown |= existingEntry.Sequence == sequence;
             if (AreConflicting(existingEntry, newEntry))
@@ -106,7 +104,7 @@ internal sealed class RemoteConnectionIds
         ApplyRetirePriorTo();
         if (isObsolete)
             Retire(sequence);
-        if (Count > MaxActiveIds || _retirementCount > MaxRetirements)
+        if (Count > MaxActiveIds || _retirements.Count > MaxRetirements)
             return QuicError.ConnectionIdLimitError;
         return null;
     }
@@ -115,7 +113,7 @@ internal sealed class RemoteConnectionIds
     public bool TrySwitch()
     {
         var next = FindSpareIndex(null);
-        if (next < 0 || _retirementCount >= MaxLocalRetirements)
+        if (next < 0 || _retirements.Count >= MaxLocalRetirements)
             return false;
         Retire(_current.Sequence);
         _current = TakeSpare(next);
@@ -132,23 +130,23 @@ internal sealed class RemoteConnectionIds
         if (index < 0)
         {
             // Retire one id at a time, because an unreachable peer would never replace them.
-            if (_spareCount > 0 && _retirementCount == 0)
+            if (_spares.Count > 0 && _retirements.Count == 0)
                 Retire(TakeSpare(0).Sequence);
             id = default;
             return false;
         }
-        ref var entry = ref _spares[index];
-        entry = entry with { UsedFor = address };
+        var entry = _spares[index];
+        _spares[index] = entry with { ReservedAddress = address };
         _highestUsedSequence = Math.Max(_highestUsedSequence, entry.Sequence);
         id = entry.Id;
         return true;
     }
 
     /// <summary>Returns the id reserved for an address, or the current id.</summary>
-    public ConnectionId UsedFor(IPEndPoint address)
+    public ConnectionId GetIdForAddress(IPEndPoint address)
     {
         var index = FindSpareIndex(address);
-        return index >= 0 && _spares[index].UsedFor is not null ? _spares[index].Id : Current;
+        return index >= 0 && _spares[index].ReservedAddress is not null ? _spares[index].Id : Current;
     }
 
     /// <summary>
@@ -160,7 +158,7 @@ internal sealed class RemoteConnectionIds
         var index = FindSpareIndex(to);
         if (index < 0)
             return false;
-        var previous = _current with { UsedFor = from };
+        var previous = _current with { ReservedAddress = from };
         _current = TakeSpare(index);
         Insert(previous);
         ApplyRetirePriorTo();
@@ -170,9 +168,9 @@ internal sealed class RemoteConnectionIds
     /// <summary>Retires the ids reserved for all addresses except <paramref name="excludedAddress"/>.</summary>
     public void RetireReservedExcept(IPEndPoint? excludedAddress)
     {
-        for (var i = _spareCount - 1; i >= 0 && _retirementCount < MaxLocalRetirements; i--)
+        for (var i = _spares.Count - 1; i >= 0 && _retirements.Count < MaxLocalRetirements; i--)
         {
-            if (_spares[i].UsedFor is { } address && !address.Equals(excludedAddress))
+            if (_spares[i].ReservedAddress is { } address && !address.Equals(excludedAddress))
                 Retire(TakeSpare(i).Sequence);
         }
     }
@@ -187,15 +185,15 @@ internal sealed class RemoteConnectionIds
 
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList sentFrames)
     {
-        for (var i = 0; i < _retirementCount && _unsentRetirementCount > 0; i++)
+        for (var i = 0; i < _retirements.Count && _unsentRetirementCount > 0; i++)
         {
-            ref var retirement = ref _retirements[i];
+            var retirement = _retirements[i];
             if (!retirement.MustSend)
                 continue;
             if (!writer.TryWriteRetireConnectionId(retirement.Sequence, _pathId))
                 return;
             sentFrames.Add(new SentFrame(SentFrameKind.RetireConnectionId, retirement.Sequence, _pathId));
-            retirement = retirement with { MustSend = false };
+            _retirements[i] = retirement with { MustSend = false };
             _unsentRetirementCount--;
         }
     }
@@ -208,8 +206,7 @@ internal sealed class RemoteConnectionIds
             return;
         if (_retirements[index].MustSend)
             _unsentRetirementCount--;
-        _retirements.AsSpan((index + 1).._retirementCount).CopyTo(_retirements.AsSpan(index));
-        _retirementCount--;
+        _retirements.RemoveAt(index);
     }
 
     /// <summary>Schedules a lost RETIRE_CONNECTION_ID frame for retransmission.</summary>
@@ -234,33 +231,30 @@ internal sealed class RemoteConnectionIds
 
     private void Insert(in Entry entry)
     {
-        var index = _spareCount;
+        var index = _spares.Count;
         while (index > 0 && _spares[index - 1].Sequence > entry.Sequence)
             index--;
-        _spares.AsSpan(index.._spareCount).CopyTo(_spares.AsSpan(index + 1));
-        _spares[index] = entry;
-        _spareCount++;
+        _spares.Insert(index, entry);
     }
 
     /// <summary>Removes a spare id in order to use or retire it.</summary>
     private Entry TakeSpare(int index)
     {
         var entry = _spares[index];
-        _spares.AsSpan((index + 1).._spareCount).CopyTo(_spares.AsSpan(index));
-        _spareCount--;
+        _spares.RemoveAt(index);
         _highestUsedSequence = Math.Max(_highestUsedSequence, entry.Sequence);
-        return entry with { UsedFor = null };
+        return entry with { ReservedAddress = null };
     }
 
     /// <summary>Finds the spare id reserved for an address, or else the first unreserved one; -1 if there is neither.</summary>
     private int FindSpareIndex(IPEndPoint? address)
     {
         var unreservedIndex = -1;
-        for (var i = _spareCount - 1; i >= 0; i--)
+        for (var i = _spares.Count - 1; i >= 0; i--)
         {
-            if (_spares[i].UsedFor is null)
+            if (_spares[i].ReservedAddress is null)
                 unreservedIndex = i;
-            else if (_spares[i].UsedFor!.Equals(address))
+            else if (_spares[i].ReservedAddress!.Equals(address))
                 return i;
         }
         return unreservedIndex;
@@ -272,10 +266,10 @@ internal sealed class RemoteConnectionIds
     /// </summary>
     private void ApplyRetirePriorTo()
     {
-        var isCurrentOld = _current.Sequence < _retirePriorTo && _spareCount > 0 && _spares[_spareCount - 1].Sequence >= _retirePriorTo;
+        var isCurrentOld = _current.Sequence < _retirePriorTo && _spares.Count > 0 && _spares[^1].Sequence >= _retirePriorTo;
         if (isCurrentOld)
             Retire(_current.Sequence);
-        while (_spareCount > 0 && _spares[0].Sequence < _retirePriorTo)
+        while (_spares.Count > 0 && _spares[0].Sequence < _retirePriorTo)
             Retire(TakeSpare(0).Sequence);
         if (isCurrentOld)
             _current = TakeSpare(Math.Max(0, FindSpareIndex(null)));
@@ -283,16 +277,16 @@ internal sealed class RemoteConnectionIds
 
     private void Retire(ulong sequence)
     {
-        // The array is larger than MaxRetirements, so one frame can exceed the limit. OnNewConnectionId then reports the error.
-        if (IndexOfRetirement(sequence) >= 0 || _retirementCount == _retirements.Length)
+        // The list may grow beyond MaxRetirements, so one frame can exceed the limit. OnNewConnectionId then reports the error.
+        if (IndexOfRetirement(sequence) >= 0 || _retirements.Count > MaxRetirements + MaxActiveIds)
             return;
-        _retirements[_retirementCount++] = new Retirement(sequence, MustSend: true);
+        _retirements.Add(new Retirement(sequence, MustSend: true));
         _unsentRetirementCount++;
     }
 
     private int IndexOfRetirement(ulong sequence)
     {
-        for (var i = 0; i < _retirementCount; i++)
+        for (var i = 0; i < _retirements.Count; i++)
         {
             if (_retirements[i].Sequence == sequence)
                 return i;
@@ -301,7 +295,7 @@ internal sealed class RemoteConnectionIds
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Entry(ulong Sequence, ConnectionId Id, StatelessResetToken? Token, IPEndPoint? UsedFor);
+    private readonly record struct Entry(ulong Sequence, ConnectionId Id, StatelessResetToken? Token, IPEndPoint? ReservedAddress);
 
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Retirement(ulong Sequence, bool MustSend);

@@ -11,7 +11,7 @@ namespace Mosaik.Quic.Paths;
 /// Tokens are always compared in constant time.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
-internal readonly struct StatelessResetToken : IEquatable<StatelessResetToken>
+internal readonly record struct StatelessResetToken
 {
     public const int Length = 16;
 
@@ -46,9 +46,6 @@ internal readonly struct StatelessResetToken : IEquatable<StatelessResetToken>
 
     /// <inheritdoc/>
     public bool Equals(StatelessResetToken other) => FixedTimeEquals(other.Bytes);
-
-    /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is StatelessResetToken other && Equals(other);
 
     /// <inheritdoc/>
     public override int GetHashCode() => _value.GetHashCode();

@@ -10,7 +10,7 @@ namespace Mosaik.Quic.Recovery;
 /// <see cref="OnPacketReceived"/> for each new packet, then <see cref="IsDue"/> once per batch so that the batch gets one ACK, and
 /// <see cref="OnAckSent"/> after writing the frame. Include <see cref="Deadline"/> in the connection's next timeout.</para>
 /// </remarks>
-internal sealed class AckPolicy
+internal sealed class AckPolicy(PacketSpaceId space)
 {
     /// <summary>The number of ack-eliciting packets required to trigger an ACK (RFC 9000 §13.2.2).</summary>
     public const int AckElicitingThreshold = 2;
@@ -30,16 +30,13 @@ internal sealed class AckPolicy
     /// </summary>
     public static readonly TimeSpan IdleThreshold = TimeSpan.FromMilliseconds(200);
 
-    private readonly bool _delaysAcks;
+    private readonly bool _delaysAcks = space == PacketSpaceId.Application;
     private int _pendingAckElicitingCount;
     private long _unacknowledgedBytes;
     private bool _isImmediateAckDue;
     private ulong? _largestReceived;
     private TimeSpan _largestReceivedAt;
     private TimeSpan? _lastAckElicitingAt;
-
-    /// <summary>Creates the policy for a packet number space. ACKs are delayed only in the application space.</summary>
-    public AckPolicy(PacketSpaceId space) => _delaysAcks = space == PacketSpaceId.Application;
 
     /// <summary>When the delayed ACK is due; null if none is pending.</summary>
     public TimeSpan? Deadline { get; private set; }

@@ -16,15 +16,14 @@ internal sealed class AckRanges
 
     private readonly PacketNumberRange[] _ranges = new PacketNumberRange[MaxRanges];
     private DuplicateWindow _duplicateWindow;
-    private int _count;
 
-    public int Count => _count;
+    public int Count { get; private set; }
 
     /// <summary>The largest number ever received, or null. Removing ranges does not change it.</summary>
     public ulong? Largest { get; private set; }
 
     /// <summary>The ranges, newest first; valid until the next change.</summary>
-    public ReadOnlySpan<PacketNumberRange> NewestFirst => _ranges.AsSpan(0, _count);
+    public ReadOnlySpan<PacketNumberRange> NewestFirst => _ranges.AsSpan(0, Count);
 
     /// <summary>Whether a packet number was already received or is too old to be checked.</summary>
     public bool IsDuplicate(ulong packetNumber) => _duplicateWindow.IsDuplicate(packetNumber);
@@ -43,25 +42,25 @@ internal sealed class AckRanges
     /// <summary>Removes all numbers up to and including <paramref name="packetNumber"/>.</summary>
     public void RemoveThrough(ulong packetNumber)
     {
-        while (_count > 0 && _ranges[_count - 1].Largest <= packetNumber)
-            _count--;
-        if (_count > 0 && _ranges[_count - 1].Smallest <= packetNumber)
-            _ranges[_count - 1] = _ranges[_count - 1] with { Smallest = packetNumber + 1 };
+        while (Count > 0 && _ranges[Count - 1].Largest <= packetNumber)
+            Count--;
+        if (Count > 0 && _ranges[Count - 1].Smallest <= packetNumber)
+            _ranges[Count - 1] = _ranges[Count - 1] with { Smallest = packetNumber + 1 };
     }
 
     private void Insert(ulong packetNumber)
     {
         var index = 0;     // the first range that starts at or below the number
-        while (index < _count && _ranges[index].Smallest > packetNumber)
+        while (index < Count && _ranges[index].Smallest > packetNumber)
             index++;
 
-        var joinsLower = index < _count && _ranges[index].Largest + 1 >= packetNumber;
+        var joinsLower = index < Count && _ranges[index].Largest + 1 >= packetNumber;
         var joinsUpper = index > 0 && _ranges[index - 1].Smallest == packetNumber + 1;
         if (joinsLower && joinsUpper)
         {
             _ranges[index - 1] = new(_ranges[index].Smallest, _ranges[index - 1].Largest);
-            _ranges.AsSpan((index + 1).._count).CopyTo(_ranges.AsSpan(index));
-            _count--;
+            _ranges.AsSpan((index + 1)..Count).CopyTo(_ranges.AsSpan(index));
+            Count--;
         }
         else if (joinsLower)
         {
@@ -75,10 +74,10 @@ internal sealed class AckRanges
         {
             if (index == MaxRanges)
                 return;     // the array is full, and this would be its oldest range
-            var retainedCount = Math.Min(_count, MaxRanges - 1);
+            var retainedCount = Math.Min(Count, MaxRanges - 1);
             _ranges.AsSpan(index..retainedCount).CopyTo(_ranges.AsSpan(index + 1));
             _ranges[index] = new(packetNumber, packetNumber);
-            _count = retainedCount + 1;
+            Count = retainedCount + 1;
         }
     }
 }

@@ -15,7 +15,7 @@ internal struct DuplicateWindow
 
     private const int WordCount = Size / 64;
 
-    private Bits _bits;      // bit (n mod Size) is set if n was received, for n in [_end - Size, _end)
+    private InlineArray16<ulong> _bits;      // bit (n mod Size) is set if n was received, for n in [_end - Size, _end)
     private ulong _end;     // largest received + 1; 0 = none
 
     /// <summary>Whether the packet number was already received or is older than the window.</summary>
@@ -58,10 +58,4 @@ internal struct DuplicateWindow
     private static int GetWordIndex(ulong packetNumber) => (int)(packetNumber / 64 % WordCount);
 
     private static ulong GetBitMask(ulong packetNumber) => 1UL << (int)(packetNumber % 64);
-
-    [InlineArray(WordCount)]
-    private struct Bits
-    {
-        private ulong _first;
-    }
 }

@@ -210,14 +210,9 @@ internal sealed partial class LossDetector
         var packetSpace = this[space];
         if (packetSpace.IsDiscarded)
             return;
-        RemoveAllFromFlight(packetSpace);
-        packetSpace.Sent.Clear();
         packetSpace.IsDiscarded = true;
-        packetSpace.LossTime = null;
-        packetSpace.PendingProbeCount = 0;
         packetSpace.Acks.OnAckSent();
-        ProbeTimeoutCount = 0;
-        SetTimer(now);
+        ClearSentPackets(now, packetSpace);
     }
 
     /// <summary>
@@ -227,17 +222,12 @@ internal sealed partial class LossDetector
     public void OnRetry(TimeSpan now)
     {
         var packetSpace = this[PacketSpaceId.Initial];
-        RemoveAllFromFlight(packetSpace);
         for (var n = packetSpace.Sent.FirstNumber; n < packetSpace.Sent.EndNumber; n++)
         {
             if (packetSpace.Sent.IsOutstanding(n))
                 _handler.OnFramesLost(packetSpace.Id, packetSpace.Sent[n].Frames.AsSpan());
         }
-        packetSpace.Sent.Clear();
-        packetSpace.LossTime = null;
-        packetSpace.PendingProbeCount = 0;
-        ProbeTimeoutCount = 0;
-        SetTimer(now);
+        ClearSentPackets(now, packetSpace);
     }
 
     /// <summary>
@@ -268,13 +258,18 @@ internal sealed partial class LossDetector
         SetTimer(now);
     }
 
-    private static void RemoveAllFromFlight(PacketSpace packetSpace)
+    private void ClearSentPackets(TimeSpan now, PacketSpace packetSpace)
     {
         for (var n = packetSpace.Sent.FirstNumber; n < packetSpace.Sent.EndNumber; n++)
         {
             if (packetSpace.Sent.IsOutstanding(n))
                 RemoveFromFlight(in packetSpace.Sent[n]);
         }
+        packetSpace.Sent.Clear();
+        packetSpace.LossTime = null;
+        packetSpace.PendingProbeCount = 0;
+        ProbeTimeoutCount = 0;
+        SetTimer(now);
     }
 
     /// <summary>

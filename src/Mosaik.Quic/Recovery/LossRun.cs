@@ -7,36 +7,27 @@ namespace Mosaik.Quic.Recovery;
 /// </remarks>
 internal struct LossRun
 {
-    private bool _isActive;
+    private TimeSpan? _firstSentAt;
+    private TimeSpan _lastSentAt;
 
-    /// <summary>When the first ack-eliciting lost packet was sent.</summary>
-    public TimeSpan FirstSentAt { get; private set; }
-
-    /// <summary>When the last ack-eliciting lost packet was sent.</summary>
-    public TimeSpan LastSentAt { get; private set; }
-
-    public readonly TimeSpan Duration => _isActive ? LastSentAt - FirstSentAt : TimeSpan.Zero;
+    public readonly TimeSpan Duration => (_lastSentAt - _firstSentAt) ?? TimeSpan.Zero;
 
     /// <summary>Adds a lost ack-eliciting packet.</summary>
     public void Extend(TimeSpan timeSent)
     {
-        if (!_isActive)
-        {
-            _isActive = true;
-            FirstSentAt = timeSent;
-        }
-        LastSentAt = timeSent;
+        _firstSentAt ??= timeSent;
+        _lastSentAt = timeSent;
     }
 
     /// <summary>Ends the run because a later packet in this space was acknowledged.</summary>
-    public void Reset() => _isActive = false;
+    public void Reset() => _firstSentAt = null;
 
     /// <summary>
-    /// Handles an acknowledged packet from another space: ends the run if that packet was sent at or after <see cref="FirstSentAt"/>.
+    /// Handles an acknowledged packet from another space: ends the run if that packet was sent at or after the first lost packet.
     /// </summary>
     public void ResetIfStartedAtOrBefore(TimeSpan timeSent)
     {
-        if (_isActive && timeSent >= FirstSentAt)
-            _isActive = false;
+        if (timeSent >= _firstSentAt)
+            _firstSentAt = null;
     }
 }

@@ -16,7 +16,7 @@ internal struct SentFrameList
     /// <summary>The number of frames stored without renting an array: enough for an ACK, a window update and two STREAM frames.</summary>
     public const int InlineCapacity = 4;
 
-    private InlineFrames _inline;
+    private InlineArray4<SentFrame> _inline;
     private SentFrame[]? _overflow;   // when not null it holds all frames, the inline ones included
     private int _count;
 
@@ -41,13 +41,6 @@ internal struct SentFrameList
     [UnscopedRef]
     public readonly ReadOnlySpan<SentFrame> AsSpan() =>
         _overflow is null ? ((ReadOnlySpan<SentFrame>)_inline)[.._count] : _overflow.AsSpan(0, _count);
-
-    /// <summary>Keeps only the first <paramref name="count"/> frames, to roll back a packet that did not fit.</summary>
-    public void Truncate(int count)
-    {
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(count, _count);
-        _count = count;
-    }
 
     /// <summary>Moves the frames to an empty list and leaves this list empty. Copies only the used slots.</summary>
     public void MoveTo(ref SentFrameList destination)
@@ -78,11 +71,5 @@ internal struct SentFrameList
         if (_overflow is not null)
             SentFramePool.Return(_overflow);
         _overflow = newArray;
-    }
-
-    [InlineArray(InlineCapacity)]
-    private struct InlineFrames
-    {
-        private SentFrame _first;
     }
 }

@@ -19,15 +19,8 @@ internal sealed class BlockPool
 
     public const int MaxRetainedBytes = 16 * 1024 * 1024;
 
-    private readonly Stack<byte[]>[] _freeBlocks;
+    private readonly Stack<byte[]>[] _freeBlocks = [.. Enumerable.Range(0, GetBucketIndex(MaxBlockSize) + 1).Select(static _ => new Stack<byte[]>())];
     private int _retainedBytes;
-
-    public BlockPool()
-    {
-        _freeBlocks = new Stack<byte[]>[BitOperations.Log2(MaxBlockSize) - BitOperations.Log2(MinBlockSize) + 1];
-        for (var i = 0; i < _freeBlocks.Length; i++)
-            _freeBlocks[i] = new Stack<byte[]>();
-    }
 
     /// <summary>Arrays that were rented and not returned.</summary>
     public int RentedCount { get; private set; }

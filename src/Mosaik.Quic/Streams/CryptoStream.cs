@@ -9,18 +9,10 @@ namespace Mosaik.Quic.Streams;
 /// frame. To receive, call <see cref="OnCrypto"/>, then consume <see cref="ReadableSpan"/> with <see cref="Advance"/> until it is empty. At
 /// most 64 KiB beyond the read offset are buffered, in at most 1,024 disjoint ranges.
 /// </remarks>
-internal sealed class CryptoStream : IDisposable
+internal sealed class CryptoStream(BlockPool pool) : IDisposable
 {
-    private readonly SendBuffer _sendBuffer;
-    private readonly Reassembler _reassembler;
-
-    /// <summary>Creates a stream that uses <paramref name="pool"/>, or a private pool if it is null.</summary>
-    public CryptoStream(BlockPool? pool = null)
-    {
-        pool ??= new BlockPool();
-        _sendBuffer = new SendBuffer(pool);
-        _reassembler = new Reassembler(pool);
-    }
+    private readonly SendBuffer _sendBuffer = new(pool);
+    private readonly Reassembler _reassembler = new(pool);
 
     /// <summary>The next contiguous block of in-order bytes, or an empty span. More blocks may follow after <see cref="Advance"/>.</summary>
     public ReadOnlySpan<byte> ReadableSpan => _reassembler.FirstSpan;

@@ -7,13 +7,12 @@ namespace Mosaik.Quic.Streams;
 /// <see cref="UsedBytes"/>. Retransmissions use no credit.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal struct SendCredit
+internal struct SendCredit(ulong initialLimit)
 {
-    private ulong _reportedBlockedLimit;
-    private bool _hasReportedBlocked;
+    private ulong? _reportedBlockedLimit;
 
     /// <summary>The peer's limit: a stream offset, or for a connection the sum of all stream offsets.</summary>
-    public ulong Limit { get; private set; }
+    public ulong Limit { get; private set; } = initialLimit;
 
     public ulong UsedBytes { get; private set; }
 
@@ -36,9 +35,8 @@ internal struct SendCredit
     /// </summary>
     public bool TryReportBlocked()
     {
-        if (AvailableBytes > 0 || (_hasReportedBlocked && _reportedBlockedLimit == Limit))
+        if (AvailableBytes > 0 || _reportedBlockedLimit == Limit)
             return false;
-        _hasReportedBlocked = true;
         _reportedBlockedLimit = Limit;
         return true;
     }
@@ -54,7 +52,7 @@ internal readonly record struct PathTiming(TimeSpan Now, TimeSpan MinRtt);
 /// small read.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal struct ReceiveCredit
+internal struct ReceiveCredit(ulong window)
 {
     private const ulong UpdateFraction = 8;
 
@@ -67,17 +65,10 @@ internal struct ReceiveCredit
     private TimeSpan? _measurementStart;
     private ulong _consumedAtMeasurementStart;
 
-    /// <summary>Creates the credit with <paramref name="window"/> as the initial limit.</summary>
-    public ReceiveCredit(ulong window)
-    {
-        Window = window;
-        Limit = window;
-    }
-
-    public ulong Window { get; set; }
+    public ulong Window { get; set; } = window;
 
     /// <summary>The limit last announced to the peer.</summary>
-    public ulong Limit { get; private set; }
+    public ulong Limit { get; private set; } = window;
 
     /// <summary>The highest offset received. For a connection, the sum of the highest offsets of all streams.</summary>
     public ulong ReceivedBytes { get; private set; }

@@ -26,7 +26,7 @@ internal enum SendState : byte
 internal sealed class SendStream(ulong limit, BlockPool pool)
 {
     private readonly SendBuffer _buffer = new(pool);
-    private SendCredit _credit = CreateCredit(limit);
+    private SendCredit _credit = new(limit);
     private FinState _fin;
 
     private enum FinState : byte
@@ -179,11 +179,4 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
 
     /// <summary>Returns the buffers to the pool.</summary>
     public void Release() => _buffer.Clear();
-
-    private static SendCredit CreateCredit(ulong limit)
-    {
-        SendCredit credit = default;
-        credit.TryRaise(limit);
-        return credit;
-    }
 }

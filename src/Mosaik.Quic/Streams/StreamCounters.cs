@@ -52,22 +52,15 @@ internal sealed class LocalStreamCounter
 /// and fully read. MAX_STREAMS is sent each time one eighth of the allowed streams have finished. If the peer has reached its limit, the
 /// frame is sent as soon as any stream finishes, because the other streams may stay open indefinitely.
 /// </summary>
-internal sealed class RemoteStreamCounter
+internal sealed class RemoteStreamCounter(ulong maxConcurrent)
 {
-    private ulong _maxConcurrent;
-
-    /// <summary>Allows <paramref name="maxConcurrent"/> concurrent streams.</summary>
-    public RemoteStreamCounter(ulong maxConcurrent)
-    {
-        _maxConcurrent = maxConcurrent;
-        Limit = maxConcurrent;
-    }
+    private ulong _maxConcurrent = maxConcurrent;
 
     /// <summary>The number of streams that the peer has opened, explicitly or implicitly.</summary>
     public ulong OpenedCount { get; set; }
 
     /// <summary>The limit last announced.</summary>
-    public ulong Limit { get; private set; }
+    public ulong Limit { get; private set; } = maxConcurrent;
 
     /// <summary>The number of streams that are finished and consumed.</summary>
     public ulong FinishedCount { get; set; }

@@ -83,18 +83,7 @@ internal sealed partial class StreamSet
     {
         if (limit > Wire.FrameReader.MaxStreamCount)
             return QuicError.FrameEncodingError;
-        if (_localStreams[GetTypeIndex(bidirectional)].RaiseLimit(limit))
-            RaiseStreamsAvailable(bidirectional);
-        return null;
-    }
-
-    /// <summary>
-    /// Handles DATA_BLOCKED by updating a counter. No response is needed, because credit is granted whenever the application reads.
-    /// </summary>
-    public QuicError? OnDataBlocked(ulong limit)
-    {
-        if (limit == _receiveCredit.Limit)
-            PeerBlockedCount++;
+        RaiseLocalStreamLimit(bidirectional, limit);
         return null;
     }
 

@@ -42,7 +42,6 @@ internal sealed partial class StreamSet : IDisposable
     private ulong _growthBudget;      // the total by which stream windows may still grow
     private StreamState? _cachedStream;
     private int _unacknowledgedBytes;
-    private bool _isWithholdingCredit;
 
     /// <summary>Creates an empty set. No stream can be opened and no data sent before <see cref="ApplyPeerParameters"/> is called.</summary>
     /// <param name="isServer">Whether this side is the server.</param>
@@ -82,50 +81,30 @@ internal sealed partial class StreamSet : IDisposable
     /// <summary>Whether to stop raising the MAX_DATA limit. The endpoint sets this property while it buffers too much unread data.</summary>
     public bool IsWithholdingCredit
     {
-        get => _isWithholdingCredit;
+        get;
         set
         {
-            if (_isWithholdingCredit == value)
-                return;
-            _isWithholdingCredit = value;
-            _connectionFramesMayBeDue = true;
+            _connectionFramesMayBeDue |= field != value;
+            field = value;
         }
     }
 
     /// <summary>The number of incoming streams that the peer reset before the application read any data.</summary>
     public ulong EarlyResetCount { get; private set; }
 
-    /// <summary>How often connection flow control blocked the peer, which indicates a slow reader.</summary>
-    public ulong PeerBlockedCount { get; private set; }
-
     /// <summary>The number of streams that have not been removed yet.</summary>
     public int Count => _streams.Count;
 
     /// <summary>The total size of all stream buffers, in bytes. Iterates over all streams, so use it only for tests and diagnostics.</summary>
-    public long AllocatedBytes
-    {
-        get
-        {
-            long sum = 0;
-            foreach (var stream in _streams.Values)
-                sum += (stream.Send?.AllocatedBytes ?? 0) + (stream.Receive?.AllocatedBytes ?? 0);
-            return sum;
-        }
-    }
+    public long AllocatedBytes => _streams.Values.Sum(static stream => (long)(stream.Send?.AllocatedBytes ?? 0) + (stream.Receive?.AllocatedBytes ?? 0));
 
     /// <summary>Applies the limits from the peer's transport parameters. Called once.</summary>
     public void ApplyPeerParameters(TransportParameters peer)
     {
         _peerParameters = peer;
         _sendCredit.TryRaise(peer.InitialMaxData);
-        foreach (var bidirectional in (ReadOnlySpan<bool>)[true, false])
-        {
-            if (_localStreams[GetTypeIndex(bidirectional)].RaiseLimit(
-                bidirectional ? peer.InitialMaxStreamsBidi : peer.InitialMaxStreamsUni))
-            {
-                RaiseStreamsAvailable(bidirectional);
-            }
-        }
+        RaiseLocalStreamLimit(bidirectional: true, peer.InitialMaxStreamsBidi);
+        RaiseLocalStreamLimit(bidirectional: false, peer.InitialMaxStreamsUni);
     }
 
     /// <summary>
@@ -265,6 +244,9 @@ internal sealed partial class StreamSet : IDisposable
         _events.Enqueue(new StreamEvent(StreamEventKind.Finished, stream.Id));
     }
 
-    private void RaiseStreamsAvailable(bool bidirectional) => _events.Enqueue(new StreamEvent(
-        StreamEventKind.StreamsAvailable, StreamId.Create(0, serverInitiated: false, bidirectional)));
+    private void RaiseLocalStreamLimit(bool bidirectional, ulong limit)
+    {
+        if (_localStreams[GetTypeIndex(bidirectional)].RaiseLimit(limit))
+            _events.Enqueue(new StreamEvent(StreamEventKind.StreamsAvailable, StreamId.Create(0, serverInitiated: false, bidirectional)));
+    }
 }

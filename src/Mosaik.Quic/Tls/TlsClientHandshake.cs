@@ -130,22 +130,11 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
 
     private void WriteNegotiation(TlsWriter writer)
     {
-        var extension = writer.BeginExtension(ExtensionType.SupportedGroups);
+        writer.WriteListExtension(ExtensionType.SupportedGroups, [.. _settings.Groups.Select(static group => (ushort)group)]);
+        writer.WriteListExtension(ExtensionType.SignatureAlgorithms, UsesRawPublicKeys ? [TlsConstants.Ed25519Scheme] : CertifiedKey.Schemes);
+
+        var extension = writer.BeginExtension(ExtensionType.Alpn);
         var list = writer.BeginVector(2);
-        foreach (var group in _settings.Groups)
-            writer.WriteUInt16((ushort)group);
-        writer.End(list);
-        writer.End(extension);
-
-        extension = writer.BeginExtension(ExtensionType.SignatureAlgorithms);
-        list = writer.BeginVector(2);
-        foreach (var scheme in UsesRawPublicKeys ? [TlsConstants.Ed25519Scheme] : CertifiedKey.Schemes)
-            writer.WriteUInt16(scheme);
-        writer.End(list);
-        writer.End(extension);
-
-        extension = writer.BeginExtension(ExtensionType.Alpn);
-        list = writer.BeginVector(2);
         foreach (var name in _alpn)
             writer.WriteVector(1, name);
         writer.End(list);

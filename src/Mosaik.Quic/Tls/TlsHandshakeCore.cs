@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Text;
 using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
@@ -44,9 +43,6 @@ internal abstract partial class TlsHandshakeCore : IDisposable
 
     /// <summary>The error to close with: 0x100 + alert, or PROTOCOL_VIOLATION. NoError unless the handshake failed.</summary>
     internal QuicError ErrorCode { get; private set; }
-
-    /// <summary>The alert that <see cref="ErrorCode"/> represents, if any.</summary>
-    internal TlsAlert? Alert { get; private set; }
 
     /// <summary>A one-line description of the failure, or null.</summary>
     internal string? Reason { get; private set; }
@@ -154,11 +150,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// <summary>Handles a complete message of an expected type. Returns false if the handshake has failed.</summary>
     private protected abstract bool HandleMessage(HandshakeType type, ReadOnlySpan<byte> message);
 
-    private protected bool Fail(TlsAlert alert, string reason)
-    {
-        Alert = alert;
-        return Fail(QuicError.CryptoError + (ulong)alert, reason);
-    }
+    private protected bool Fail(TlsAlert alert, string reason) => Fail(QuicError.CryptoError + (ulong)alert, reason);
 
     private protected bool Fail(QuicError error, string reason)
     {
@@ -222,14 +214,8 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         LogSecret("EXPORTER_SECRET", schedule.ExporterMaster);
     }
 
-    private void LogSecret(string label, ReadOnlySpan<byte> secret)
-    {
-        if (_settings.KeyLog is not { } keyLog)
-            return;
-        var line = new StringBuilder(label.Length + 2 + (2 * ClientRandom.Length) + (2 * secret.Length));
-        line.Append(label).Append(' ').Append(Convert.ToHexStringLower(ClientRandom)).Append(' ');
-        keyLog(line.Append(Convert.ToHexStringLower(secret)).ToString());
-    }
+    private void LogSecret(string label, ReadOnlySpan<byte> secret) =>
+        _settings.KeyLog?.Invoke($"{label} {Convert.ToHexStringLower(ClientRandom)} {Convert.ToHexStringLower(secret)}");
 
     // Consumes one message, or as much of it as has arrived.
     private void ReceiveNextMessage(ref ReadOnlySpan<byte> data)

@@ -65,10 +65,8 @@ internal sealed class TlsKeySchedule : IDisposable
     /// </summary>
     internal void DeriveApplicationSecrets(ReadOnlySpan<byte> transcriptHash)
     {
-        Span<byte> salt = stackalloc byte[MaxHashLength];
-        salt = salt[.._hashLength];
-        Span<byte> zeros = stackalloc byte[MaxHashLength];
-        zeros = zeros[.._hashLength];
+        Span<byte> salt = stackalloc byte[_hashLength];
+        Span<byte> zeros = stackalloc byte[_hashLength];
         zeros.Clear();
         Derive("derived"u8, EmptyHash, salt);
         HKDF.Extract(_hash, zeros, salt, GetSecret(0));
@@ -85,12 +83,9 @@ internal sealed class TlsKeySchedule : IDisposable
         ReadOnlySpan<byte> transcriptHash,
         Span<byte> destination)
     {
-        Span<byte> key = stackalloc byte[MaxHashLength];
-        key = key[.._hashLength];
+        Span<byte> key = stackalloc byte[_hashLength];
         HkdfLabel.Expand(_hash, trafficSecret, "finished"u8, default, key);
-        var length = _hashLength == MaxHashLength
-            ? HMACSHA384.HashData(key, transcriptHash, destination)
-            : HMACSHA256.HashData(key, transcriptHash, destination);
+        var length = CryptographicOperations.HmacData(_hash, key, transcriptHash, destination);
         CryptographicOperations.ZeroMemory(key);
         return destination[..length];
     }
@@ -109,14 +104,9 @@ internal sealed class TlsKeySchedule : IDisposable
     {
         var length = exporterMaster.Length;
         var isSha384 = length == MaxHashLength;
-        Span<byte> secret = stackalloc byte[MaxHashLength];
-        secret = secret[..length];
-        Span<byte> contextHash = stackalloc byte[MaxHashLength];
-        contextHash = contextHash[..length];
-        if (isSha384)
-            SHA384.HashData(context, contextHash);
-        else
-            SHA256.HashData(context, contextHash);
+        Span<byte> secret = stackalloc byte[length];
+        Span<byte> contextHash = stackalloc byte[length];
+        CryptographicOperations.HashData(hash, context, contextHash);
         HkdfLabel.Expand(hash, exporterMaster, label, isSha384 ? EmptyHashSha384 : EmptyHashSha256, secret);
         HkdfLabel.Expand(hash, secret, "exporter"u8, contextHash, output);
         CryptographicOperations.ZeroMemory(secret);
@@ -139,11 +129,8 @@ internal sealed class TlsKeySchedule : IDisposable
     private static byte[] DeriveFromEarly(HashAlgorithmName hash, int length)
     {
         var zeros = new byte[length];
-        var earlySecret = new byte[length];
         var derivedSecret = new byte[length];
-        HKDF.Extract(hash, zeros, zeros, earlySecret);
-        var emptyHash = length == MaxHashLength ? SHA384.HashData([]) : SHA256.HashData([]);
-        HkdfLabel.Expand(hash, earlySecret, "derived"u8, emptyHash, derivedSecret);
+        HkdfLabel.Expand(hash, HKDF.Extract(hash, zeros, zeros), "derived"u8, CryptographicOperations.HashData(hash, []), derivedSecret);
         return derivedSecret;
     }
 }

@@ -11,14 +11,9 @@ internal ref struct TlsReader(ReadOnlySpan<byte> data)
 
     internal bool TryReadByte(out byte value)
     {
-        if (_remaining.IsEmpty)
-        {
-            value = 0;
-            return false;
-        }
-        value = _remaining[0];
-        _remaining = _remaining[1..];
-        return true;
+        var isRead = TryReadBytes(1, out var bytes);
+        value = isRead ? bytes[0] : default;
+        return isRead;
     }
 
     internal bool TryReadUInt16(out ushort value)

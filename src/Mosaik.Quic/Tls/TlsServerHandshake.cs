@@ -78,17 +78,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         Transcript.SelectHash(CipherSuite);
         Transcript.Append(firstHello);
         Transcript.ReplaceWithMessageHash();
-        var writer = new TlsWriter(64);
-        var message = WriteHelloStart(writer, TlsConstants.HelloRetryRandom);
-        var extensions = writer.BeginVector(2);
-        WriteVersion(writer);
-        var share = writer.BeginExtension(ExtensionType.KeyShare);
-        writer.WriteUInt16((ushort)group);
-        writer.End(share);
-        writer.End(extensions);
-        writer.End(message);
-        Transcript.Append(writer.WrittenMemory.Span);
-        SendCrypto(EncryptionLevel.Initial, writer.WrittenMemory);
+        SendCrypto(EncryptionLevel.Initial, WriteServerHello(TlsConstants.HelloRetryRandom, group, share: []));
         _state = State.SecondClientHello;
         return true;
     }
@@ -97,22 +87,12 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
     {
         Span<byte> random = stackalloc byte[TlsConstants.RandomLength];
         _settings.Random.Fill(random);
-        var hello = new TlsWriter(160);
-        var message = WriteHelloStart(hello, random);
-        var extensions = hello.BeginVector(2);
-        WriteVersion(hello);
-        var keyShare = hello.BeginExtension(ExtensionType.KeyShare);
-        hello.WriteUInt16((ushort)exchange.Group);
-        hello.WriteVector(2, exchange.PublicShare);
-        hello.End(keyShare);
-        hello.End(extensions);
-        hello.End(message);
-        Transcript.Append(hello.WrittenMemory.Span);
+        var hello = WriteServerHello(random, exchange.Group, exchange.PublicShare);
         if (!TryDeriveHandshakeSecrets(exchange, share))
             return Fail(TlsAlert.IllegalParameter, "an unusable key share");
         // Set by TryDeriveHandshakeSecrets.
         var schedule = KeySchedule!;
-        SendCrypto(EncryptionLevel.Initial, hello.WrittenMemory);
+        SendCrypto(EncryptionLevel.Initial, hello);
         InstallWriteKeys(EncryptionLevel.Handshake, schedule.ServerHandshakeTraffic);
         InstallReadKeys(EncryptionLevel.Handshake, schedule.ClientHandshakeTraffic);
 
@@ -130,22 +110,27 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         return true;
     }
 
-    private TlsWriter.OpenVector WriteHelloStart(TlsWriter writer, ReadOnlySpan<byte> random)
+    /// <summary>Writes a ServerHello and adds it to the transcript. A HelloRetryRequest names a group but has no share.</summary>
+    private ReadOnlyMemory<byte> WriteServerHello(ReadOnlySpan<byte> random, NamedGroup group, ReadOnlySpan<byte> share)
     {
+        var writer = new TlsWriter(160);
         var message = writer.BeginMessage(HandshakeType.ServerHello);
         writer.WriteUInt16(TlsConstants.LegacyVersion);
         writer.WriteBytes(random);
         writer.WriteByte(0);
         writer.WriteUInt16((ushort)CipherSuite);
         writer.WriteByte(0);
-        return message;
-    }
-
-    private static void WriteVersion(TlsWriter writer)
-    {
-        var extension = writer.BeginExtension(ExtensionType.SupportedVersions);
-        writer.WriteUInt16(TlsConstants.Tls13);
-        writer.End(extension);
+        var extensions = writer.BeginVector(2);
+        writer.WriteExtension(ExtensionType.SupportedVersions, [TlsConstants.Tls13 >> 8, TlsConstants.Tls13 & 0xff]);
+        var keyShare = writer.BeginExtension(ExtensionType.KeyShare);
+        writer.WriteUInt16((ushort)group);
+        if (!share.IsEmpty)
+            writer.WriteVector(2, share);
+        writer.End(keyShare);
+        writer.End(extensions);
+        writer.End(message);
+        Transcript.Append(writer.WrittenMemory.Span);
+        return writer.WrittenMemory;
     }
 
     private void WriteEncryptedExtensions(TlsWriter writer, ReadOnlySpan<byte> alpn)
@@ -172,11 +157,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         var message = writer.BeginMessage(HandshakeType.CertificateRequest);
         writer.WriteByte(0);
         var extensions = writer.BeginVector(2);
-        var extension = writer.BeginExtension(ExtensionType.SignatureAlgorithms);
-        var list = writer.BeginVector(2);
-        writer.WriteUInt16(TlsConstants.Ed25519Scheme);
-        writer.End(list);
-        writer.End(extension);
+        writer.WriteListExtension(ExtensionType.SignatureAlgorithms, TlsConstants.Ed25519Scheme);
         writer.End(extensions);
         writer.End(message);
         Transcript.Append(writer.GetWrittenSpan(start));

@@ -69,6 +69,16 @@ internal sealed class TlsWriter(int capacity)
         WriteVector(2, value);
     }
 
+    /// <summary>Writes an extension whose content is a vector of 16-bit values.</summary>
+    internal void WriteListExtension(ushort type, params ReadOnlySpan<ushort> values)
+    {
+        var extension = BeginExtension(type);
+        WriteUInt16((ushort)(values.Length * sizeof(ushort)));
+        foreach (var value in values)
+            WriteUInt16(value);
+        End(extension);
+    }
+
     /// <summary>Ends a vector by patching its length.</summary>
     /// <exception cref="InvalidOperationException">The content does not fit the length field.</exception>
     internal void End(OpenVector vector)

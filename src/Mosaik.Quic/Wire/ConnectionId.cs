@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Wire;
@@ -9,8 +8,7 @@ namespace Mosaik.Quic.Wire;
 /// compare whole words.
 /// </summary>
 [StructLayout(LayoutKind.Sequential)]
-[SuppressMessage("Performance", "CA1815", Justification = "Equality is implemented.")]
-internal readonly record struct ConnectionId : IEquatable<ConnectionId>
+internal readonly record struct ConnectionId
 {
     /// <summary>The maximum length in QUIC version 1.</summary>
     public const int MaxLength = 20;
@@ -90,10 +88,6 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
         CopyTo(bytes);
         return bytes;
     }
-
-    /// <inheritdoc/>
-    public bool Equals(ConnectionId other) =>
-        _word0 == other._word0 && _word1 == other._word1 && _word2 == other._word2 && _length == other._length;
 
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_word0, _word1, _word2, _length);

@@ -235,58 +235,24 @@ internal ref struct FrameReader
         return true;
     }
 
-    private bool ReadClose()
-    {
-        ulong triggeringFrameType = 0;
-        if (!TryReadVarInt(out var code) || (_frame.Type == FrameType.ConnectionClose && !TryReadVarInt(out triggeringFrameType))
-            || !TryReadVarInt(out var length))
-        {
-            return false;
-        }
-        _frame.Field2 = code;
-        _frame.Field3 = triggeringFrameType;
-        return TryReadData(length);
-    }
+    private bool ReadClose() =>
+        TryReadVarInt(out _frame.Field2)
+        && (_frame.Type != FrameType.ConnectionClose || TryReadVarInt(out _frame.Field3))
+        && TryReadVarInt(out var length)
+        && TryReadData(length);
 
     /// <summary>Reads a frame that consists of one to three varints.</summary>
-    private bool ReadVarIntFields()
+    private bool ReadVarIntFields() => _frame.Type switch
     {
-        if (!TryReadVarInt(out var first))
-            return false;
-        ulong second;
-        switch (_frame.Type)
-        {
-            case FrameType.ResetStream:
-                if (!TryReadVarInt(out second) || !TryReadVarInt(out var finalSize))
-                    return false;
-                _frame.Field1 = first;
-                _frame.Field2 = second;
-                _frame.Field3 = finalSize;
-                return true;
-            case FrameType.StopSending:
-                if (!TryReadVarInt(out second))
-                    return false;
-                _frame.Field1 = first;
-                _frame.Field2 = second;
-                return true;
-            case FrameType.MaxStreamData or FrameType.StreamDataBlocked:
-                if (!TryReadVarInt(out second))
-                    return false;
-                _frame.Field1 = first;
-                _frame.Field2 = second;
-                return true;
-            case FrameType.MaxStreamsBidirectional or FrameType.MaxStreamsUnidirectional
-                or FrameType.StreamsBlockedBidirectional or FrameType.StreamsBlockedUnidirectional:
-                _frame.Field2 = first;
-                return first <= MaxStreamCount || Fail(QuicError.FrameEncodingError, "more than 2^60 streams");
-            case FrameType.RetireConnectionId:
-                _frame.Field1 = first;
-                return true;
-            default:   // MAX_DATA, DATA_BLOCKED
-                _frame.Field2 = first;
-                return true;
-        }
-    }
+        FrameType.ResetStream => TryReadVarInt(out _frame.Field1) && TryReadVarInt(out _frame.Field2) && TryReadVarInt(out _frame.Field3),
+        FrameType.StopSending or FrameType.MaxStreamData or FrameType.StreamDataBlocked =>
+            TryReadVarInt(out _frame.Field1) && TryReadVarInt(out _frame.Field2),
+        FrameType.MaxStreamsBidirectional or FrameType.MaxStreamsUnidirectional
+            or FrameType.StreamsBlockedBidirectional or FrameType.StreamsBlockedUnidirectional =>
+            TryReadVarInt(out _frame.Field2) && (_frame.Limit <= MaxStreamCount || Fail(QuicError.FrameEncodingError, "more than 2^60 streams")),
+        FrameType.RetireConnectionId => TryReadVarInt(out _frame.Field1),
+        _ => TryReadVarInt(out _frame.Field2),   // MAX_DATA, DATA_BLOCKED
+    };
 
     private bool TryReadVarInt(out ulong value) => VarInt.TryRead(_payload, ref _position, out value);
 

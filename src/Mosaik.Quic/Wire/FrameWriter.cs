@@ -7,12 +7,10 @@ namespace Mosaik.Quic.Wire;
 /// Writes frames (RFC 9000 §19) into a packet's payload without allocating. Each method writes a complete frame and returns true, or writes
 /// nothing and returns false if the frame does not fit. Integers use their shortest encoding.
 /// </summary>
-internal ref struct FrameWriter
+internal ref struct FrameWriter(Span<byte> destination)
 {
-    private readonly Span<byte> _destination;
+    private readonly Span<byte> _destination = destination;
     private int _position;
-
-    public FrameWriter(Span<byte> destination) => _destination = destination;
 
     public readonly int BytesWritten => _position;
 
@@ -56,9 +54,9 @@ internal ref struct FrameWriter
         return true;
     }
 
-    public bool TryWritePing() => TryWriteType(FrameType.Ping);
+    public bool TryWritePing() => TryWriteVarIntFrame(FrameType.Ping);
 
-    public bool TryWriteHandshakeDone() => TryWriteType(FrameType.HandshakeDone);
+    public bool TryWriteHandshakeDone() => TryWriteVarIntFrame(FrameType.HandshakeDone);
 
     /// <summary>Writes an ACK with any ECN counts and as many ranges as fit, newest first. Fails if the first range does not fit.</summary>
     /// <param name="newestFirst">Disjoint ranges, descending, never adjacent.</param>
@@ -182,28 +180,11 @@ internal ref struct FrameWriter
         return true;
     }
 
-    public bool TryWriteNewToken(scoped ReadOnlySpan<byte> token)
-    {
-        if (1 + VarInt.GetLength((ulong)token.Length) + token.Length > RemainingBytes)
-            return false;
-        WriteType(FrameType.NewToken);
-        WriteVarInt((ulong)token.Length);
-        WriteBytes(token);
-        return true;
-    }
+    public bool TryWriteNewToken(scoped ReadOnlySpan<byte> token) => TryWriteWithLength((byte)FrameType.NewToken, token);
 
     public static int GetDatagramHeaderLength(int length) => 1 + VarInt.GetLength((ulong)length);
 
-    public bool TryWriteDatagram(scoped ReadOnlySpan<byte> data)
-    {
-        const byte WithLength = (byte)FrameType.Datagram | 1;
-        if (GetDatagramHeaderLength(data.Length) + data.Length > RemainingBytes)
-            return false;
-        _destination[_position++] = WithLength;
-        WriteVarInt((ulong)data.Length);
-        WriteBytes(data);
-        return true;
-    }
+    public bool TryWriteDatagram(scoped ReadOnlySpan<byte> data) => TryWriteWithLength((byte)FrameType.Datagram | 1, data);   // bit 0: has a length
 
     /// <summary>Writes a transport CONNECTION_CLOSE. A reason that does not fit is truncated at a UTF-8 character boundary.</summary>
     public bool TryWriteConnectionClose(ulong errorCode, ulong triggeringFrameType, scoped ReadOnlySpan<byte> reason)
@@ -272,41 +253,15 @@ internal ref struct FrameWriter
         return true;
     }
 
-    private bool TryWriteType(FrameType type)
-    {
-        if (RemainingBytes < 1)
-            return false;
-        WriteType(type);
-        return true;
-    }
+    private bool TryWriteVarIntFrame(FrameType type, params scoped ReadOnlySpan<ulong> numbers) => TryWriteExtension((ulong)type, numbers);
 
-    private bool TryWriteVarIntFrame(FrameType type, ulong first)
+    private bool TryWriteWithLength(byte type, scoped ReadOnlySpan<byte> data)
     {
-        if (1 + VarInt.GetLength(first) > RemainingBytes)
+        if (1 + VarInt.GetLength((ulong)data.Length) + data.Length > RemainingBytes)
             return false;
-        WriteType(type);
-        WriteVarInt(first);
-        return true;
-    }
-
-    private bool TryWriteVarIntFrame(FrameType type, ulong first, ulong second)
-    {
-        if (1 + VarInt.GetLength(first) + VarInt.GetLength(second) > RemainingBytes)
-            return false;
-        WriteType(type);
-        WriteVarInt(first);
-        WriteVarInt(second);
-        return true;
-    }
-
-    private bool TryWriteVarIntFrame(FrameType type, ulong first, ulong second, ulong third)
-    {
-        if (1 + VarInt.GetLength(first) + VarInt.GetLength(second) + VarInt.GetLength(third) > RemainingBytes)
-            return false;
-        WriteType(type);
-        WriteVarInt(first);
-        WriteVarInt(second);
-        WriteVarInt(third);
+        _destination[_position++] = type;
+        WriteVarInt((ulong)data.Length);
+        WriteBytes(data);
         return true;
     }
 

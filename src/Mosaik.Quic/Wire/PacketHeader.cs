@@ -86,9 +86,6 @@ internal readonly struct PacketHeader
     /// <summary>The key phase in the first byte of a short header, after header protection was removed.</summary>
     public static bool GetKeyPhase(byte firstByte) => (firstByte & 0x04) != 0;
 
-    /// <summary>Extracts the packet number length from a header's first byte, after header protection was removed.</summary>
-    public static int GetPacketNumberLength(byte firstByte) => (firstByte & 0x03) + 1;
-
     /// <summary>
     /// Reads the header of the packet that starts at <paramref name="offset"/>; false when it is malformed.
     /// </summary>

@@ -42,7 +42,7 @@ internal static class PacketHeaderWriter
     {
         if (type is not (PacketType.Initial or PacketType.ZeroRtt or PacketType.Handshake))
             throw new ArgumentOutOfRangeException(nameof(type));
-        var position = WriteLongStart(packet, CreateFirstByte(type, packetNumberLength), PacketHeader.Version1, destination, source);
+        var position = WriteLongStart(packet, type, packetNumberLength - 1, destination, source);
         if (type == PacketType.Initial)
         {
             position += VarInt.Write(packet[position..], (ulong)token.Length);
@@ -73,9 +73,7 @@ internal static class PacketHeaderWriter
     /// <summary>Writes a Retry packet up to its integrity tag (RFC 9001 §5.8) and returns the length so far.</summary>
     public static int WriteRetry(Span<byte> packet, in ConnectionId destination, in ConnectionId source, ReadOnlySpan<byte> token)
     {
-        var position = WriteLongStart(
-            packet, PacketHeader.LongHeaderBit | PacketHeader.FixedBit | ((int)PacketType.Retry << 4), PacketHeader.Version1,
-            destination, source);
+        var position = WriteLongStart(packet, PacketType.Retry, 0, destination, source);
         token.CopyTo(packet[position..]);
         return position + token.Length;
     }
@@ -111,14 +109,11 @@ internal static class PacketHeaderWriter
         return position;
     }
 
-    private static int CreateFirstByte(PacketType type, int packetNumberLength) =>
-        PacketHeader.LongHeaderBit | PacketHeader.FixedBit | ((int)type << 4) | (packetNumberLength - 1);
-
     private static int WriteLongStart(
-        Span<byte> packet, int firstByte, uint version, in ConnectionId destination, in ConnectionId source)
+        Span<byte> packet, PacketType type, int lowBits, in ConnectionId destination, in ConnectionId source)
     {
-        packet[0] = (byte)firstByte;
-        BinaryPrimitives.WriteUInt32BigEndian(packet[1..], version);
+        packet[0] = (byte)(PacketHeader.LongHeaderBit | PacketHeader.FixedBit | ((int)type << 4) | lowBits);
+        BinaryPrimitives.WriteUInt32BigEndian(packet[1..], PacketHeader.Version1);
         var position = 5;
         packet[position++] = (byte)destination.Length;
         position += destination.CopyTo(packet[position..]);

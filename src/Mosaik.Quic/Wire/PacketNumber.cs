@@ -35,15 +35,6 @@ internal static class PacketNumber
         }
     }
 
-    /// <summary>Reads <paramref name="length"/> (1 to 4) bytes as a truncated number.</summary>
-    public static uint Read(ReadOnlySpan<byte> source, int length)
-    {
-        uint value = 0;
-        for (var i = 0; i < length; i++)
-            value = (value << 8) | source[i];
-        return value;
-    }
-
     /// <summary>
     /// Reconstructs the full number: the value closest to <paramref name="largestReceived"/> + 1 (or to 0 if null) whose lowest
     /// <paramref name="length"/> bytes equal <paramref name="truncated"/> (RFC 9000 A.3).

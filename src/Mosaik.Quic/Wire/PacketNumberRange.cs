@@ -9,23 +9,14 @@ internal readonly record struct PacketNumberRange(ulong Smallest, ulong Largest)
 /// <summary>
 /// Lazily decodes the ranges of an ACK frame, newest first, without allocating. <see cref="FrameReader"/> has already validated the bytes.
 /// </summary>
-internal ref struct AckRangeEnumerator
+internal ref struct AckRangeEnumerator(ulong largest, ulong firstLength, ReadOnlySpan<byte> ranges)
 {
-    private readonly ReadOnlySpan<byte> _ranges;
+    private readonly ReadOnlySpan<byte> _ranges = ranges;
     private ulong _smallest;
-    private ulong _nextLargest;
-    private ulong _nextLength;
+    private ulong _nextLargest = largest;
+    private ulong _nextLength = firstLength;
     private int _position;
-    private bool _isFirstRange;
-
-    /// <summary>Enumerates the first range [largest − firstLength, largest] and then the (gap, length) pairs.</summary>
-    internal AckRangeEnumerator(ulong largest, ulong firstLength, ReadOnlySpan<byte> ranges)
-    {
-        _ranges = ranges;
-        _nextLargest = largest;
-        _nextLength = firstLength;
-        _isFirstRange = true;
-    }
+    private bool _isFirstRange = true;
 
     public readonly PacketNumberRange Current => new(_smallest, _nextLargest);
 

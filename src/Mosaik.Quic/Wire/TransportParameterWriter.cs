@@ -14,6 +14,12 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
         WriteVarInt(value);
     }
 
+    public void WriteUnlessDefault(ulong id, ulong value, ulong defaultValue = 0)
+    {
+        if (value != defaultValue)
+            WriteInteger(id, value);
+    }
+
     public void WriteConnectionId(ulong id, in ConnectionId value)
     {
         WriteVarInt(id);
@@ -45,12 +51,10 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
     /// <summary>Reads the parameter at <paramref name="position"/>, which must be complete, and advances past it.</summary>
     public static ReadOnlySpan<byte> ReadNext(ReadOnlySpan<byte> source, ref int position, out ulong id)
     {
-        var end = position;
-        _ = TrySkip(source, ref end, out id);
-        VarInt.TryRead(source, ref position, out _);
-        VarInt.TryRead(source, ref position, out _);
-        var value = source[position..end];
-        position = end;
+        VarInt.TryRead(source, ref position, out id);
+        VarInt.TryRead(source, ref position, out var length);
+        var value = source.Slice(position, (int)length);
+        position += value.Length;
         return value;
     }
 

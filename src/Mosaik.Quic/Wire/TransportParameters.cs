@@ -33,81 +33,85 @@ internal sealed record TransportParameters
 
     public const int ResetTokenLength = 16;
 
-    internal const ulong DefaultAckDelayExponent = 3;
+    private const ulong DefaultAckDelayExponent = 3;
     private const ulong MaxAckDelayExponent = 20;
-    internal const ulong DefaultMaxAckDelayMilliseconds = 25;
+    private const ulong DefaultMaxAckDelayMilliseconds = 25;
     private const ulong MaxAckDelayLimit = 1 << 14;
-    internal const ulong DefaultActiveConnectionIdLimit = 2;
+    private const ulong DefaultActiveConnectionIdLimit = 2;
     private const int MaxStackAllocatedIds = 64;
 
+    // The offset of the connection id length in preferred_address (RFC 9000 §18.2). The length follows an IPv4 address and port and an IPv6
+    // address and port, and precedes the non-empty id and the reset token.
+    private const int PreferredAddressIdOffset = 4 + 2 + 16 + 2;
+
     /// <summary>0x00, server only: the destination connection id of the client's first Initial.</summary>
-    public ConnectionId? OriginalDestinationConnectionId { get; init; }
+    public ConnectionId? OriginalDestinationConnectionId { get; set; }
 
     /// <summary>0x01: the idle timeout in milliseconds; 0 if this side has no idle timeout.</summary>
-    public ulong MaxIdleTimeoutMilliseconds { get; init; }
+    public ulong MaxIdleTimeoutMilliseconds { get; set; }
 
     /// <summary>0x02, server only: the 16-byte reset token of the first connection id; empty if absent.</summary>
-    public ReadOnlyMemory<byte> StatelessResetToken { get; init; }
+    public ReadOnlyMemory<byte> StatelessResetToken { get; set; }
 
     /// <summary>0x03: the largest datagram this side accepts, at least 1200.</summary>
-    public ulong MaxUdpPayloadSize { get; init; } = DefaultMaxUdpPayloadSize;
+    public ulong MaxUdpPayloadSize { get; set; } = DefaultMaxUdpPayloadSize;
 
     /// <summary>0x04: bytes the peer may send on all streams together.</summary>
-    public ulong InitialMaxData { get; init; }
+    public ulong InitialMaxData { get; set; }
 
     /// <summary>
     /// 0x05: bytes the peer may send on a bidirectional stream opened by the sender of this parameter.
     /// </summary>
-    public ulong InitialMaxStreamDataBidiLocal { get; init; }
+    public ulong InitialMaxStreamDataBidiLocal { get; set; }
 
     /// <summary>
     /// 0x06: bytes the peer may send on a bidirectional stream opened by the receiver of this parameter.
     /// </summary>
-    public ulong InitialMaxStreamDataBidiRemote { get; init; }
+    public ulong InitialMaxStreamDataBidiRemote { get; set; }
 
     /// <summary>0x07: bytes the peer may send on a unidirectional stream.</summary>
-    public ulong InitialMaxStreamDataUni { get; init; }
+    public ulong InitialMaxStreamDataUni { get; set; }
 
     /// <summary>0x08: how many bidirectional streams the peer may open.</summary>
-    public ulong InitialMaxStreamsBidi { get; init; }
+    public ulong InitialMaxStreamsBidi { get; set; }
 
     /// <summary>0x09: how many unidirectional streams the peer may open.</summary>
-    public ulong InitialMaxStreamsUni { get; init; }
+    public ulong InitialMaxStreamsUni { get; set; }
 
     /// <summary>0x0a: this side encodes ACK delays in units of 2^exponent microseconds.</summary>
-    public ulong AckDelayExponent { get; init; } = DefaultAckDelayExponent;
+    public ulong AckDelayExponent { get; set; } = DefaultAckDelayExponent;
 
     /// <summary>0x0b: the maximum time for which this side delays an acknowledgement.</summary>
-    public ulong MaxAckDelayMilliseconds { get; init; } = DefaultMaxAckDelayMilliseconds;
+    public ulong MaxAckDelayMilliseconds { get; set; } = DefaultMaxAckDelayMilliseconds;
 
     /// <summary>0x0c: whether the peer is forbidden to migrate the connection to a new address.</summary>
-    public bool DisableActiveMigration { get; init; }
+    public bool DisableActiveMigration { get; set; }
 
     /// <summary>0x0d, server only: whether preferred_address is present. Its format is validated, but its value is ignored.</summary>
-    public bool HasPreferredAddress { get; init; }
+    public bool HasPreferredAddress { get; set; }
 
     /// <summary>0x0e: the maximum number of peer-issued connection ids that this side stores; at least 2.</summary>
-    public ulong ActiveConnectionIdLimit { get; init; } = DefaultActiveConnectionIdLimit;
+    public ulong ActiveConnectionIdLimit { get; set; } = DefaultActiveConnectionIdLimit;
 
     /// <summary>0x0f: the source connection id of this side's first packet.</summary>
-    public ConnectionId? InitialSourceConnectionId { get; init; }
+    public ConnectionId? InitialSourceConnectionId { get; set; }
 
     /// <summary>0x10, server only: the source connection id of its Retry.</summary>
-    public ConnectionId? RetrySourceConnectionId { get; init; }
+    public ConnectionId? RetrySourceConnectionId { get; set; }
 
     /// <summary>0x20: the largest DATAGRAM frame this side accepts; 0 = none (RFC 9221 §3).</summary>
-    public ulong MaxDatagramFrameSize { get; init; }
+    public ulong MaxDatagramFrameSize { get; set; }
 
     /// <summary>0x3e: the initial limit on the path ids that the peer may use; null disables multipath.</summary>
-    public uint? InitialMaxPathId { get; init; }
+    public uint? InitialMaxPathId { get; set; }
 
     /// <summary>0x9f81a176: this side's role in address discovery; null = disabled.</summary>
-    public AddressDiscoveryRole? AddressDiscovery { get; init; }
+    public AddressDiscoveryRole? AddressDiscovery { get; set; }
 
     /// <summary>
     /// 0x3d7f91120401: the number of addresses that the peer may advertise; 0 disables NAT traversal. Encoded as one byte, not as a varint.
     /// </summary>
-    public byte MaxPeerAddresses { get; init; }
+    public byte MaxPeerAddresses { get; set; }
 
     /// <summary>Encodes the parameters in ascending id order.</summary>
     public byte[] Encode()
@@ -116,38 +120,26 @@ internal sealed record TransportParameters
         var writer = new TransportParameterWriter(buffer);
         if (OriginalDestinationConnectionId is { } original)
             writer.WriteConnectionId(TransportParameterId.OriginalDestinationConnectionId, original);
-        if (MaxIdleTimeoutMilliseconds != 0)
-            writer.WriteInteger(TransportParameterId.MaxIdleTimeout, MaxIdleTimeoutMilliseconds);
+        writer.WriteUnlessDefault(TransportParameterId.MaxIdleTimeout, MaxIdleTimeoutMilliseconds);
         if (!StatelessResetToken.IsEmpty)
             writer.WriteBytes(TransportParameterId.StatelessResetToken, StatelessResetToken.Span);
-        if (MaxUdpPayloadSize != DefaultMaxUdpPayloadSize)
-            writer.WriteInteger(TransportParameterId.MaxUdpPayloadSize, MaxUdpPayloadSize);
-        if (InitialMaxData != 0)
-            writer.WriteInteger(TransportParameterId.InitialMaxData, InitialMaxData);
-        if (InitialMaxStreamDataBidiLocal != 0)
-            writer.WriteInteger(TransportParameterId.InitialMaxStreamDataBidiLocal, InitialMaxStreamDataBidiLocal);
-        if (InitialMaxStreamDataBidiRemote != 0)
-            writer.WriteInteger(TransportParameterId.InitialMaxStreamDataBidiRemote, InitialMaxStreamDataBidiRemote);
-        if (InitialMaxStreamDataUni != 0)
-            writer.WriteInteger(TransportParameterId.InitialMaxStreamDataUni, InitialMaxStreamDataUni);
-        if (InitialMaxStreamsBidi != 0)
-            writer.WriteInteger(TransportParameterId.InitialMaxStreamsBidi, InitialMaxStreamsBidi);
-        if (InitialMaxStreamsUni != 0)
-            writer.WriteInteger(TransportParameterId.InitialMaxStreamsUni, InitialMaxStreamsUni);
-        if (AckDelayExponent != DefaultAckDelayExponent)
-            writer.WriteInteger(TransportParameterId.AckDelayExponent, AckDelayExponent);
-        if (MaxAckDelayMilliseconds != DefaultMaxAckDelayMilliseconds)
-            writer.WriteInteger(TransportParameterId.MaxAckDelay, MaxAckDelayMilliseconds);
+        writer.WriteUnlessDefault(TransportParameterId.MaxUdpPayloadSize, MaxUdpPayloadSize, DefaultMaxUdpPayloadSize);
+        writer.WriteUnlessDefault(TransportParameterId.InitialMaxData, InitialMaxData);
+        writer.WriteUnlessDefault(TransportParameterId.InitialMaxStreamDataBidiLocal, InitialMaxStreamDataBidiLocal);
+        writer.WriteUnlessDefault(TransportParameterId.InitialMaxStreamDataBidiRemote, InitialMaxStreamDataBidiRemote);
+        writer.WriteUnlessDefault(TransportParameterId.InitialMaxStreamDataUni, InitialMaxStreamDataUni);
+        writer.WriteUnlessDefault(TransportParameterId.InitialMaxStreamsBidi, InitialMaxStreamsBidi);
+        writer.WriteUnlessDefault(TransportParameterId.InitialMaxStreamsUni, InitialMaxStreamsUni);
+        writer.WriteUnlessDefault(TransportParameterId.AckDelayExponent, AckDelayExponent, DefaultAckDelayExponent);
+        writer.WriteUnlessDefault(TransportParameterId.MaxAckDelay, MaxAckDelayMilliseconds, DefaultMaxAckDelayMilliseconds);
         if (DisableActiveMigration)
             writer.WriteBytes(TransportParameterId.DisableActiveMigration, default);
-        if (ActiveConnectionIdLimit != DefaultActiveConnectionIdLimit)
-            writer.WriteInteger(TransportParameterId.ActiveConnectionIdLimit, ActiveConnectionIdLimit);
+        writer.WriteUnlessDefault(TransportParameterId.ActiveConnectionIdLimit, ActiveConnectionIdLimit, DefaultActiveConnectionIdLimit);
         if (InitialSourceConnectionId is { } source)
             writer.WriteConnectionId(TransportParameterId.InitialSourceConnectionId, source);
         if (RetrySourceConnectionId is { } retry)
             writer.WriteConnectionId(TransportParameterId.RetrySourceConnectionId, retry);
-        if (MaxDatagramFrameSize != 0)
-            writer.WriteInteger(TransportParameterId.MaxDatagramFrameSize, MaxDatagramFrameSize);
+        writer.WriteUnlessDefault(TransportParameterId.MaxDatagramFrameSize, MaxDatagramFrameSize);
         if (InitialMaxPathId is { } maxPathId)
             writer.WriteInteger(TransportParameterId.InitialMaxPathId, maxPathId);
         if (AddressDiscovery is { } role)
@@ -164,18 +156,17 @@ internal sealed record TransportParameters
     {
         if (!ValidateStructure(source, out reason))
             return null;
-        var builder = new TransportParameterBuilder(stackalloc ulong[TransportParameterBuilder.ScratchLength]);
+        var parameters = new TransportParameters();
         var position = 0;
         while (position < source.Length)
         {
             var value = TransportParameterWriter.ReadNext(source, ref position, out var id);
-            if (!builder.TrySet(id, value))
+            if (!parameters.TrySet(id, value))
             {
                 reason = "malformed value of a transport parameter";
                 return null;
             }
         }
-        var parameters = builder.Build();
         reason = parameters.FindForbiddenValue();
         return reason is null ? parameters : null;
     }
@@ -202,6 +193,90 @@ internal sealed record TransportParameters
         if (OriginalDestinationConnectionId is not { } original || original != originalDestination)
             return "original_destination_connection_id does not match";
         return RetrySourceConnectionId == retrySource ? null : "retry_source_connection_id does not match";
+    }
+
+    /// <summary>Stores a parameter, unless it is unknown. Returns false if its value is malformed.</summary>
+    private bool TrySet(ulong id, ReadOnlySpan<byte> value)
+    {
+        var isInteger = VarInt.TryRead(value, out var integer, out var length) && length == value.Length;
+        var isConnectionId = ConnectionId.TryRead(value, value.Length, out var connectionId);
+        switch (id)
+        {
+            case TransportParameterId.OriginalDestinationConnectionId:
+                OriginalDestinationConnectionId = connectionId;
+                return isConnectionId;
+            case TransportParameterId.InitialSourceConnectionId:
+                InitialSourceConnectionId = connectionId;
+                return isConnectionId;
+            case TransportParameterId.RetrySourceConnectionId:
+                RetrySourceConnectionId = connectionId;
+                return isConnectionId;
+            case TransportParameterId.MaxIdleTimeout:
+                MaxIdleTimeoutMilliseconds = integer;
+                return isInteger;
+            case TransportParameterId.MaxUdpPayloadSize:
+                MaxUdpPayloadSize = integer;
+                return isInteger;
+            case TransportParameterId.InitialMaxData:
+                InitialMaxData = integer;
+                return isInteger;
+            case TransportParameterId.InitialMaxStreamDataBidiLocal:
+                InitialMaxStreamDataBidiLocal = integer;
+                return isInteger;
+            case TransportParameterId.InitialMaxStreamDataBidiRemote:
+                InitialMaxStreamDataBidiRemote = integer;
+                return isInteger;
+            case TransportParameterId.InitialMaxStreamDataUni:
+                InitialMaxStreamDataUni = integer;
+                return isInteger;
+            case TransportParameterId.InitialMaxStreamsBidi:
+                InitialMaxStreamsBidi = integer;
+                return isInteger;
+            case TransportParameterId.InitialMaxStreamsUni:
+                InitialMaxStreamsUni = integer;
+                return isInteger;
+            case TransportParameterId.AckDelayExponent:
+                AckDelayExponent = integer;
+                return isInteger;
+            case TransportParameterId.MaxAckDelay:
+                MaxAckDelayMilliseconds = integer;
+                return isInteger;
+            case TransportParameterId.ActiveConnectionIdLimit:
+                ActiveConnectionIdLimit = integer;
+                return isInteger;
+            case TransportParameterId.MaxDatagramFrameSize:
+                MaxDatagramFrameSize = integer;
+                return isInteger;
+            case TransportParameterId.StatelessResetToken:
+                StatelessResetToken = value.Length == ResetTokenLength ? value.ToArray() : null;
+                return !StatelessResetToken.IsEmpty;
+            case TransportParameterId.DisableActiveMigration:
+                DisableActiveMigration = true;
+                return value.IsEmpty;
+            case TransportParameterId.PreferredAddress:
+                HasPreferredAddress = true;
+                return IsPreferredAddress(value);
+            case TransportParameterId.InitialMaxPathId:
+                InitialMaxPathId = (uint)integer;
+                return isInteger && integer <= uint.MaxValue;
+            case TransportParameterId.AddressDiscovery:
+                AddressDiscovery = (AddressDiscoveryRole)integer;
+                return isInteger && integer <= (ulong)AddressDiscoveryRole.Both;
+            case TransportParameterId.NatTraversal:
+                MaxPeerAddresses = value is [var count] ? count : default;
+                return MaxPeerAddresses != 0;
+            default:
+                return true;
+        }
+    }
+
+    private static bool IsPreferredAddress(ReadOnlySpan<byte> value)
+    {
+        if (value.Length <= PreferredAddressIdOffset)
+            return false;
+        int idLength = value[PreferredAddressIdOffset];
+        return idLength is > 0 and <= ConnectionId.MaxLength
+            && value.Length == PreferredAddressIdOffset + 1 + idLength + ResetTokenLength;
     }
 
     private string? FindForbiddenValue()

@@ -146,8 +146,8 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     {
         lock (_lock)
         {
-            RelayServerCore.OnWritten(client);
-            return RelayServerCore.TryDequeue(client, Now, out message);
+            client.Link.OnWritten();
+            return client.Link.TryDequeue(Now, out message);
         }
     }
 

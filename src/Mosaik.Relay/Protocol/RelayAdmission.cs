@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
 using System.Net;
+using Mosaik.Quic.Connection;
 
 namespace Mosaik.Relay.Protocol;
 
@@ -11,7 +11,7 @@ namespace Mosaik.Relay.Protocol;
 /// </param>
 internal sealed class RelayAdmission(int maxConnections, int maxPerAddress)
 {
-    private readonly Dictionary<ulong, int> _countsByAddress = [];
+    private readonly Dictionary<SourceKey, int> _countsByAddress = [];
 
     public int ConnectionCount { get; private set; }
 
@@ -23,7 +23,7 @@ internal sealed class RelayAdmission(int maxConnections, int maxPerAddress)
             return false;
         if (!IPAddress.IsLoopback(address))
         {
-            var key = GetAddressKey(address);
+            var key = SourceKey.FromAddress(address);
             var addressCount = _countsByAddress.GetValueOrDefault(key);
             if (addressCount >= maxPerAddress)
                 return false;
@@ -40,18 +40,8 @@ internal sealed class RelayAdmission(int maxConnections, int maxPerAddress)
         ConnectionCount--;
         if (IPAddress.IsLoopback(address))
             return;
-        var key = GetAddressKey(address);
+        var key = SourceKey.FromAddress(address);
         if (--_countsByAddress[key] == 0)
             _countsByAddress.Remove(key);
-    }
-
-    private static ulong GetAddressKey(IPAddress address)
-    {
-        Span<byte> bytes = stackalloc byte[16];
-        bytes.Clear();
-        address.TryWriteBytes(bytes, out var length);
-        // IPv4 keys start with 32 zero bits. They cannot collide with IPv6 keys, because such an IPv6 prefix is used only for embedded IPv4
-        // addresses.
-        return length == 4 ? BinaryPrimitives.ReadUInt32BigEndian(bytes) : BinaryPrimitives.ReadUInt64BigEndian(bytes);
     }
 }

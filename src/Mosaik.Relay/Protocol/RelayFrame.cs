@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using Mosaik.Quic;
+using Mosaik.Quic.Wire;
 
 namespace Mosaik.Relay.Protocol;
 
@@ -32,31 +33,22 @@ internal readonly ref struct RelayFrame
     // Text is only logged, so it is truncated to this many bytes.
     private const int MaxTextLength = 256;
 
-    private RelayFrame(RelayFrameType type, ReadOnlySpan<byte> id, Ecn ecn, int segmentSize, ReadOnlySpan<byte> payload)
-    {
-        Type = type;
-        Id = id;
-        Ecn = ecn;
-        SegmentSize = segmentSize;
-        Payload = payload;
-    }
-
-    public RelayFrameType Type { get; }
+    public RelayFrameType Type { get; private init; }
 
     /// <summary>
     /// A node id, whose meaning depends on the frame type: the destination or source of datagrams, the authenticating client, or the node
     /// that disconnected. Empty in other frames. Do not trust the id, because only the QUIC handshake authenticates a peer.
     /// </summary>
-    public ReadOnlySpan<byte> Id { get; }
+    public ReadOnlySpan<byte> Id { get; private init; }
 
     /// <summary>The ECN bits of the datagrams.</summary>
-    public Ecn Ecn { get; }
+    public Ecn Ecn { get; private init; }
 
     /// <summary>The length of every datagram except the last; 0 for a single datagram.</summary>
-    public int SegmentSize { get; }
+    public int SegmentSize { get; private init; }
 
     /// <summary>The rest of the frame, such as datagrams, a challenge, a signature or text.</summary>
-    public ReadOnlySpan<byte> Payload { get; }
+    public ReadOnlySpan<byte> Payload { get; private init; }
 
     /// <summary>The payload as a string that is safe to log: one line, possibly truncated, without control characters.</summary>
     public string Text => UntrustedText.SanitizeLine(Encoding.UTF8.GetString(Payload[..Math.Min(Payload.Length, MaxTextLength)]));
@@ -72,13 +64,10 @@ internal readonly ref struct RelayFrame
     public static bool TryRead(ReadOnlySpan<byte> message, out RelayFrame frame)
     {
         frame = default;
-        if (message.IsEmpty)
-            return false;
-        var typeLength = 1 << (message[0] >> 6);
-        if (message.Length < typeLength || message.Length - typeLength > MaxPayloadLength)
+        if (!VarInt.TryRead(message, out var typeNumber, out var typeLength) || message.Length - typeLength > MaxPayloadLength)
             return false;
         var payload = message[typeLength..];
-        var type = ReadType(message[..typeLength]);
+        var type = typeNumber <= (ulong)RelayFrameType.Status ? (RelayFrameType)typeNumber : RelayFrameType.Unknown;
         return type switch
         {
             RelayFrameType.ServerChallenge => TryReadPayload(type, payload, ChallengeLength, out frame),
@@ -95,17 +84,9 @@ internal readonly ref struct RelayFrame
         };
     }
 
-    private static RelayFrameType ReadType(ReadOnlySpan<byte> bytes)
-    {
-        var value = (ulong)(bytes[0] & 0x3f);
-        foreach (var next in bytes[1..])
-            value = (value << 8) | next;
-        return value <= (ulong)RelayFrameType.Status ? (RelayFrameType)value : RelayFrameType.Unknown;
-    }
-
     private static bool TryReadPayload(RelayFrameType type, ReadOnlySpan<byte> payload, int length, out RelayFrame frame)
     {
-        frame = payload.Length < length ? default : new RelayFrame(type, default, Ecn.NotEct, 0, payload);
+        frame = payload.Length < length ? default : new RelayFrame { Type = type, Payload = payload };
         return payload.Length >= length;
     }
 
@@ -116,7 +97,7 @@ internal readonly ref struct RelayFrame
         if (payload.Length < SignatureOffset + RelayAuthentication.SignatureLength || payload[IdLength] != RelayAuthentication.SignatureLength)
             return false;
         var signature = payload.Slice(SignatureOffset, RelayAuthentication.SignatureLength);
-        frame = new RelayFrame(RelayFrameType.ClientAuth, payload[..IdLength], Ecn.NotEct, 0, signature);
+        frame = new RelayFrame { Type = RelayFrameType.ClientAuth, Id = payload[..IdLength], Payload = signature };
         return true;
     }
 
@@ -132,7 +113,7 @@ internal readonly ref struct RelayFrame
                 continue;
             if (length > payload.Length - i - 1)
                 return false;
-            frame = new RelayFrame(RelayFrameType.ServerDeniesAuth, default, Ecn.NotEct, 0, payload.Slice(i + 1, length));
+            frame = new RelayFrame { Type = RelayFrameType.ServerDeniesAuth, Payload = payload.Slice(i + 1, length) };
             return true;
         }
 
@@ -148,13 +129,13 @@ internal readonly ref struct RelayFrame
         var segmentSize = segmentSizeLength == 0 ? 0 : BinaryPrimitives.ReadUInt16BigEndian(payload[(IdLength + EcnLength)..]);
         if (segmentSizeLength > 0 && segmentSize == 0)
             return false;
-        frame = new RelayFrame(type, payload[..IdLength], (Ecn)(payload[IdLength] & 3), segmentSize, payload[start..]);
+        frame = new RelayFrame { Type = type, Id = payload[..IdLength], Ecn = (Ecn)(payload[IdLength] & 3), SegmentSize = segmentSize, Payload = payload[start..] };
         return true;
     }
 
     private static bool TryReadEndpointGone(ReadOnlySpan<byte> payload, out RelayFrame frame)
     {
-        frame = payload.Length < IdLength ? default : new RelayFrame(RelayFrameType.EndpointGone, payload[..IdLength], Ecn.NotEct, 0, default);
+        frame = payload.Length < IdLength ? default : new RelayFrame { Type = RelayFrameType.EndpointGone, Id = payload[..IdLength] };
         return payload.Length >= IdLength;
     }
 }

@@ -28,9 +28,6 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
     /// <summary>The time at which <see cref="HandleTimeout"/> must be called next.</summary>
     public TimeSpan NextTimeout => _writeDeadline < (_pongDeadline ?? _pingAt) ? _writeDeadline.Value : _pongDeadline ?? _pingAt;
 
-    /// <summary>Whether nothing is queued for writing.</summary>
-    public bool IsEmpty => _controlFrames.Count == 0 && datagrams.Count == 0;
-
     /// <summary>Sends a ping when it is due.</summary>
     /// <returns>The reason if the connection has timed out, otherwise null.</returns>
     public string? HandleTimeout(TimeSpan now)

@@ -125,11 +125,6 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
         return pause;
     }
 
-    /// <summary>Dequeues the next message for a client. Call <see cref="OnWritten"/> when the write completes.</summary>
-    public static bool TryDequeue(RelayServerClient client, TimeSpan now, out RelayMessage message) => client.Link.TryDequeue(now, out message);
-
-    public static void OnWritten(RelayServerClient client) => client.Link.OnWritten();
-
     /// <summary>Pings idle clients and disconnects unresponsive ones.</summary>
     public void HandleTimeout(TimeSpan now)
     {

@@ -10,22 +10,15 @@ namespace Mosaik.Primitives;
 /// The value alternates between true and false, so the current value and the count describe its whole history. Conditions do not register
 /// with the source, so they need no cleanup. This class is thread-safe.
 /// </remarks>
-internal sealed class ConditionSource
+/// <param name="isMet">The initial value.</param>
+/// <param name="scheduler">The scheduler that runs the waiters' continuations.</param>
+internal sealed class ConditionSource(bool isMet = false, TaskScheduler? scheduler = null)
 {
     private readonly Lock _lock = new();
-    private readonly TaskScheduler? _scheduler;
     private Completion? _changeSignal;
     private Func<Exception>? _errorFactory;
     private long _transitionCount;
-    private bool _isMet;
-
-    /// <param name="isMet">The initial value.</param>
-    /// <param name="scheduler">The scheduler that runs the waiters' continuations.</param>
-    public ConditionSource(bool isMet = false, TaskScheduler? scheduler = null)
-    {
-        _isMet = isMet;
-        _scheduler = scheduler;
-    }
+    private bool _isMet = isMet;
 
     /// <summary>The clock for timeouts.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
@@ -82,7 +75,7 @@ internal sealed class ConditionSource
         lock (_lock)
         {
             if (_errorFactory is null)
-                _changeSignal ??= new Completion(_scheduler);
+                _changeSignal ??= new Completion(scheduler);
             return new Snapshot(_isMet, _transitionCount, _errorFactory, _changeSignal);
         }
     }

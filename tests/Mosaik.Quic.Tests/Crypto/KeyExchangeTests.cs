@@ -96,9 +96,9 @@ public sealed class KeyExchangeTests
     [Fact]
     public void P256_agrees_as_in_rfc_8448()
     {
-        using var client = P256Exchange.FromPrivateKey(
+        using var client = new P256Exchange(
             Convert.FromHexString("ab5473467e19346ceb0a0414e41da21d4d2445bc3025afe97c4e8dc8d513da39"));
-        using var server = P256Exchange.FromPrivateKey(
+        using var server = new P256Exchange(
             Convert.FromHexString("8c510601f9765bfb8ed693449a48989859b5cfa879cb9f5443c41c5ff10634ed"));
         Assert.Equal(
             "04a6da7392ec591e17abfd535964b99894d13befb221b3def2ebe3830eac8f01"

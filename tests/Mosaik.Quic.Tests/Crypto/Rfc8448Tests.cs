@@ -124,7 +124,7 @@ public sealed class Rfc8448Tests
     [Fact]
     public void Handshake_with_hello_retry_request()
     {
-        using var client = P256Exchange.FromPrivateKey(
+        using var client = new P256Exchange(
             Hex("ab5473467e19346ceb0a0414e41da21d4d2445bc3025afe97c4e8dc8d513da39"));
         var serverHello = Hex(RetryServerHello);
         var shared = new byte[32];

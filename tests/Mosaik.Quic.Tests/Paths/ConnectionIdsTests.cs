@@ -238,9 +238,9 @@ public sealed class ConnectionIdsTests
         Assert.True(ids.TryReserve(a, out var again));
         Assert.Equal((Id(1), Id(2), Id(1), Id(0)), (forA, forB, again, ids.Current));
         Assert.True(ids.TryMigrate(home, b));
-        Assert.Equal((Id(2), Id(0), Id(1)), (ids.Current, ids.UsedFor(home), ids.UsedFor(a)));
+        Assert.Equal((Id(2), Id(0), Id(1)), (ids.Current, ids.GetIdForAddress(home), ids.GetIdForAddress(a)));
         Assert.True(ids.TryMigrate(b, home));
-        Assert.Equal((Id(0), Id(2)), (ids.Current, ids.UsedFor(b)));
+        Assert.Equal((Id(0), Id(2)), (ids.Current, ids.GetIdForAddress(b)));
         ids.RetireReservedExcept(b);
         Assert.Equal([1ul], Write(ids));
         Assert.Null(ids.OnNewConnectionId(1, 0, Id(1), Token(1)));     // a late duplicate of a retired id

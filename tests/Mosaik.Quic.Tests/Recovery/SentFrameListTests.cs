@@ -50,20 +50,4 @@ public sealed class SentFrameListTests
         from.Release();
         to.Release();
     }
-
-    [Fact]
-    public void Truncate_removes_the_last_frames()
-    {
-        var list = new SentFrameList();
-        for (ulong i = 0; i < 6; i++)
-            list.Add(new SentFrame(SentFrameKind.Stream, i));
-        list.Truncate(2);
-        list.Add(new SentFrame(SentFrameKind.MaxData, 0, 99));
-
-        Assert.Equal(3, list.Count);
-        Assert.Equal(1ul, list[1].Id);
-        Assert.Equal(SentFrameKind.MaxData, list[2].Kind);
-        Assert.Throws<ArgumentOutOfRangeException>(() => { var copy = new SentFrameList(); copy.Truncate(1); });
-        list.Release();
-    }
 }

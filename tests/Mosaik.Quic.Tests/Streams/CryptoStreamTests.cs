@@ -13,8 +13,8 @@ public sealed class CryptoStreamTests
         for (ulong seed = 0; seed < 50; seed++)
         {
             var random = new SeededRandom(seed);
-            using var sender = new CryptoStream();
-            using var receiver = new CryptoStream();
+            using var sender = new CryptoStream(new BlockPool());
+            using var receiver = new CryptoStream(new BlockPool());
             var message = random.Bytes(5000);
             sender.Write(message);
             var read = new List<byte>();
@@ -58,7 +58,7 @@ public sealed class CryptoStreamTests
     [Fact]
     public void More_than_64_KiB_ahead_of_the_reader_is_refused()
     {
-        using var stream = new CryptoStream();
+        using var stream = new CryptoStream(new BlockPool());
         Assert.Null(stream.OnCrypto(StreamLimits.MaxCryptoBufferBytes - 1, [1]));
         Assert.True(stream.HasUnreadData);
         Assert.Equal(QuicError.CryptoBufferExceeded, stream.OnCrypto(StreamLimits.MaxCryptoBufferBytes, [1]));
@@ -72,7 +72,7 @@ public sealed class CryptoStreamTests
     [Fact]
     public void Too_many_disjoint_ranges_are_a_protocol_violation()
     {
-        using var stream = new CryptoStream();
+        using var stream = new CryptoStream(new BlockPool());
         for (ulong i = 0; i < Reassembler.MaxRanges; i++)
             Assert.Null(stream.OnCrypto((2 * i) + 1, [1]));
         Assert.Equal(QuicError.ProtocolViolation, stream.OnCrypto(9999, [1]));

@@ -112,7 +112,7 @@ internal sealed class FramePipe : IDisposable
                 FrameType.MaxStreamData => set.OnMaxStreamData(frame.StreamId, frame.Limit),
                 FrameType.MaxStreamsBidirectional => set.OnMaxStreams(true, frame.Limit),
                 FrameType.MaxStreamsUnidirectional => set.OnMaxStreams(false, frame.Limit),
-                FrameType.DataBlocked => set.OnDataBlocked(frame.Limit),
+                FrameType.DataBlocked => null,
                 FrameType.StreamDataBlocked => set.OnStreamDataBlocked(frame.StreamId),
                 FrameType.StreamsBlockedBidirectional => set.OnStreamsBlocked(true, frame.Limit),
                 FrameType.StreamsBlockedUnidirectional => set.OnStreamsBlocked(false, frame.Limit),

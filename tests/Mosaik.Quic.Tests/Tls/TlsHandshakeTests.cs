@@ -173,7 +173,7 @@ public sealed class TlsHandshakeTests
         using var client = TlsPair.StartClient();
         using var server = TlsPair.StartServer(TlsPair.ServerSettings with { Random = new SeededRandom(2), Alpn = ["other"] });
         Assert.False(client.Deliver(server));
-        Assert.Equal((TlsPair.ErrorOf(120), TlsAlert.NoApplicationProtocol), (server.Core.ErrorCode, server.Core.Alert!.Value));
+        Assert.Equal(TlsPair.ErrorOf(120), server.Core.ErrorCode);
         // The core stays failed and emits no events.
         Assert.False(server.Core.Receive(EncryptionLevel.Initial, [1]));
         Assert.False(server.Core.TryPollEvent(out _));

@@ -77,7 +77,7 @@ public sealed class PacketHeaderTests
         Assert.Equal((PacketType.Initial, 1u, 18, 1200),
             (parsed.Type, parsed.Version, parsed.PacketNumberOffset, parsed.End));
         Assert.Equal("8394c8f03e515708", parsed.DestinationConnectionId.ToString());
-        Assert.Equal(4, PacketHeader.GetPacketNumberLength(packet[0]));
+        Assert.Equal(4, (packet[0] & 0x03) + 1);
     }
 
     [Fact]
@@ -196,9 +196,9 @@ public sealed class PacketHeaderTests
                 parsed.SourceConnectionId, parsed.Start, parsed.End));
             Assert.Equal(layout.PacketNumberOffset + 7, parsed.PacketNumberOffset);
             Assert.Equal(token, datagram.AsSpan(parsed.TokenRange.Offset, parsed.TokenRange.Length).ToArray());
-            Assert.Equal(numberLength, PacketHeader.GetPacketNumberLength(datagram[7]));
+            Assert.Equal(numberLength, (datagram[7] & 0x03) + 1);
             Assert.Equal((uint)(number & ((1UL << (8 * numberLength)) - 1)),
-                PacketNumber.Read(datagram.AsSpan(parsed.PacketNumberOffset), numberLength));
+                PacketNumberTests.ReadTruncated(datagram.AsSpan(parsed.PacketNumberOffset), numberLength));
         }
     }
 }

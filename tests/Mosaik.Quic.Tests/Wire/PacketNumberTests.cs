@@ -51,7 +51,7 @@ public sealed class PacketNumberTests
                 ulong? largest = number == 0 ? null : low + (ulong)((number - 1 - low) * part);
                 var bytes = new byte[length];
                 PacketNumber.Write(bytes, number, length);
-                return PacketNumber.Decode(PacketNumber.Read(bytes, length), length, largest) == number;
+                return PacketNumber.Decode(ReadTruncated(bytes, length), length, largest) == number;
             });
 
     [Fact]
@@ -67,4 +67,7 @@ public sealed class PacketNumberTests
             return (decoded & (window - 1)) == truncated && decoded <= PacketNumber.MaxValue
                 && (distance <= window / 2 || nearBorder);
         });
+
+    internal static uint ReadTruncated(ReadOnlySpan<byte> source, int length) =>
+        source[..length].ToArray().Aggregate(0u, static (value, next) => (value << 8) | next);
 }

@@ -126,7 +126,7 @@ public sealed class DiallingTests
     [InlineData("100.128.0.1", false), InlineData("127.0.0.1", true), InlineData("::1", true)]
     [InlineData("fe80::1", true), InlineData("fc00::1", true), InlineData("2001:db8::1", false), InlineData("8.8.8.8", false)]
     public void Private_addresses_are_recognized(string address, bool expected) =>
-        Assert.Equal(expected, DialOrder.IsPrivate(IPAddress.Parse(address)));
+        Assert.Equal(expected, EndpointAddress.IsPrivate(IPAddress.Parse(address)));
 
     private static TimeSpan At(double seconds) => TimeSpan.FromSeconds(seconds);
 

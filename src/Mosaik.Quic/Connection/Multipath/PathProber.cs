@@ -54,9 +54,8 @@ internal sealed class PathProber(RandomSource random)
 
     public bool TryTakeDueChallenge(TimeSpan now, out PathAddress address, out ulong data)
     {
-        for (var i = 0; i < _probes.Count; i++)
+        foreach (var probe in _probes)
         {
-            var probe = _probes[i];
             if (now < probe.DueAt || probe.AttemptCount == MaxAttemptsPerAddress)
                 continue;
             var interval = InitialInterval * (1 << probe.AttemptCount++);

@@ -84,7 +84,7 @@ internal sealed class AddressFinder(
 
     /// <summary>Selects peers on distinct hosts. Public addresses come first, because those peers are outside the NAT.</summary>
     private static List<(PeerId Peer, TransportAddress.Ip At)> SelectPeers(IEnumerable<(PeerId Peer, TransportAddress.Ip At)> peers) =>
-        [.. peers.DistinctBy(static p => p.At.Address).OrderBy(static p => DialOrder.IsPrivate(p.At.Address)).Take(MaxQueriedPeers)];
+        [.. peers.DistinctBy(static p => p.At.Address).OrderBy(static p => EndpointAddress.IsPrivate(p.At.Address)).Take(MaxQueriedPeers)];
 
     private async Task<IPEndPoint?> QueryAsync(PeerId peer, TransportAddress.Ip address, CancellationToken cancellationToken)
     {

@@ -22,7 +22,6 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
     /// <returns>False if the connection is refused.</returns>
     public async ValueTask<bool> TryAcquireAsync(ITransportConnection connection, CancellationToken cancellationToken)
     {
-        SlotWaiter waiter;
         LinkedListNode<SlotWaiter> node;
         ITransportConnection? evictedConnection = null;
         lock (_lock)
@@ -58,7 +57,7 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
             return true;
         }
 
-        waiter = new SlotWaiter(connection, new Completion(scheduler));
+        var waiter = new SlotWaiter(connection, new Completion(scheduler));
         lock (_lock)
         {
             node = _waiters.AddLast(waiter);

@@ -50,7 +50,7 @@ internal sealed class FrameBudget
     public async ValueTask<Permit> AcquireAsync(PeerId peer, long frameLength, CancellationToken cancellationToken)
     {
         // A request above the capacity gets the whole budget. The protocols' frame limits are lower anyway.
-        var request = new Request(this, peer, Math.Min(frameLength, Capacity));
+        var request = new Request(peer, Math.Min(frameLength, Capacity), new Completion(_scheduler));
         LinkedListNode<Request> node;
         lock (_lock)
         {
@@ -61,7 +61,7 @@ internal sealed class FrameBudget
         try
         {
             await request.Granted.WaitAsync(cancellationToken).ConfigureAwait(false);
-            return request.Permit;
+            return new Permit(() => Release(request));
         }
         catch (OperationCanceledException)
         {
@@ -122,22 +122,5 @@ internal sealed class FrameBudget
         public void Dispose() => Interlocked.Exchange(ref _release, null)?.Invoke();
     }
 
-    private sealed class Request
-    {
-        public Request(FrameBudget owner, PeerId peer, long bytes)
-        {
-            Peer = peer;
-            Bytes = bytes;
-            Granted = new Completion(owner._scheduler);
-            Permit = new Permit(() => owner.Release(this));
-        }
-
-        public PeerId Peer { get; }
-
-        public long Bytes { get; }
-
-        public Completion Granted { get; }
-
-        public Permit Permit { get; }
-    }
+    private sealed record Request(PeerId Peer, long Bytes, Completion Granted);
 }

@@ -13,31 +13,20 @@ namespace Mosaik.Networking.Driver;
 /// (<see cref="OnAddressChanged"/>). The first result, whether success or refusal, wins and cancels the other attempts. An instance can run only
 /// once.
 /// </remarks>
-internal sealed class HedgedDial
+/// <param name="connect">Performs one attempt.</param>
+/// <param name="timeProvider">The clock.</param>
+/// <param name="scheduler">Runs continuations.</param>
+internal sealed class HedgedDial(
+    Func<CancellationToken, ValueTask<ITransportConnection>> connect, TimeProvider timeProvider, TaskScheduler scheduler)
 {
     /// <summary>The timeout of an additional attempt. It is shorter than the first retransmission delay.</summary>
     internal static readonly TimeSpan HedgeTimeout = TimeSpan.FromMilliseconds(900);
 
     private const int MaxAddressChanges = 8;
 
-    private readonly Func<CancellationToken, ValueTask<ITransportConnection>> _connect;
-    private readonly TimeProvider _timeProvider;
-    private readonly Completion<ITransportConnection> _outcome;
-    private readonly Signal _stateChanged;
+    private readonly Completion<ITransportConnection> _outcome = new(scheduler);
+    private readonly Signal _stateChanged = new(scheduler, timeProvider);
     private int _addressChangeCount;
-
-    /// <summary>Creates the operation without starting it.</summary>
-    /// <param name="connect">Performs one attempt.</param>
-    /// <param name="timeProvider">The clock.</param>
-    /// <param name="scheduler">Runs continuations.</param>
-    public HedgedDial(
-        Func<CancellationToken, ValueTask<ITransportConnection>> connect, TimeProvider timeProvider, TaskScheduler scheduler)
-    {
-        _connect = connect;
-        _timeProvider = timeProvider;
-        _outcome = new Completion<ITransportConnection>(scheduler);
-        _stateChanged = new Signal(scheduler, timeProvider);
-    }
 
     /// <summary>Runs attempts until one produces a result.</summary>
     /// <param name="hedgeDelays">The start times of additional attempts, relative to this call and in ascending order.</param>
@@ -47,7 +36,7 @@ internal sealed class HedgedDial
     public async ValueTask<ITransportConnection> RunAsync(
         IReadOnlyList<TimeSpan> hedgeDelays, Func<bool> tryReserveAttempt, CancellationToken cancellationToken)
     {
-        var startedAt = _timeProvider.GetTimestamp();
+        var startedAt = timeProvider.GetTimestamp();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         List<Task> attempts = [AttemptAsync(stop.Token)];
         try
@@ -64,7 +53,7 @@ internal sealed class HedgedDial
                 {
                     await _stateChanged.WaitAsync(cancellationToken).ConfigureAwait(false);
                 }
-                else if (hedgeDelays[nextHedgeIndex] - _timeProvider.GetElapsedTime(startedAt) is var wait && wait > TimeSpan.Zero)
+                else if (hedgeDelays[nextHedgeIndex] - timeProvider.GetElapsedTime(startedAt) is var wait && wait > TimeSpan.Zero)
                 {
                     await _stateChanged.WaitAsync(wait, cancellationToken).ConfigureAwait(false);
                 }
@@ -101,7 +90,7 @@ internal sealed class HedgedDial
 
     private async Task AttemptWithTimeoutAsync(CancellationToken stop)
     {
-        using var timeout = new CancellationTokenSource(HedgeTimeout, _timeProvider);
+        using var timeout = new CancellationTokenSource(HedgeTimeout, timeProvider);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
         await AttemptAsync(linked.Token).ConfigureAwait(false);
     }
@@ -110,7 +99,7 @@ internal sealed class HedgedDial
     {
         try
         {
-            var connection = await _connect(stop).ConfigureAwait(false);
+            var connection = await connect(stop).ConfigureAwait(false);
             if (!_outcome.TrySetResult(connection))
                 connection.Abort(CloseCode.None, ""); // another attempt finished first
         }

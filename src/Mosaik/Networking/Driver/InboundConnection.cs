@@ -5,23 +5,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>An accepted connection, as passed to its protocol's handler.</summary>
-internal sealed class InboundConnection
+internal sealed class InboundConnection(
+    LinkContext context, WireProtocol protocol, ITransportConnection connection, long acceptedAt)
 {
-    private readonly LinkContext _context;
-    private readonly long _acceptedAt;
+    public WireProtocol Protocol { get; } = protocol;
 
-    internal InboundConnection(
-        LinkContext context, WireProtocol protocol, ITransportConnection connection, long acceptedAt)
-    {
-        _context = context;
-        _acceptedAt = acceptedAt;
-        Protocol = protocol;
-        Connection = connection;
-    }
-
-    public WireProtocol Protocol { get; }
-
-    public ITransportConnection Connection { get; }
+    public ITransportConnection Connection { get; } = connection;
 
     /// <summary>The authenticated id of the peer.</summary>
     public PeerId RemoteId => Connection.RemoteId;
@@ -35,11 +24,11 @@ internal sealed class InboundConnection
 
     public Deadline StartDeadline(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var remaining = timeout - _context.TimeProvider.GetElapsedTime(_acceptedAt);
+        var remaining = timeout - context.TimeProvider.GetElapsedTime(acceptedAt);
         return new Deadline(
-            _context.TimeProvider, remaining, $"Waiting for the first message of {Protocol}", RemoteId, null, cancellationToken);
+            context.TimeProvider, remaining, $"Waiting for the first message of {Protocol}", RemoteId, null, cancellationToken);
     }
 
     public ValueTask<Link> AcceptLinkAsync(Deadline deadline, CancellationToken ownerToken) =>
-        Link.AcceptAsync(_context, Protocol, Connection, deadline, ownerToken);
+        Link.AcceptAsync(context, Protocol, Connection, deadline, ownerToken);
 }

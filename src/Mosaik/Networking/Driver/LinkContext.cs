@@ -6,46 +6,34 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>The services that all links of a node share: clock, scheduler, metrics, logger, memory budgets and termination token.</summary>
-internal sealed class LinkContext
+internal sealed class LinkContext(
+    TimeProvider timeProvider,
+    TaskScheduler scheduler,
+    NetworkMetrics metrics,
+    ILogger logger,
+    CancellationToken termination)
 {
     private const long SyncBudgetBytes = 128L * 1024 * 1024;
     private const long LargeBudgetBytes = 512L * 1024 * 1024;
 
-    private readonly LogLimiter _logLimiter;
-    private readonly FrameBudget _syncBudget;
-    private readonly FrameBudget _streamsBudget;
-    private readonly FrameBudget _groupsBudget;
-    private readonly FrameBudget _customProtocolsBudget;
+    private readonly LogLimiter _logLimiter = new(timeProvider);
+    private readonly FrameBudget _syncBudget = new(SyncBudgetBytes, scheduler);
+    private readonly FrameBudget _streamsBudget = new(LargeBudgetBytes, scheduler);
 
-    public LinkContext(
-        TimeProvider timeProvider,
-        TaskScheduler scheduler,
-        NetworkMetrics metrics,
-        ILogger logger,
-        CancellationToken termination)
-    {
-        TimeProvider = timeProvider;
-        Scheduler = scheduler;
-        Metrics = metrics;
-        Logger = logger;
-        Termination = termination;
-        _logLimiter = new LogLimiter(timeProvider);
-        _syncBudget = new FrameBudget(SyncBudgetBytes, scheduler);
-        _streamsBudget = new FrameBudget(LargeBudgetBytes, scheduler);
-        _groupsBudget = new FrameBudget(LargeBudgetBytes, scheduler, perPeerShare: LargeBudgetBytes / 2); // pausing a group member's reads would make it appear to have failed
-        _customProtocolsBudget = new FrameBudget(LargeBudgetBytes, scheduler);
-    }
+    // Pausing a group member's reads would make it appear to have failed.
+    private readonly FrameBudget _groupsBudget = new(LargeBudgetBytes, scheduler, perPeerShare: LargeBudgetBytes / 2);
+    private readonly FrameBudget _customProtocolsBudget = new(LargeBudgetBytes, scheduler);
 
-    public TimeProvider TimeProvider { get; }
+    public TimeProvider TimeProvider { get; } = timeProvider;
 
-    public TaskScheduler Scheduler { get; }
+    public TaskScheduler Scheduler { get; } = scheduler;
 
-    public NetworkMetrics Metrics { get; }
+    public NetworkMetrics Metrics { get; } = metrics;
 
-    public ILogger Logger { get; }
+    public ILogger Logger { get; } = logger;
 
     /// <summary>Cancelled when the node stops.</summary>
-    public CancellationToken Termination { get; }
+    public CancellationToken Termination { get; } = termination;
 
     /// <summary>Receives round-trip time samples of active connections, at most every 250 ms per connection. Must not throw.</summary>
     public Action<PeerId, TimeSpan>? RttObserver { get; set; }

@@ -10,7 +10,7 @@ namespace Mosaik.Networking.Driver;
 /// One transport read may contain many frames. After <see cref="ReceiveAsync(CancellationToken)"/>, <see cref="TryReceive"/> returns the
 /// remaining frames without waiting. A payload is valid until the next call.
 /// </remarks>
-internal sealed class LinkReceiver : IDisposable
+internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposable
 {
     private static readonly TimeSpan LargeFrameStallTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LargeFrameTotalTimeout = TimeSpan.FromDays(1);
@@ -22,16 +22,10 @@ internal sealed class LinkReceiver : IDisposable
     private long _totalBytesRead;
     private int _isReceiving;
 
-    internal LinkReceiver(LinkState state, int maxPayload)
-    {
-        State = state;
-        MaxPayload = maxPayload;
-    }
-
-    internal LinkState State { get; }
+    internal LinkState State { get; } = state;
 
     /// <summary>The maximum payload length. A header that declares more closes the link. May be changed between messages.</summary>
-    public int MaxPayload { get; set; }
+    public int MaxPayload { get; set; } = maxPayload;
 
     /// <summary>
     /// If set, a message above <see cref="MaxPayload"/> is discarded and this callback receives its size. If null, such a message closes

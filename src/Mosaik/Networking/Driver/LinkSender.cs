@@ -5,7 +5,7 @@ using Mosaik.Postcard;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>The sending half of a link. Only one send may be pending at a time.</summary>
-internal sealed class LinkSender : IDisposable
+internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
 {
     /// <summary>Under a deadline, large writes are split into slices of this size so that progress can be reported.</summary>
     private const int SliceBytes = 64 * 1024;
@@ -13,16 +13,10 @@ internal sealed class LinkSender : IDisposable
     private readonly FrameWriter _writer = new();
     private int _isSending;
 
-    internal LinkSender(LinkState state, int maxPayload)
-    {
-        State = state;
-        MaxPayload = maxPayload;
-    }
-
-    internal LinkState State { get; }
+    internal LinkState State { get; } = state;
 
     /// <summary>The maximum payload length. Larger payloads are rejected before anything is written.</summary>
-    public int MaxPayload { get; set; }
+    public int MaxPayload { get; set; } = maxPayload;
 
     /// <summary>Sends one message. An encoding failure is thrown synchronously and leaves the link open.</summary>
     /// <returns>The payload length, once the transport has accepted the data.</returns>

@@ -11,7 +11,7 @@ internal sealed class LinkState
 
     private readonly Lock _lock = new();
     private readonly CancellationToken _ownerToken;
-    private CancellationTokenRegistration _ownerRegistration;
+    private readonly CancellationTokenRegistration _ownerRegistration;
     private CloseCode? _localCloseCode;
     private bool _isOwnerCancelled;
     private long _rttSampledAt;
@@ -31,9 +31,7 @@ internal sealed class LinkState
         _ownerToken = ownerToken;
 
         // The callback runs immediately if the token is already cancelled.
-        var registration = ownerToken.UnsafeRegister(static self => ((LinkState)self!).OnOwnerCancelled(), this);
-        lock (_lock)
-            _ownerRegistration = registration;
+        _ownerRegistration = ownerToken.UnsafeRegister(static self => ((LinkState)self!).OnOwnerCancelled(), this);
     }
 
     public LinkContext Context { get; }
@@ -63,17 +61,7 @@ internal sealed class LinkState
     }
 
     /// <summary>Unregisters from the owner's token after the link has closed.</summary>
-    public void UnregisterOwnerToken()
-    {
-        CancellationTokenRegistration registration;
-        lock (_lock)
-        {
-            registration = _ownerRegistration;
-            _ownerRegistration = default;
-        }
-
-        registration.Unregister();
-    }
+    public void UnregisterOwnerToken() => _ownerRegistration.Unregister();
 
     /// <summary>Closes immediately and discards queued data. Only the first close has an effect.</summary>
     public void Abort(CloseCode code)

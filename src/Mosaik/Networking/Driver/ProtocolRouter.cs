@@ -14,41 +14,25 @@ namespace Mosaik.Networking.Driver;
 /// node's termination token is cancelled, <see cref="DisposeAsync"/>, which awaits all tasks that the router started. While the router
 /// runs, <see cref="TryAdd"/> and <see cref="Remove"/> manage custom protocols.
 /// </remarks>
-internal sealed class ProtocolRouter : IAsyncDisposable
+/// <param name="transport">The transport to accept connections from.</param>
+/// <param name="context">The node's link context.</param>
+/// <param name="onOpened">Called with each inbound connection and its remote address.</param>
+/// <param name="onClosed">Called when a connection closes, with the remote address that it had when it opened.</param>
+/// <param name="onFailed">Called if accepting fails, which is fatal for the node.</param>
+internal sealed class ProtocolRouter(
+    ITransport transport,
+    LinkContext context,
+    Action<ITransportConnection, TransportAddress> onOpened,
+    Action<ITransportConnection, TransportAddress> onClosed,
+    Action<Exception> onFailed) : IAsyncDisposable
 {
     private readonly Lock _lock = new();
-    private readonly ITransport _transport;
-    private readonly LinkContext _context;
-    private readonly Action<ITransportConnection, TransportAddress> _onOpened;
-    private readonly Action<ITransportConnection, TransportAddress> _onClosed;
-    private readonly Action<Exception> _onFailed;
     private readonly CancellationTokenSource _acceptCancellation = new();
     private readonly Dictionary<WireProtocol, IProtocolHandler> _handlers = [];
-    private readonly TaskSet _connectionTasks;
+    private readonly TaskSet _connectionTasks = new(context.Scheduler);
     private readonly List<string> _acceptedAlpn = []; // in the order passed to the transport
     private volatile FrozenDictionary<string, Route> _routes = FrozenDictionary<string, Route>.Empty;
     private Task _acceptLoop = Task.CompletedTask;
-
-    /// <summary>Creates the router of a node.</summary>
-    /// <param name="transport">The transport to accept connections from.</param>
-    /// <param name="context">The node's link context.</param>
-    /// <param name="onOpened">Called with each inbound connection and its remote address.</param>
-    /// <param name="onClosed">Called when a connection closes, with the remote address that it had when it opened.</param>
-    /// <param name="onFailed">Called if accepting fails, which is fatal for the node.</param>
-    public ProtocolRouter(
-        ITransport transport,
-        LinkContext context,
-        Action<ITransportConnection, TransportAddress> onOpened,
-        Action<ITransportConnection, TransportAddress> onClosed,
-        Action<Exception> onFailed)
-    {
-        _transport = transport;
-        _context = context;
-        _onOpened = onOpened;
-        _onClosed = onClosed;
-        _onFailed = onFailed;
-        _connectionTasks = new TaskSet(context.Scheduler);
-    }
 
     public int ActiveConnectionCount => _connectionTasks.Count;
 
@@ -66,13 +50,13 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         _routes = _handlers
             .SelectMany(h =>
             {
-                var route = new Route(h.Key, h.Value, new ConnectionSlots(h.Key, _context.Scheduler));
+                var route = new Route(h.Key, h.Value, new ConnectionSlots(h.Key, context.Scheduler));
                 return h.Key.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route));
             })
             .ToFrozenDictionary(StringComparer.Ordinal);
         _acceptedAlpn.AddRange(WireProtocol.All.Where(_handlers.ContainsKey).SelectMany(p => p.AcceptedAlpn));
-        _transport.SetAcceptedAlpn([.. _acceptedAlpn]);
-        _acceptLoop = _context.Scheduler.Start(RunAcceptLoopAsync);
+        transport.SetAcceptedAlpn([.. _acceptedAlpn]);
+        _acceptLoop = context.Scheduler.Start(RunAcceptLoopAsync);
     }
 
     /// <summary>Adds a protocol after <see cref="Start"/>. Its alternative names are preferred to its primary name.</summary>
@@ -86,10 +70,10 @@ internal sealed class ProtocolRouter : IAsyncDisposable
                 throw new NetworkClosedException();
             if (_routes.ContainsKey(protocol.Alpn))
                 return false;
-            var route = new Route(protocol, handler, new ConnectionSlots(protocol, _context.Scheduler));
+            var route = new Route(protocol, handler, new ConnectionSlots(protocol, context.Scheduler));
             _routes = _routes.Concat(protocol.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route))).ToFrozenDictionary(StringComparer.Ordinal);
             _acceptedAlpn.AddRange(protocol.AcceptedAlpn.Reverse()); // a peer that offers several names gets the first in this list
-            _transport.SetAcceptedAlpn([.. _acceptedAlpn]);
+            transport.SetAcceptedAlpn([.. _acceptedAlpn]);
             return true;
         }
     }
@@ -101,7 +85,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         {
             _routes = _routes.Where(route => route.Value.Protocol != protocol).ToFrozenDictionary(StringComparer.Ordinal);
             if (_acceptedAlpn.RemoveAll(protocol.AcceptedAlpn.Contains) > 0)
-                _transport.SetAcceptedAlpn([.. _acceptedAlpn]);
+                transport.SetAcceptedAlpn([.. _acceptedAlpn]);
         }
     }
 
@@ -111,7 +95,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         lock (_lock)
         {
             _acceptedAlpn.Clear();
-            _transport.SetAcceptedAlpn([]);
+            transport.SetAcceptedAlpn([]);
         }
 
         _acceptCancellation.Cancel();
@@ -132,8 +116,8 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         {
             while (true)
             {
-                var connection = await _transport.AcceptAsync(_acceptCancellation.Token).ConfigureAwait(false);
-                var acceptedAt = _context.TimeProvider.GetTimestamp();
+                var connection = await transport.AcceptAsync(_acceptCancellation.Token).ConfigureAwait(false);
+                var acceptedAt = context.TimeProvider.GetTimestamp();
                 _connectionTasks.Start(() => ServeAsync(connection, acceptedAt));
             }
         }
@@ -143,16 +127,16 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         }
         catch (Exception e)
         {
-            if (!_acceptCancellation.IsCancellationRequested && !_context.Termination.IsCancellationRequested)
-                _onFailed(e);
+            if (!_acceptCancellation.IsCancellationRequested && !context.Termination.IsCancellationRequested)
+                onFailed(e);
         }
     }
 
     private async Task ServeAsync(ITransportConnection connection, long acceptedAt)
     {
         var (peer, address) = (connection.RemoteId, connection.RemoteAddress);
-        _onOpened(connection, address);
-        NetworkLog.Accepted(_context.Logger, peer, address, connection.Alpn);
+        onOpened(connection, address);
+        NetworkLog.Accepted(context.Logger, peer, address, connection.Alpn);
         Route? admittedRoute = null;
         try
         {
@@ -162,12 +146,12 @@ internal sealed class ProtocolRouter : IAsyncDisposable
                 return;
             }
 
-            var inbound = new InboundConnection(_context, route.Protocol, connection, acceptedAt);
+            var inbound = new InboundConnection(context, route.Protocol, connection, acceptedAt);
             if (!await AcquireSlotAsync(route, inbound).ConfigureAwait(false))
                 return;
             admittedRoute = route;
-            await route.Handler.ServeAsync(inbound, _context.Termination).ConfigureAwait(false);
-            await connection.WaitClosedAsync(_context.Termination).ConfigureAwait(false);
+            await route.Handler.ServeAsync(inbound, context.Termination).ConfigureAwait(false);
+            await connection.WaitClosedAsync(context.Termination).ConfigureAwait(false);
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {
@@ -176,20 +160,20 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         }
         catch (Exception e)
         {
-            NetworkLog.HandlerFailed(_context.Logger, e, connection.Alpn, connection.RemoteId);
+            NetworkLog.HandlerFailed(context.Logger, e, connection.Alpn, connection.RemoteId);
             connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
         }
         finally
         {
             admittedRoute?.Slots.ReleaseSlot(connection);
-            _onClosed(connection, address);
+            onClosed(connection, address);
         }
     }
 
     private async ValueTask<bool> AcquireSlotAsync(Route route, InboundConnection inbound)
     {
         var connection = inbound.Connection;
-        using var deadline = inbound.StartDeadline(_context.Termination);
+        using var deadline = inbound.StartDeadline(context.Termination);
         try
         {
             if (await route.Slots.TryAcquireAsync(connection, deadline.Token).ConfigureAwait(false))
@@ -207,7 +191,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     private void Refuse(ITransportConnection connection, string reason, CloseCode code)
     {
         connection.Abort(code, code.Name);
-        _context.OnRefused(reason, connection.RemoteId, connection.Alpn);
+        context.OnRefused(reason, connection.RemoteId, connection.Alpn);
     }
 
     private sealed record Route(WireProtocol Protocol, IProtocolHandler Handler, ConnectionSlots Slots);

@@ -23,7 +23,6 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     private readonly ArrayPool<byte> _largeBuffers;
     private readonly byte[] _smallBuffer = new byte[SmallBufferSize];
     private byte[] _buffer;
-    private int _length;
     private int _referenceCount;
 
     /// <summary>Creates an unopened frame that rents from <paramref name="largeBuffers"/> when it needs to grow.</summary>
@@ -37,18 +36,18 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     public FramePool Pool { get; }
 
     /// <summary>Header and payload, ready for the transport.</summary>
-    public ReadOnlyMemory<byte> Bytes => _buffer.AsMemory(0, _length);
+    public ReadOnlyMemory<byte> Bytes => _buffer.AsMemory(0, Length);
 
     public ReadOnlyMemory<byte> Payload => Bytes[HeaderLength..];
 
     /// <summary>The length of header and payload in bytes.</summary>
-    public int Length => _length;
+    public int Length { get; private set; }
 
     /// <summary>The length without the header, as reported in statistics.</summary>
-    public int PayloadLength => _length - HeaderLength;
+    public int PayloadLength => Length - HeaderLength;
 
     /// <summary>The unused part of the buffer, after the bytes written so far.</summary>
-    public Span<byte> FreeSpan => _buffer.AsSpan(_length);
+    public Span<byte> FreeSpan => _buffer.AsSpan(Length);
 
     /// <summary>
     /// The maximum payload length. The buffer stops growing once the payload exceeds it, which bounds the memory that a runaway codec can
@@ -70,7 +69,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// <summary>Resets the frame to an empty message with a reference count of one.</summary>
     public void Reset()
     {
-        _length = HeaderLength;
+        Length = HeaderLength;
         _referenceCount = 1;
     }
 
@@ -112,35 +111,35 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     public void Advance(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(count, _buffer.Length - _length);
-        _length += count;
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(count, _buffer.Length - Length);
+        Length += count;
     }
 
     /// <inheritdoc/>
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
         EnsureFreeSpace(Math.Max(sizeHint, 1));
-        return _buffer.AsMemory(_length);
+        return _buffer.AsMemory(Length);
     }
 
     /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0)
     {
         EnsureFreeSpace(Math.Max(sizeHint, 1));
-        return _buffer.AsSpan(_length);
+        return _buffer.AsSpan(Length);
     }
 
     private void EnsureFreeSpace(int size)
     {
-        if (_buffer.Length - _length >= size)
+        if (_buffer.Length - Length >= size)
             return;
         if (PayloadLength > MaxPayload)
             throw DatumTooLargeException.FromMinimumSize(PayloadLength, MaxPayload);
-        if ((long)_length + size > Array.MaxLength)
+        if ((long)Length + size > Array.MaxLength)
             throw new InvalidOperationException($"A message must be at most {Array.MaxLength - HeaderLength} bytes.");
-        var newSize = Math.Max((long)_buffer.Length * 2, (long)_length + size);
+        var newSize = Math.Max((long)_buffer.Length * 2, (long)Length + size);
         var newBuffer = _largeBuffers.Rent((int)Math.Min(newSize, Array.MaxLength));
-        _buffer.AsSpan(0, _length).CopyTo(newBuffer);
+        _buffer.AsSpan(0, Length).CopyTo(newBuffer);
         if (_buffer != _smallBuffer)
             _largeBuffers.Return(_buffer);
         _buffer = newBuffer;

@@ -171,9 +171,7 @@ internal sealed class AddressBook
     /// <summary>Evicts the oldest addresses of a source that exceeds its limit. A hint source keeps only its newest relay.</summary>
     private static void EvictExcessAddresses(PeerAddressList entry, int source, bool isRelay)
     {
-        var limit = isRelay ? 1 : IsHint(source) ? MaxHintAddresses : MaxAddresses;
-        if (isRelay && !IsHint(source))
-            limit = MaxAddresses;
+        var limit = !IsHint(source) ? MaxAddresses : isRelay ? 1 : MaxHintAddresses;
         while (true)
         {
             StoredAddress? oldest = null;

@@ -32,11 +32,8 @@ internal sealed class DialBudget
     private TimeSpan _refilledAt;
 
     /// <summary>Returns the time until the next attempt to a peer is allowed, or zero if it is allowed now.</summary>
-    public TimeSpan GetPeerDelay(PeerId peer, TimeSpan now)
-    {
-        var delay = GetTimeUntilRestored(peer, now) - (PeerInterval * (PeerBurstSize - 1));
-        return delay > TimeSpan.Zero ? delay : TimeSpan.Zero;
-    }
+    public TimeSpan GetPeerDelay(PeerId peer, TimeSpan now) =>
+        TimeMath.Max(TimeSpan.Zero, GetTimeUntilRestored(peer, now) - (PeerInterval * (PeerBurstSize - 1)));
 
     /// <summary>Reserves an attempt. The peer's <see cref="GetPeerDelay"/> must be zero.</summary>
     /// <returns>The time to wait before connecting.</returns>

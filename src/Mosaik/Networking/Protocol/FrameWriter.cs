@@ -9,20 +9,17 @@ namespace Mosaik.Networking.Protocol;
 /// For each frame, call <see cref="BeginFrame"/>, encode into the writer, and call <see cref="TryEndFrame"/>. Then pass <see cref="WrittenMemory"/> to the
 /// stream and call <see cref="Clear"/>. A cancelled or oversized frame is removed completely.
 /// </remarks>
-internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDisposable
+internal sealed class FrameWriter(ArrayPool<byte>? pool = null) : IBufferWriter<byte>, ILimitedOutput, IDisposable
 {
     /// <summary>A buffer up to this size is kept between writes.</summary>
     internal const int MaxRetainedCapacity = 64 * 1024;
 
     private const int MinCapacity = 256;
 
-    private readonly ArrayPool<byte> _pool;
+    private readonly ArrayPool<byte> _pool = pool ?? ArrayPool<byte>.Shared;
     private byte[] _buffer = [];
     private int _end;
     private int _frameStart;
-
-    /// <summary>Creates an empty writer. No memory is rented until it is used.</summary>
-    public FrameWriter(ArrayPool<byte>? pool = null) => _pool = pool ?? ArrayPool<byte>.Shared;
 
     /// <summary>The complete frames.</summary>
     public ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _end);

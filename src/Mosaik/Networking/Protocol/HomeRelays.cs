@@ -9,17 +9,15 @@ namespace Mosaik.Networking.Protocol;
 /// only after two consecutive failures, or if another relay's latency is below two thirds of the current relay's latency. Latency is the
 /// median of the last three probes.</para>
 /// </remarks>
-internal sealed class HomeRelays
+internal sealed class HomeRelays(IEnumerable<string> urls)
 {
     /// <summary>The number of consecutive failed probes after which a relay is replaced.</summary>
     internal const int MaxFailures = 2;
 
-    private readonly Relay[] _relays;
+    private readonly Relay[] _relays = [.. urls.Distinct(StringComparer.Ordinal).Select(static u => new Relay(u))];
     private Relay? _primary;
     private Relay? _standby;
     private Relay? _publishedRelay;
-
-    public HomeRelays(IEnumerable<string> urls) => _relays = [.. urls.Distinct(StringComparer.Ordinal).Select(static u => new Relay(u))];
 
     /// <summary>The relays to stay connected to: the primary, then the standby, if they exist.</summary>
     public IReadOnlyList<string> SelectedUrls => [.. new[] { _primary, _standby }.OfType<Relay>().Select(static r => r.Url)];

@@ -10,7 +10,10 @@ namespace Mosaik.Networking.Transport;
 /// The first completed handshake wins, and the others are closed with code 0. A relay is tried 500 ms after the first direct address, or
 /// immediately if there is none.
 /// </summary>
-internal sealed class AddressRace
+internal sealed class AddressRace(
+    Func<IPEndPoint, CancellationToken, ValueTask<QuicConnection>> connect,
+    TimeProvider timeProvider,
+    TaskScheduler scheduler)
 {
     internal static readonly TimeSpan AttemptInterval = TimeSpan.FromMilliseconds(250);
 
@@ -18,23 +21,11 @@ internal sealed class AddressRace
     private const int DirectAttemptsBeforeRelay = 2;
 
     private readonly Lock _lock = new();
-    private readonly Func<IPEndPoint, CancellationToken, ValueTask<QuicConnection>> _connect;
-    private readonly TimeProvider _timeProvider;
-    private readonly Signal _attemptCompleted;
+    private readonly Signal _attemptCompleted = new(scheduler, timeProvider);
     private QuicConnection? _winner;
     private Exception? _lastError;
     private int _runningCount;
     private bool _isFinished;
-
-    public AddressRace(
-        Func<IPEndPoint, CancellationToken, ValueTask<QuicConnection>> connect,
-        TimeProvider timeProvider,
-        TaskScheduler scheduler)
-    {
-        _connect = connect;
-        _timeProvider = timeProvider;
-        _attemptCompleted = new Signal(scheduler, timeProvider);
-    }
 
     /// <summary>
     /// Orders the attempts. Relays are interleaved with the direct addresses, so that a long list of direct addresses does not delay the
@@ -61,7 +52,7 @@ internal sealed class AddressRace
         var attempts = new List<Task>(addresses.Count);
         try
         {
-            var startedAt = _timeProvider.GetTimestamp();
+            var startedAt = timeProvider.GetTimestamp();
             while (true)
             {
                 var (winner, runningCount, error) = ReadState();
@@ -75,10 +66,10 @@ internal sealed class AddressRace
                 {
                     delay = nextIndex == 0 || runningCount == 0
                         ? TimeSpan.Zero
-                        : GetAttemptDelay(addresses, nextIndex) - _timeProvider.GetElapsedTime(startedAt);
+                        : GetAttemptDelay(addresses, nextIndex) - timeProvider.GetElapsedTime(startedAt);
                     if (delay <= TimeSpan.Zero)
                     {
-                        startedAt = _timeProvider.GetTimestamp();
+                        startedAt = timeProvider.GetTimestamp();
                         lock (_lock)
                             _runningCount++;
                         attempts.Add(AttemptAsync(addresses[nextIndex], stop.Token));
@@ -123,7 +114,7 @@ internal sealed class AddressRace
         Exception? error = null;
         try
         {
-            connection = await _connect(address, cancellationToken).ConfigureAwait(false);
+            connection = await connect(address, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is QuicException or OperationCanceledException)
         {

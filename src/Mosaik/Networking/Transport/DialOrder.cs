@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Transport;
 
@@ -25,47 +26,15 @@ internal static class DialOrder
             .Distinct()
             .OrderBy(e => GetRank(e.Address, localNetworks))];
 
-    /// <summary>Returns whether the address is not publicly routable.</summary>
-    public static bool IsPrivate(IPAddress address)
-    {
-        if (IPAddress.IsLoopback(address) || address.IsIPv6LinkLocal || address.IsIPv6UniqueLocal)
-            return true;
-        if (address.AddressFamily != AddressFamily.InterNetwork)
-            return false;
-        Span<byte> octets = stackalloc byte[4];
-        address.TryWriteBytes(octets, out _);
-        return octets[0] == 10
-            || (octets[0] == 172 && octets[1] is >= 16 and < 32)
-            || (octets[0] == 192 && octets[1] == 168)
-            || (octets[0] == 169 && octets[1] == 254)
-            || (octets[0] == 100 && octets[1] is >= 64 and < 128);
-    }
-
     private static int GetRank(IPAddress address, IReadOnlyList<(IPAddress Address, int PrefixLength)> localNetworks)
     {
-        if (!IsPrivate(address))
+        if (!EndpointAddress.IsPrivate(address))
             return address.AddressFamily == AddressFamily.InterNetworkV6 ? 1 : 2;
         if (IPAddress.IsLoopback(address))
             return 0; // a peer publishes loopback only if it has no other address, so it is on this host
-        foreach (var (localAddress, prefixLength) in localNetworks)
-        {
-            if (SharesPrefix(address, localAddress, prefixLength))
-                return 0;
-        }
-
-        return 3;
+        return localNetworks.Any(network => IsInNetwork(address, network.Address, network.PrefixLength)) ? 0 : 3;
     }
 
-    private static bool SharesPrefix(IPAddress x, IPAddress y, int prefixLength)
-    {
-        Span<byte> xBytes = stackalloc byte[16], yBytes = stackalloc byte[16];
-        if (!x.TryWriteBytes(xBytes, out var length) || !y.TryWriteBytes(yBytes, out var otherLength) || length != otherLength)
-            return false;
-        prefixLength = Math.Min(prefixLength, 8 * length);
-        var wholeBytes = prefixLength / 8;
-        if (!xBytes[..wholeBytes].SequenceEqual(yBytes[..wholeBytes]))
-            return false;
-        var remainingBits = prefixLength % 8;
-        return remainingBits == 0 || (xBytes[wholeBytes] ^ yBytes[wholeBytes]) >> (8 - remainingBits) == 0;
-    }
+    private static bool IsInNetwork(IPAddress address, IPAddress localAddress, int prefixLength) =>
+        new IPNetwork(localAddress, Math.Min(prefixLength, localAddress.AddressFamily == AddressFamily.InterNetwork ? 32 : 128)).Contains(address);
 }

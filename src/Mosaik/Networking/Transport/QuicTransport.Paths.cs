@@ -87,7 +87,7 @@ public sealed partial class QuicTransport
             [
                 .. ExternalAddresses,
                 .. localAddresses.Where(e => !e.Address.IsIPv6LinkLocal && (isLoopbackOnly || !IPAddress.IsLoopback(e.Address)))
-                    .OrderBy(static e => DialOrder.IsPrivate(e.Address)),
+                    .OrderBy(static e => EndpointAddress.IsPrivate(e.Address)),
             ];
             // Do not set an unchanged list again, because that would restart path probing on relayed connections.
             if (_advertisedAddresses is null || !directAddresses.SequenceEqual(_advertisedAddresses))

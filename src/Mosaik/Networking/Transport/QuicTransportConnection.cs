@@ -28,33 +28,11 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
     /// <summary>Sets the handler for reports that the peer's port is closed. The handler must not block.</summary>
     public void SetPortClosedHandler(Action onClosed) => connection.PortUnreachableCallback = onClosed;
 
-    public async ValueTask<ITransportStream> OpenStreamAsync(
-        TransportStreamDirection direction, CancellationToken cancellationToken = default)
-    {
-        try
-        {
-            return new QuicTransportStream(
-                await connection.OpenStreamAsync(ToQuicDirection(direction), cancellationToken).ConfigureAwait(false));
-        }
-        catch (QuicException e)
-        {
-            throw QuicErrors.Translate(e);
-        }
-    }
+    public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>
+        WrapAsync(connection.OpenStreamAsync(ToQuicDirection(direction), cancellationToken));
 
-    public async ValueTask<ITransportStream> AcceptStreamAsync(
-        TransportStreamDirection direction, CancellationToken cancellationToken = default)
-    {
-        try
-        {
-            return new QuicTransportStream(
-                await connection.AcceptStreamAsync(ToQuicDirection(direction), cancellationToken).ConfigureAwait(false));
-        }
-        catch (QuicException e)
-        {
-            throw QuicErrors.Translate(e);
-        }
-    }
+    public ValueTask<ITransportStream> AcceptStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>
+        WrapAsync(connection.AcceptStreamAsync(ToQuicDirection(direction), cancellationToken));
 
     public void AllowStreams(TransportStreamDirection direction, int count) => connection.AllowStreams(ToQuicDirection(direction), count);
 
@@ -70,6 +48,18 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
 
     public static TransportAddress ToTransportAddress(IPEndPoint remote) =>
         remote is RelayEndPoint relayed ? new TransportAddress.Relay(relayed.Url) : new TransportAddress.Ip(remote);
+
+    private static async ValueTask<ITransportStream> WrapAsync(ValueTask<QuicStream> stream)
+    {
+        try
+        {
+            return new QuicTransportStream(await stream.ConfigureAwait(false));
+        }
+        catch (QuicException e)
+        {
+            throw QuicErrors.Translate(e);
+        }
+    }
 
     private static QuicStreamDirection ToQuicDirection(TransportStreamDirection direction) =>
         direction == TransportStreamDirection.Bidirectional

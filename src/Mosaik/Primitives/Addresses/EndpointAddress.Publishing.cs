@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 
 namespace Mosaik.Primitives;
 
@@ -33,6 +34,22 @@ public sealed partial class EndpointAddress
         return new EndpointAddress(id, relay is null ? selectedAddresses : selectedAddresses.Append(relay));
     }
 
+    /// <summary>Whether an address is unreachable from the internet: RFC 1918, RFC 6598, link-local, unique local or loopback.</summary>
+    internal static bool IsPrivate(IPAddress address)
+    {
+        if (IPAddress.IsLoopback(address) || address.IsIPv6LinkLocal || address.IsIPv6UniqueLocal)
+            return true;
+        if (address.AddressFamily != AddressFamily.InterNetwork)
+            return false;
+        Span<byte> octets = stackalloc byte[4];
+        address.TryWriteBytes(octets, out _);
+        return octets[0] == 10
+            || (octets[0] == 172 && octets[1] is >= 16 and < 32)
+            || (octets[0] == 192 && octets[1] == 168)
+            || (octets[0] == 169 && octets[1] == 254)
+            || (octets[0] == 100 && octets[1] is >= 64 and < 128);
+    }
+
     /// <summary>
     /// Selects the addresses to publish. Public and private addresses are each guaranteed half of the limit, because a peer on the same LAN
     /// may be able to reach only a private address.
@@ -50,24 +67,6 @@ public sealed partial class EndpointAddress
         var address = ip.Address.IsIPv4MappedToIPv6 ? ip.Address.MapToIPv4() : ip.Address;
         if (ip.Port == 0 || address.IsIPv6LinkLocal || address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any))
             return null;
-        Span<byte> octets = stackalloc byte[16];
-        address.TryWriteBytes(octets, out var length);
-        return new TransportAddress.Ip(new IPAddress(octets[..length]), ip.Port); // without the scope
-    }
-
-    /// <summary>Whether an address is unreachable from the internet: RFC 1918, RFC 6598, link-local, unique local or loopback.</summary>
-    private static bool IsPrivate(IPAddress address)
-    {
-        if (IPAddress.IsLoopback(address))
-            return true;
-        Span<byte> octets = stackalloc byte[16];
-        address.TryWriteBytes(octets, out var length);
-        if (length == 16)
-            return address.IsIPv6UniqueLocal;
-        return octets[0] == 10
-            || (octets[0] == 172 && octets[1] is >= 16 and < 32)
-            || (octets[0] == 192 && octets[1] == 168)
-            || (octets[0] == 169 && octets[1] == 254)
-            || (octets[0] == 100 && octets[1] is >= 64 and < 128);
+        return new TransportAddress.Ip(RemoveScopeId(address), ip.Port);
     }
 }

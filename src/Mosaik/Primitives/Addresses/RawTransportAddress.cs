@@ -68,16 +68,8 @@ internal ref struct RawTransportAddress
     }
 
     /// <summary>Whether the address is canonical. Only a relay URL can be non-canonical.</summary>
-    public readonly bool IsCanonical
-    {
-        get
-        {
-            if (_kind != RelayKind)
-                return true;
-            // A canonical URL is ASCII, so it can be decoded as Latin-1.
-            return Ascii.IsValid(_bytes) && ForeignRelayUrl.IsCanonical(Encoding.Latin1.GetString(_bytes));
-        }
-    }
+    public readonly bool IsCanonical =>
+        _kind != RelayKind || (Ascii.IsValid(_bytes) && ForeignRelayUrl.IsCanonical(Encoding.Latin1.GetString(_bytes))); // ASCII is a subset of Latin-1
 
     /// <summary>Creates the address object. Returns null for an invalid relay URL.</summary>
     public readonly TransportAddress? ToAddress() => _kind switch

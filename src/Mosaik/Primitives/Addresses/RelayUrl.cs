@@ -106,14 +106,7 @@ internal static class RelayUrl
         try
         {
             var unicode = Idn.GetUnicode(text);
-            if (unicode == text || Idn.GetAscii(unicode) != text)
-                return false;
-            foreach (var rune in unicode.EnumerateRunes())
-            {
-                if (!IsAllowedInLabel(rune))
-                    return false;
-            }
-            return true;
+            return unicode != text && Idn.GetAscii(unicode) == text && unicode.EnumerateRunes().All(IsAllowedInLabel);
         }
         catch (ArgumentException)
         {

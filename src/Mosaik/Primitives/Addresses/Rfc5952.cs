@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using System.Text;
 
 namespace Mosaik.Primitives;
 
@@ -14,24 +13,12 @@ internal static class Rfc5952
     {
         Span<byte> octets = stackalloc byte[16];
         address.TryWriteBytes(octets, out _);
-        Span<int> groups = stackalloc int[8];
+        var groups = new int[8];
         for (var i = 0; i < groups.Length; i++)
             groups[i] = (octets[2 * i] << 8) | octets[(2 * i) + 1];
         (var start, var length) = FindLongestZeroRun(groups);
-        var text = new StringBuilder(39);
-        for (var i = 0; i < groups.Length; i++)
-        {
-            if (i == start)
-            {
-                text.Append("::");
-                i += length - 1;
-                continue;
-            }
-            if (text.Length > 0 && text[^1] != ':')
-                text.Append(':');
-            text.Append(groups[i].ToString("x", CultureInfo.InvariantCulture));
-        }
-        return text.ToString();
+        var hex = Array.ConvertAll(groups, static group => group.ToString("x", CultureInfo.InvariantCulture));
+        return start < 0 ? string.Join(':', hex) : $"{string.Join(':', hex[..start])}::{string.Join(':', hex[(start + length)..])}";
     }
 
     /// <summary>Finds the longest run of two or more zero groups, preferring the first. Start is −1 if there is none.</summary>

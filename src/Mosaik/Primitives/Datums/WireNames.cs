@@ -158,121 +158,72 @@ public static class WireNames
     private static string BuildName(Type type, WireNamingOptions naming)
     {
         ArgumentNullException.ThrowIfNull(type);
-        var name = new StringBuilder();
-        Append(name, type, naming);
-        return name.ToString();
-    }
-
-    private static void Append(StringBuilder name, Type type, WireNamingOptions naming)
-    {
         if (type.IsByRef || type.IsPointer || type.IsFunctionPointer || type.ContainsGenericParameters || type == typeof(void))
             throw new NotSupportedException($"A wire name cannot be derived for {type.GetDisplayName()}.");
         var definition = type.IsGenericType ? type.GetGenericTypeDefinition() : null;
         var arguments = type.GetGenericArguments();
 
         if (type.GetCustomAttribute<WireNameAttribute>(inherit: false) is { } explicitName)
-            AppendGeneric(name, explicitName.Name, arguments, naming);
-        else if (SimpleTypeNames.TryGetValue(type, out var simpleName) || (naming.UsesRustAliases && RustSimpleAliases.TryGetValue(type, out simpleName)))
-            name.Append(simpleName);
-        else if (definition is not null
+            return FormatGeneric(explicitName.Name, arguments, naming);
+        if (SimpleTypeNames.TryGetValue(type, out var simpleName) || (naming.UsesRustAliases && RustSimpleAliases.TryGetValue(type, out simpleName)))
+            return simpleName;
+        if (definition is not null
             && (GenericTypeNames.TryGetValue(definition, out var genericName)
                 || (naming.UsesRustAliases && RustGenericAliases.TryGetValue(definition, out genericName))))
-            AppendGeneric(name, genericName, arguments, naming);
-        else if (type.IsArray)
-            AppendArray(name, type, naming);
-        else if (typeof(ITuple).IsAssignableFrom(type) && IsTuple(definition ?? type))
-            AppendTuple(name, type, naming);
-        else if (type.GetCustomAttribute<InlineArrayAttribute>() is { } inline)
-            AppendInlineArray(name, type, inline.Length, naming);
-        else
-            AppendClrName(name, type, arguments, naming);
-    }
-
-    private static void AppendGeneric(StringBuilder name, string baseName, Type[] arguments, WireNamingOptions naming)
-    {
-        name.Append(baseName);
-        if (arguments.Length == 0)
-            return;
-        name.Append('<');
-        for (var i = 0; i < arguments.Length; i++)
-        {
-            if (i > 0)
-                name.Append(", ");
-            Append(name, arguments[i], naming);
-        }
-        name.Append('>');
-    }
-
-    private static void AppendArray(StringBuilder name, Type type, WireNamingOptions naming)
-    {
-        if (!type.IsSZArray)
+            return FormatGeneric(genericName, arguments, naming);
+        if (type.IsSZArray)
+            return FormatGeneric("alloc::vec::Vec", [type.GetElementType()!], naming); // an array has an element type
+        if (type.IsArray)
             throw new NotSupportedException(
                 $"A wire name cannot be derived for {type.GetDisplayName()}, because only one-dimensional arrays are supported.");
-        AppendGeneric(name, "alloc::vec::Vec", [type.GetElementType()!], naming); // an array has an element type
+        if (typeof(ITuple).IsAssignableFrom(type) && IsTuple(definition ?? type))
+            return FormatTuple(type, naming);
+        if (type.GetCustomAttribute<InlineArrayAttribute>() is { } inline)
+            return FormatInlineArray(type, inline.Length, naming);
+        naming.ClrNamedTypes?.Add(type);
+        return FormatGeneric(FormatClrName(type), arguments, naming);
     }
+
+    private static string FormatGeneric(string baseName, Type[] arguments, WireNamingOptions naming) =>
+        arguments.Length == 0 ? baseName : $"{baseName}<{FormatList(arguments, naming)}>";
+
+    private static string FormatList(Type[] types, WireNamingOptions naming) => string.Join(", ", types.Select(type => BuildName(type, naming)));
 
     private static bool IsTuple(Type definition) =>
         definition.Namespace == "System"
         && (definition.Name.StartsWith("ValueTuple", StringComparison.Ordinal)
             || definition.Name.StartsWith("Tuple", StringComparison.Ordinal));
 
-    private static void AppendTuple(StringBuilder name, Type type, WireNamingOptions naming)
+    private static string FormatTuple(Type type, WireNamingOptions naming)
     {
-        var elements = new List<Type>();
-        FlattenTuple(type, elements);
-        name.Append('(');
-        for (var i = 0; i < elements.Count; i++)
-        {
-            if (i > 0)
-                name.Append(", ");
-            Append(name, elements[i], naming);
-        }
-        name.Append(elements.Count == 1 ? ",)" : ")");
+        var elements = FlattenTuple(type);
+        return $"({FormatList(elements, naming)}{(elements.Length == 1 ? "," : "")})";
     }
 
     /// <summary>
     /// Collects a tuple's element types. A tuple with more than seven elements nests the remaining elements in its eighth type argument.
     /// </summary>
-    private static void FlattenTuple(Type tuple, List<Type> elements)
+    private static Type[] FlattenTuple(Type tuple)
     {
         var arguments = tuple.GetGenericArguments();
-        var hasRest = arguments.Length == 8;
-        elements.AddRange(hasRest ? arguments.AsSpan(0, 7) : arguments);
-        if (hasRest)
-            FlattenTuple(arguments[7], elements);
+        return arguments.Length == 8 ? [.. arguments[..7], .. FlattenTuple(arguments[7])] : arguments;
     }
 
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification =
         "The single instance field of an inline array makes up its layout; without metadata the name is refused below.")]
-    private static void AppendInlineArray(StringBuilder name, Type type, int length, WireNamingOptions naming)
+    private static string FormatInlineArray(Type type, int length, WireNamingOptions naming)
     {
         var fields = type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic);
         if (fields.Length != 1)
             throw new NotSupportedException($"The element type of {type.GetDisplayName()} is not known at run time; give it a [WireName].");
-        name.Append('[');
-        Append(name, fields[0].FieldType, naming);
-        name.Append("; ").Append(length).Append(']');
+        return $"[{BuildName(fields[0].FieldType, naming)}; {length}]";
     }
 
-    private static void AppendClrName(StringBuilder name, Type type, Type[] arguments, WireNamingOptions naming)
+    private static string FormatClrName(Type type)
     {
-        naming.ClrNamedTypes?.Add(type);
-        var baseName = new StringBuilder();
-        if (!string.IsNullOrEmpty(type.Namespace))
-            baseName.Append(type.Namespace).Replace(".", "::").Append("::");
-        AppendNestedName(baseName, type);
-        AppendGeneric(name, baseName.ToString(), arguments, naming);
-    }
-
-    private static void AppendNestedName(StringBuilder name, Type type)
-    {
-        if (type.DeclaringType is { } outer)
-        {
-            AppendNestedName(name, outer);
-            name.Append("::");
-        }
-        var backtickIndex = type.Name.IndexOf('`', StringComparison.Ordinal);
-        name.Append(backtickIndex < 0 ? type.Name : type.Name.AsSpan(0, backtickIndex));
+        var scope = type.DeclaringType is { } outer ? FormatClrName(outer) : type.Namespace?.Replace(".", "::", StringComparison.Ordinal);
+        var name = type.Name.Split('`')[0];
+        return string.IsNullOrEmpty(scope) ? name : $"{scope}::{name}";
     }
 
     /// <summary>Options for building a name.</summary>

@@ -14,7 +14,7 @@ internal static class Base58
         var digits = new List<char>();
         for (; !number.IsZero; number /= Alphabet.Length)
             digits.Add(Alphabet[(int)(number % Alphabet.Length)]);
-        digits.AddRange(Enumerable.Repeat(Alphabet[0], CountLeadingZeros(bytes)));
+        digits.AddRange(Enumerable.Repeat(Alphabet[0], bytes.Length - bytes.TrimStart((byte)0).Length));
         digits.Reverse();
         return string.Concat(digits);
     }
@@ -36,11 +36,5 @@ internal static class Base58
         var zeroCount = text.Length - text.TrimStart(Alphabet[0]).Length;
         var bytes = number.IsZero ? [] : number.ToByteArray(isUnsigned: true, isBigEndian: true);
         return [.. new byte[zeroCount], .. bytes];
-    }
-
-    private static int CountLeadingZeros(ReadOnlySpan<byte> bytes)
-    {
-        var firstNonZero = bytes.IndexOfAnyExcept((byte)0);
-        return firstNonZero < 0 ? bytes.Length : firstNonZero;
     }
 }

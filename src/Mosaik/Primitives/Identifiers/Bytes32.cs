@@ -7,7 +7,7 @@ namespace Mosaik.Primitives;
 
 /// <summary>The storage of every identifier: 32 inline bytes with equality, unsigned lexicographic order and a span view.</summary>
 [StructLayout(LayoutKind.Sequential, Size = Length)]
-internal readonly struct Bytes32 : IEquatable<Bytes32>
+internal readonly record struct Bytes32
 {
     public const int Length = 32;
 
@@ -23,8 +23,6 @@ internal readonly struct Bytes32 : IEquatable<Bytes32>
     public ReadOnlySpan<byte> AsSpan() => MemoryMarshal.AsBytes(new ReadOnlySpan<Bytes32>(in this));
 
     public bool Equals(Bytes32 other) => _word0 == other._word0 && _word1 == other._word1 && _word2 == other._word2 && _word3 == other._word3;
-
-    public override bool Equals(object? obj) => obj is Bytes32 other && Equals(other);
 
     // Most ids are already uniformly distributed, but ids created from integers are mostly zeros. Hash all four words to cover both cases.
     public override int GetHashCode() => HashCode.Combine(_word0, _word1, _word2, _word3);

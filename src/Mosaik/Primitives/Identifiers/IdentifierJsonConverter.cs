@@ -11,7 +11,7 @@ internal sealed class IdentifierJsonConverter<T> : JsonConverter<T>
     public override T Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
     {
         Span<byte> raw = stackalloc byte[UniqueId.Length];
-        if (reader.TokenType == JsonTokenType.String
+        if (reader.TokenType is JsonTokenType.String or JsonTokenType.PropertyName
             && IdText.TryParseHex(reader.GetString(), raw)
             && T.TryFromRaw(raw, out var id))
         {
@@ -29,13 +29,8 @@ internal sealed class IdentifierJsonConverter<T> : JsonConverter<T>
         writer.WriteStringValue(text);
     }
 
-    public override T ReadAsPropertyName(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
-    {
-        Span<byte> raw = stackalloc byte[UniqueId.Length];
-        return IdText.TryParseHex(reader.GetString(), raw) && T.TryFromRaw(raw, out var id)
-            ? id
-            : throw new JsonException($"A {typeof(T).Name} must be a string of 64 hexadecimal characters.");
-    }
+    public override T ReadAsPropertyName(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+        Read(ref reader, typeToConvert, options);
 
     public override void WriteAsPropertyName(Utf8JsonWriter writer, T value, JsonSerializerOptions options)
     {

@@ -1,4 +1,4 @@
-using System.Buffers.Binary;
+using System.Numerics;
 
 namespace Mosaik.Primitives;
 
@@ -9,47 +9,27 @@ public readonly partial record struct UniqueId
     /// <summary>Creates an id whose last byte is the value. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
-    public static UniqueId FromByte(byte value) => FromLittleEndian([value]);
+    public static UniqueId FromByte(byte value) => FromLittleEndian(value);
 
     /// <summary>Creates an id whose last 2 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
-    public static UniqueId FromUInt16(ushort value)
-    {
-        Span<byte> encoded = stackalloc byte[sizeof(ushort)];
-        BinaryPrimitives.WriteUInt16LittleEndian(encoded, value);
-        return FromLittleEndian(encoded);
-    }
+    public static UniqueId FromUInt16(ushort value) => FromLittleEndian(value);
 
     /// <summary>Creates an id whose last 4 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
-    public static UniqueId FromUInt32(uint value)
-    {
-        Span<byte> encoded = stackalloc byte[sizeof(uint)];
-        BinaryPrimitives.WriteUInt32LittleEndian(encoded, value);
-        return FromLittleEndian(encoded);
-    }
+    public static UniqueId FromUInt32(uint value) => FromLittleEndian(value);
 
     /// <summary>Creates an id whose last 8 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
-    public static UniqueId FromUInt64(ulong value)
-    {
-        Span<byte> encoded = stackalloc byte[sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(encoded, value);
-        return FromLittleEndian(encoded);
-    }
+    public static UniqueId FromUInt64(ulong value) => FromLittleEndian(value);
 
     /// <summary>Creates an id whose last 16 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
-    public static UniqueId FromUInt128(UInt128 value)
-    {
-        Span<byte> encoded = stackalloc byte[16];
-        BinaryPrimitives.WriteUInt128LittleEndian(encoded, value);
-        return FromLittleEndian(encoded);
-    }
+    public static UniqueId FromUInt128(UInt128 value) => FromLittleEndian(value);
 
     /// <summary>Creates an id like <see cref="FromUInt64"/>, using 8 bytes on every platform.</summary>
     /// <param name="value">The integer.</param>
@@ -86,11 +66,12 @@ public readonly partial record struct UniqueId
     /// <returns>The identifier.</returns>
     public static UniqueId FromIntPtr(nint value) => FromInt64(value);
 
-    private static UniqueId FromLittleEndian(ReadOnlySpan<byte> encoded)
+    private static UniqueId FromLittleEndian<T>(T value)
+        where T : IBinaryInteger<T>
     {
         Span<byte> raw = stackalloc byte[Length];
         raw.Clear();
-        encoded.CopyTo(raw[(Length - encoded.Length)..]);
+        value.WriteLittleEndian(raw[^value.GetByteCount()..]);
         return new UniqueId(raw);
     }
 }

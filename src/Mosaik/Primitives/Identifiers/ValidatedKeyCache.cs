@@ -9,17 +9,12 @@ internal static class ValidatedKeyCache
 {
     private const int SlotCount = 4096;
 
-    private static readonly Key?[] Keys = new Key?[SlotCount];
+    private static readonly byte[]?[] Keys = new byte[SlotCount][];
 
     public static bool Contains(ReadOnlySpan<byte> key) =>
-        Volatile.Read(ref Keys[GetSlotIndex(key)]) is { } cachedKey && cachedKey.Bytes.AsSpan().SequenceEqual(key);
+        Volatile.Read(ref Keys[GetSlotIndex(key)]) is { } cachedKey && key.SequenceEqual(cachedKey);
 
-    public static void Add(ReadOnlySpan<byte> key) => Volatile.Write(ref Keys[GetSlotIndex(key)], new Key(new Bytes32(key)));
+    public static void Add(ReadOnlySpan<byte> key) => Volatile.Write(ref Keys[GetSlotIndex(key)], key.ToArray());
 
     private static int GetSlotIndex(ReadOnlySpan<byte> key) => (key[0] | (key[1] << 8)) & (SlotCount - 1);
-
-    private sealed class Key(Bytes32 bytes)
-    {
-        public readonly Bytes32 Bytes = bytes;
-    }
 }

@@ -124,18 +124,12 @@ internal sealed class AddressProbe(TransportOptions options)
         }
     }
 
-    private sealed class StunTransaction(byte[] id, Signal responseSignal)
+    private sealed record StunTransaction(byte[] Id, Signal ResponseSignal)
     {
-        private IPEndPoint? _observedAddress;
-
-        public byte[] Id => id;
-
-        public Signal ResponseSignal => responseSignal;
-
         public IPEndPoint? ObservedAddress
         {
-            get => Volatile.Read(ref _observedAddress);
-            set => Volatile.Write(ref _observedAddress, value);
+            get => Volatile.Read(ref field);
+            set => Volatile.Write(ref field, value);
         }
     }
 }

@@ -108,7 +108,7 @@ internal sealed class NatTraverser : IAsyncDisposable
     }
 
     private MappingTarget? FindMappingTarget(IPAddress observed) =>
-        LocalInterfaces.FindRouteTo(observed) is var (source, gateway) && DialOrder.IsPrivate(source)
+        LocalInterfaces.FindRouteTo(observed) is var (source, gateway) && EndpointAddress.IsPrivate(source)
         && _transport.LocalAddresses.FirstOrDefault(e => e.Address.Equals(source)) is { } internalEndPoint
             ? new MappingTarget(gateway, internalEndPoint, observed)
             : null;

@@ -164,7 +164,7 @@ internal sealed class PortGuesser(
         await stream.WriteAsync(localOffer.Encode(), token).ConfigureAwait(false);
         // An external peer must not be able to direct probes at this node's private network.
         if (await ReadOfferAsync(stream, token).ConfigureAwait(false) is not { } peerOffer
-            || (DialOrder.IsPrivate(peerOffer.Observation.Address.Address) && !DialOrder.IsPrivate(localOffer.Observation.Address.Address))
+            || (EndpointAddress.IsPrivate(peerOffer.Observation.Address.Address) && !EndpointAddress.IsPrivate(localOffer.Observation.Address.Address))
             || (connection.IsClient ? PortGuessOffer.ShouldClientOpenPorts(localOffer, peerOffer) : PortGuessOffer.ShouldClientOpenPorts(peerOffer, localOffer)) is not { } clientOpensPorts)
         {
             return;

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Mosaik.Quic.Connection;
+namespace Mosaik.Quic.Paths;
 
 /// <summary>A fixed-window rate limiter.</summary>
 [StructLayout(LayoutKind.Auto)]
