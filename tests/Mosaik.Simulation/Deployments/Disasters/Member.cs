@@ -59,7 +59,7 @@ internal sealed class Member
                 var queue = network.Jobs.WorkQueue<int>("queue");
                 return (
                     async write => await queue.EnqueueAsync(write, new JobOptions { Id = $"{write}" }) ? (ulong)write : throw new InvalidOperationException("A new job is a duplicate."),
-                    write => queue.Driver.Read(jobs => IdsOf(jobs).Contains($"{write}")));
+                    write => queue.Driver.Read(jobs => IdsOf(jobs).Find($"{write}") is not null));
             default:
                 var locks = new MosaikLockProvider(network);
                 return (write => LockAsync(locks, write), null);
