@@ -15,8 +15,6 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
 
     // Limits concurrent jobs that open or create a group, which takes several fsyncs. This keeps threads free for running groups.
     private const int MaxOpening = 4;
-    private const int MaxUnpacedBacklog = 32;
-    private static readonly TimeSpan MaxSchedulingDelay = TimeSpan.FromMilliseconds(10), MaxOpeningDelay = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     // This queue is also the lock object, and the monitor on which idle threads wait.
@@ -91,30 +89,8 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
             }
         }
 
-        if (scheduler == TaskScheduler.Default && Backlog > MaxUnpacedBacklog)
-            OpenWhenResponsive(next.Job, next.Done, TimeProvider.System.GetTimestamp());
-        else
-            RunOpening(next.Job, next.Done);
+        RunOpening(next.Job, next.Done);
     });
-
-    /// <summary>
-    /// Delays a queued opening while work waits for the scheduler. Each opened group adds handshakes and an election. If a node started
-    /// hundreds of groups faster than it can serve them, their elections would time out and repeat, and the overload would never end.
-    /// </summary>
-    private void OpenWhenResponsive(DiskJob job, Action<DiskJob> done, long waitingSince)
-    {
-        var postedAt = TimeProvider.System.GetTimestamp();
-
-        // The probe takes the same path as a log write: through a disk thread, and then through the scheduler's shared queue.
-        Run(new DiskJob(static () => { }), _ => scheduler.Post(() =>
-        {
-            if (TimeProvider.System.GetElapsedTime(postedAt) > MaxSchedulingDelay && TimeProvider.System.GetElapsedTime(waitingSince) < MaxOpeningDelay)
-                OpenWhenResponsive(job, done, waitingSince);
-            else
-                RunOpening(job, done);
-            return Task.CompletedTask;
-        }));
-    }
 
     private void Run(DiskJob job, Action<DiskJob> done)
     {
