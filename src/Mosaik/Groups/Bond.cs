@@ -11,42 +11,40 @@ namespace Mosaik.Groups;
 /// </summary>
 public sealed class Bond
 {
-    private readonly BondConnection _connection;
-
-    internal Bond(BondConnection connection, UniqueId id) => (_connection, Id) = (connection, id);
+    internal Bond(BondConnection connection, UniqueId id) => (Connection, Id) = (connection, id);
 
     /// <summary>Gets the unique id of the bond, which is the same on both ends.</summary>
     public UniqueId Id { get; }
 
     /// <summary>Gets the id of the remote member.</summary>
-    public PeerId PeerId => _connection.PeerId;
+    public PeerId PeerId => Connection.PeerId;
 
     /// <summary>Gets the latest known peer entry of the remote member.</summary>
-    public PeerEntry Peer => _connection.Peer.Entry;
+    public PeerEntry Peer => Connection.Peer.Entry;
 
     /// <summary>
     /// Gets whether both ends support the .NET protocol extensions. This is false for members that run the Rust implementation of mosaik.
     /// </summary>
-    public bool IsExtended => _connection.SupportsExtensions;
+    public bool IsExtended => Connection.SupportsExtensions;
 
     /// <summary>Gets the smoothed round-trip time, or null if it is unknown.</summary>
-    public TimeSpan? Rtt => _connection.Rtt;
+    public TimeSpan? Rtt => Connection.Rtt;
 
     /// <summary>Gets whether the bond is closed.</summary>
-    public bool IsTerminated => _connection.CloseCompletion.IsCompleted;
+    public bool IsTerminated => Connection.CloseCompletion.IsCompleted;
 
     /// <summary>Gets a task that completes with the close code when the bond closes.</summary>
-    public Task<CloseCode> Terminated => _connection.CloseCompletion.WaitAsync().AsTask();
+    public Task<CloseCode> Terminated => Connection.CloseCompletion.WaitAsync().AsTask();
 
-    internal BondConnection Connection => _connection;
+    internal BondConnection Connection { get; }
 
     /// <summary>Closes the bond. The two nodes reconnect as long as both are members of the group.</summary>
     /// <param name="code">The close code.</param>
     /// <returns>A task that completes when the bond is closed.</returns>
     public async ValueTask CloseAsync(CloseCode code)
     {
-        _connection.Close(code);
-        await _connection.CloseCompletion.WaitAsync().ConfigureAwait(false);
+        Connection.Close(code);
+        await Connection.CloseCompletion.WaitAsync().ConfigureAwait(false);
     }
 
     /// <inheritdoc/>

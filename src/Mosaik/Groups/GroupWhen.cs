@@ -11,17 +11,16 @@ namespace Mosaik.Groups;
 public sealed class GroupWhen
 {
     private readonly GroupId _group;
-    private readonly ObservedValue<GroupStatus> _status;
 
-    internal GroupWhen(GroupId group, ObservedValue<GroupStatus> status) => (_group, _status) = (group, status);
+    internal GroupWhen(GroupId group, ObservedValue<GroupStatus> status) => (_group, Status) = (group, status);
 
     /// <summary>The observed status, from which collections build their own conditions.</summary>
-    internal ObservedValue<GroupStatus> Status => _status;
+    internal ObservedValue<GroupStatus> Status { get; }
 
     /// <summary>Returns a condition that is met while a leader is known, and yields the leader's id.</summary>
     /// <returns>The condition.</returns>
     public GroupCondition<PeerId> LeaderElected() =>
-        GroupCondition<PeerId>.Create(_status, static s => s.Leader is not null, static s => s.Leader!.Value); // not null by the predicate
+        GroupCondition<PeerId>.Create(Status, static s => s.Leader is not null, static s => s.Leader!.Value); // not null by the predicate
 
     /// <summary>
     /// Returns a condition that is met when a leader other than the current one becomes known, and yields the new
@@ -30,9 +29,9 @@ public sealed class GroupWhen
     /// <returns>The condition.</returns>
     public GroupCondition<PeerId> LeaderChanged()
     {
-        var initialStatus = _status.Current;
+        var initialStatus = Status.Current;
         return GroupCondition<PeerId>.Create(
-            _status,
+            Status,
             s => initialStatus.Leader is null ? s.ElectionCount > initialStatus.ElectionCount : s.LeaderChangeCount > initialStatus.LeaderChangeCount,
             static s => s.LastLeader!.Value); // the predicate implies that a leader was elected
     }
@@ -66,7 +65,7 @@ public sealed class GroupWhen
     /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition CameOnline() => GroupCondition.CreateRecurring(
-        _status, static s => s.OnlineTransitionCount, _status.Current.IsOnline, GetDivergenceError);
+        Status, static s => s.OnlineTransitionCount, Status.Current.IsOnline, GetDivergenceError);
 
     /// <summary>Returns a condition that is met while this node is not online in the group.</summary>
     /// <returns>The condition.</returns>
@@ -90,15 +89,15 @@ public sealed class GroupWhen
     /// <summary>Returns a watcher for changes of the commit index after this call.</summary>
     /// <returns>The watcher.</returns>
     public PositionWatcher Committed() => new(
-        _status, static s => s.Committed.Index, static s => s.CommitChangeCount, static s => s.CommitRollbackCount, GetDivergenceError);
+        Status, static s => s.Committed.Index, static s => s.CommitChangeCount, static s => s.CommitRollbackCount, GetDivergenceError);
 
     /// <summary>Returns a watcher for changes of the last index of this node's log after this call.</summary>
     /// <returns>The watcher.</returns>
-    public PositionWatcher Log() => new(_status, static s => s.Log.Index, static s => s.LogChangeCount, static s => s.LogRollbackCount, GetDivergenceError);
+    public PositionWatcher Log() => new(Status, static s => s.Log.Index, static s => s.LogChangeCount, static s => s.LogRollbackCount, GetDivergenceError);
 
-    private GroupCondition CreateCondition(Func<GroupStatus, bool> predicate) => GroupCondition.Create(_status, predicate);
+    private GroupCondition CreateCondition(Func<GroupStatus, bool> predicate) => GroupCondition.Create(Status, predicate);
 
-    private GroupCondition CreateConditionFailingOnDivergence(Func<GroupStatus, bool> predicate) => GroupCondition.Create(_status, predicate, GetDivergenceError);
+    private GroupCondition CreateConditionFailingOnDivergence(Func<GroupStatus, bool> predicate) => GroupCondition.Create(Status, predicate, GetDivergenceError);
 
     private GroupDivergedException? GetDivergenceError(GroupStatus status) =>
         status.State == GroupState.Diverged ? new GroupDivergedException(_group, status.Core.DivergedAt ?? status.Committed) : null;

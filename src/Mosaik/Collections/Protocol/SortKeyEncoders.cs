@@ -15,7 +15,7 @@ namespace Mosaik.Collections.Protocol;
 /// A string ends with two zero bytes, and a zero inside it is escaped as 0, 1. A sequence has a 1 before each element and a 0 at the end.
 /// The encoding is therefore prefix-free, so concatenated fields compare correctly: the first field that differs determines the order.
 /// </remarks>
-internal sealed class SortKeyEncoders : TypeShapeVisitor, ITypeShapeFunc
+internal sealed class SortKeyEncoders : TypeShapeVisitor
 {
     private const byte NoneTag = 0;
     private const byte SomeTag = 1;
@@ -61,8 +61,6 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor, ITypeShapeFunc
     public static SortKeyEncoder<T> Create<T>() => SimpleEncoders.TryGetValue(typeof(T), out var simpleEncoder)
         ? (SortKeyEncoder<T>)simpleEncoder // the dictionary is keyed by T
         : new SortKeyEncoders().Create(PostcardSerializer.ShapeOf<T>());
-
-    object? ITypeShapeFunc.Invoke<T>(ITypeShape<T> typeShape, object? state) => Create(typeShape);
 
     /// <inheritdoc/>
     public override object? VisitOptional<TOptional, TElement>(

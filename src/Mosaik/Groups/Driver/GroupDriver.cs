@@ -374,27 +374,20 @@ internal sealed partial class GroupDriver : IBondObserver
     private TimeSpan GetTimeToNextDeadline()
     {
         var next = Journal?.NextDeadline ?? TimeSpan.MaxValue;
-        if (_bonds.NextDeadline is { } bondDeadline && bondDeadline < next)
-            next = bondDeadline;
+        next = TimeMath.Min(next, _bonds.NextDeadline ?? TimeSpan.MaxValue);
         if (IsWaitingForDisk)
             return GetTimeUntil(next);
-        if (_core.NextDeadline is var coreDeadline && coreDeadline < next)
-            next = coreDeadline;
-        if (_membership.NextDeadline is var retryDeadline && retryDeadline < next)
-            next = retryDeadline;
-        if (Traces.NextDeadline is var traceDeadline && traceDeadline < next)
-            next = traceDeadline;
-        if (_context.Clocks?.NextDeadline is { } clockDeadline && clockDeadline < next)
-            next = clockDeadline;
-        if (SealHolders.UnsealScheduler.NextDeadline is var unsealDeadline && unsealDeadline < next)
-            next = unsealDeadline;
+        next = TimeMath.Min(next, _core.NextDeadline);
+        next = TimeMath.Min(next, _membership.NextDeadline);
+        next = TimeMath.Min(next, Traces.NextDeadline);
+        next = TimeMath.Min(next, _context.Clocks?.NextDeadline ?? TimeSpan.MaxValue);
+        next = TimeMath.Min(next, SealHolders.UnsealScheduler.NextDeadline);
 
         // A quiescence deadline more than one heartbeat interval away needs no timer. The next heartbeat tick wakes the loop if the
         // deadline still applies.
         if (_core.QuiescenceDeadline is var quiescence && quiescence < next && quiescence <= _context.Now + _components.Settings.HeartbeatInterval)
             next = quiescence;
-        if (_calls.GetNextDeadline(_promotion) is var callDeadline && callDeadline < next)
-            next = callDeadline;
+        next = TimeMath.Min(next, _calls.GetNextDeadline(_promotion));
         return GetTimeUntil(next);
     }
 

@@ -1,5 +1,4 @@
 using Mosaik.Groups.Protocol;
-using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
@@ -77,22 +76,11 @@ internal sealed class GroupTime(GroupsContext node, bool followsWallClock)
     }
 
     /// <summary>Wraps a state machine so that its snapshots include the time.</summary>
-    public ISnapshotable Wrap(ISnapshotable machine) => new SnapshotAdapter(_clock, _lock, node, machine);
+    public ISnapshotable Wrap(ISnapshotable machine) => new PrefixedSnapshot(machine, "the group's time", () => _clock.Save(), Load);
 
-    private sealed class SnapshotAdapter(AgreedClock clock, Lock clockLock, GroupsContext node, ISnapshotable machine) : ISnapshotable
+    private void Load(ReadOnlySpan<byte> savedClock)
     {
-        // The time is the first chunk of the snapshot.
-        public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(clock.Save());
-
-        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
-
-        public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
-        {
-            if (pieces.Count == 0)
-                throw new MosaikDecodeException("the snapshot lacks the group's time", 0);
-            lock (clockLock)
-                clock.Load(pieces.Dequeue().Span, node.Now);
-            machine.Consume(pieces);
-        }
+        lock (_lock)
+            _clock.Load(savedClock, node.Now);
     }
 }

@@ -14,14 +14,9 @@ internal static class CallEnvelope
 
     public static void Write(UniqueId? id, IBufferWriter<byte> writer)
     {
-        if (id is not { } callId)
-        {
-            writer.Write<byte>([0]);
-            return;
-        }
-
-        writer.Write<byte>([1]);
-        writer.Write(callId.AsSpan());
+        writer.Write([id is null ? (byte)0 : (byte)1]);
+        if (id is { } callId)
+            writer.Write(callId.AsSpan());
     }
 
     /// <summary>Reads the prefix at the start of an entry, and advances past it.</summary>

@@ -71,7 +71,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
     }
 
     /// <summary>Wraps a state machine so that its snapshots include the ids.</summary>
-    public ISnapshotable Wrap(ISnapshotable machine) => new SnapshotAdapter(this, machine);
+    public ISnapshotable Wrap(ISnapshotable machine) => new PrefixedSnapshot(machine, "the list of call ids", () => _applied.Save(), Load);
 
     private void Load(ReadOnlySpan<byte> serializedIds)
     {
@@ -87,30 +87,11 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
             }
         }
     }
-
-    private sealed class SnapshotAdapter(DeduplicationTable table, ISnapshotable machine) : ISnapshotable
-    {
-        // The ids are the first chunk of the snapshot.
-        public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(table._applied.Save());
-
-        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
-
-        public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
-        {
-            if (pieces.Count == 0)
-                throw new MosaikDecodeException("the snapshot lacks the list of call ids", 0);
-            table.Load(pieces.Dequeue().Span);
-            machine.Consume(pieces);
-        }
-    }
 }
 
 /// <summary>A call with a deduplication id that at least one caller on this node awaits.</summary>
 internal sealed class DeduplicatedCall(UniqueId id)
 {
-    private AppliedCommand? _applied;
-    private int _possibleEvictionCount;
-
     public UniqueId Id => id;
 
     /// <summary>The number of waiting callers. Guarded by the table's lock.</summary>
@@ -119,8 +100,8 @@ internal sealed class DeduplicatedCall(UniqueId id)
     /// <summary>The result of the command, once this node has applied it.</summary>
     public AppliedCommand? Result
     {
-        get => Volatile.Read(ref _applied);
-        set => Volatile.Write(ref _applied, value);
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
     }
 
     /// <summary>
@@ -129,8 +110,8 @@ internal sealed class DeduplicatedCall(UniqueId id)
     /// </summary>
     public int PossibleEvictionCount
     {
-        get => Volatile.Read(ref _possibleEvictionCount);
-        set => Volatile.Write(ref _possibleEvictionCount, value);
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
     }
 }
 

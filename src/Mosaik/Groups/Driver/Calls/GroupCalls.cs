@@ -2,6 +2,7 @@ using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Calls;
@@ -11,17 +12,16 @@ namespace Mosaik.Groups.Driver.Calls;
 /// node is online.
 /// </summary>
 /// <remarks>Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop.</remarks>
-internal sealed class GroupCalls
+internal sealed class GroupCalls(GroupContext context, RaftCore core)
 {
     // Large enough to fill a replication batch. Starting a call is cheap, whereas every additional step costs a network message.
     private const int MaxCallsPerStep = 4096;
 
-    private readonly GroupContext _context;
     private readonly HashSet<GroupCall> _pendingCalls = [];
     private readonly List<GroupCall> _dequeuedCalls = [];
-    private readonly DeferredQueries _deferredQueries;
-    private RaftCore _core;
-    private readonly CallRetrier _retrier;
+    private readonly DeferredQueries _deferredQueries = new(context.Options, context.Loop);
+    private RaftCore _core = core;
+    private readonly CallRetrier _retrier = new(core, isCommitFinal: context.RequiresQuorum, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
     private readonly UncommittedFeeds _uncommittedFeeds = new();
     private readonly BatchPacer _pacer = new();
 
@@ -31,15 +31,7 @@ internal sealed class GroupCalls
     private Completion? _drainCompletion;
     private bool _areCommandsPaused;
 
-    public GroupCalls(GroupContext context, RaftCore core)
-    {
-        (_context, _core) = (context, core);
-        _retrier = new CallRetrier(core, isCommitFinal: context.RequiresQuorum, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
-        _deferredQueries = new DeferredQueries(context.Options, context.Loop);
-        Queue = new CallQueue(context.Options.CommandQueueCapacity, context.Loop.Wake);
-    }
-
-    public CallQueue Queue { get; }
+    public CallQueue Queue { get; } = new(context.Options.CommandQueueCapacity, context.Loop.Wake);
 
     private bool CanResubmit => _redirectedCalls.Count > 0 && !_core.ShouldPauseCalls;
 
@@ -49,7 +41,7 @@ internal sealed class GroupCalls
     /// <summary>Returns the next time at which paused commands may be submitted or a waiting call may time out.</summary>
     public TimeSpan GetNextDeadline(VoterPromotion promotion)
     {
-        var next = _deferredQueries.NextDeadline < _retrier.NextDeadline ? _deferredQueries.NextDeadline : _retrier.NextDeadline;
+        var next = TimeMath.Min(_deferredQueries.NextDeadline, _retrier.NextDeadline);
         var resumeAt = promotion.ReconnectDeadline ?? _pacer.NextBatchAt;
         return _areCommandsPaused && !_core.ShouldPauseCalls && resumeAt < next ? resumeAt : next;
     }
@@ -57,25 +49,25 @@ internal sealed class GroupCalls
     /// <summary>Resubmits the calls that can continue, and starts a bounded number of queued calls.</summary>
     public void StartCalls(GroupDriver driver, bool areCommandsPaused, RaftEffects effects)
     {
-        Invariant.Holds(_context.Loop.IsCurrent);
+        Invariant.Holds(context.Loop.IsCurrent);
         if (CanResubmit)
             Resubmit(effects);
-        _retrier.TimeoutsStartAt = _context.Loop.TimeoutsStartAt;
-        _retrier.Advance(_context.Now, effects);
+        _retrier.TimeoutsStartAt = context.Loop.TimeoutsStartAt;
+        _retrier.Advance(context.Now, effects);
         Queue.IgnoresLimits = _retrier.WaitsIndefinitely;
         Queue.DequeueBatch(_dequeuedCalls, MaxCallsPerStep, areCommandsPaused);
         foreach (var call in _dequeuedCalls)
             call.Start(driver);
         _dequeuedCalls.Clear();
-        _deferredQueries.FailExpired(_context.Now);
+        _deferredQueries.FailExpired(context.Now);
     }
 
     /// <summary>
     /// Returns whether commands must stay queued. This is the case during a leadership transfer, while this node is being promoted to
     /// voter, and briefly while a batch is in flight.
     /// </summary>
-    public bool MustPauseCommands(RaftCore core, VoterPromotion promotion) => core.ShouldPauseCalls || promotion.ShouldPauseCalls(_context.Now)
-        || (core.Role == RaftRole.Leader && !_pacer.CanStartBatch(core.Committed.Index, _context.Now));
+    public bool MustPauseCommands(RaftCore core, VoterPromotion promotion) => core.ShouldPauseCalls || promotion.ShouldPauseCalls(context.Now)
+        || (core.Role == RaftRole.Leader && !_pacer.CanStartBatch(core.Committed.Index, context.Now));
 
     /// <summary>Returns whether a call can be started or retried now.</summary>
     public bool HasWork(bool areCommandsPaused)
@@ -90,15 +82,15 @@ internal sealed class GroupCalls
     /// Returns a completion that is signaled at the end of a step once no calls are pending, or once the pending calls can no longer
     /// succeed.
     /// </summary>
-    public Completion Drain() => _drainCompletion ??= new Completion(_context.Scheduler);
+    public Completion Drain() => _drainCompletion ??= new Completion(context.Scheduler);
 
     /// <summary>Records that the leader has appended a batch, so that the pacer can schedule the next batch.</summary>
-    public void OnBatchAppended(LogIndex end) => _pacer.OnBatchAppended(end, _context.Now);
+    public void OnBatchAppended(LogIndex end) => _pacer.OnBatchAppended(end, context.Now);
 
     /// <summary>Registers a call that is passed to the Raft core. The core reports its completion.</summary>
     public void AddPending(GroupCall call)
     {
-        Invariant.Holds(_context.Loop.IsCurrent);
+        Invariant.Holds(context.Loop.IsCurrent);
         _pendingCalls.Add(call);
     }
 
@@ -107,11 +99,11 @@ internal sealed class GroupCalls
     {
         AddPending(call);
         if (call.Mode == SubmitMode.AppendedCall)
-            _context.Statistics.OnWriteStarted(call);
-        if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1 } && _context.RequiresQuorum)
-            _context.RecentReplies ??= new RecentReplies();
+            context.Statistics.OnWriteStarted(call);
+        if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1 } && context.RequiresQuorum)
+            context.RecentReplies ??= new RecentReplies();
         if (call.Retry is { } retry)
-            _retrier.Submit(retry, _context.Now, effects);
+            _retrier.Submit(retry, context.Now, effects);
         else
             SubmitOnce(call, effects);
     }
@@ -119,8 +111,8 @@ internal sealed class GroupCalls
     /// <summary>Defers a weak query until the node first comes online.</summary>
     public void DeferQuery(GroupCall query)
     {
-        Invariant.Holds(_context.Loop.IsCurrent);
-        _deferredQueries.Add(query, _context.Now);
+        Invariant.Holds(context.Loop.IsCurrent);
+        _deferredQueries.Add(query, context.Now);
     }
 
     /// <summary>
@@ -129,7 +121,7 @@ internal sealed class GroupCalls
     /// </summary>
     public void Complete(RaftEffects effects, GroupDriver driver)
     {
-        Invariant.Holds(_context.Loop.IsCurrent);
+        Invariant.Holds(context.Loop.IsCurrent);
         Invariant.Holds(driver.Status.Current.Committed == effects.Status.Committed, "the status is published before the "
             + "calls of its batch complete");
         if (driver.Status.Current.HasState)
@@ -182,7 +174,7 @@ internal sealed class GroupCalls
         if (call.LeaderTerm is { } term && (_core.Role != RaftRole.Leader || _core.Term != term))
             effects.CommandCompletions.Add(new CommandCompletion(call, new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader), null));
         else
-            _core.Submit(call, call.Commands, call.Mode, _context.Now, effects);
+            _core.Submit(call, call.Commands, call.Mode, context.Now, effects);
     }
 
     private void Resubmit(RaftEffects effects)
@@ -192,7 +184,7 @@ internal sealed class GroupCalls
             if (call is CommandCall commands)
                 SubmitOnce(commands, effects);
             else
-                _core.Query(call, ((StrongQueryCall)call).Query, isStrong: true, _context.Now, effects);
+                _core.Query(call, ((StrongQueryCall)call).Query, isStrong: true, context.Now, effects);
         }
 
         _redirectedCalls.Clear();
@@ -202,7 +194,7 @@ internal sealed class GroupCalls
     private CommandCall? Complete(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
     {
         var call = (CommandCall)completion.Token; // Submit passes the call as the token
-        if (call.Retry is { } retry && !_retrier.TryComplete(retry, completion, _context.Now))
+        if (call.Retry is { } retry && !_retrier.TryComplete(retry, completion, context.Now))
             return null;
         if (call.Retry is null && completion.Failure == CommandFailure.Redirected)
         {
@@ -214,12 +206,12 @@ internal sealed class GroupCalls
             return null;
         call.ReleaseCommands();
         if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1, Replies: null } callWithoutReply && completion is { IsSuccess: true, AssignedRange: { } assignedRange }
-            && _context.RecentReplies?.Find(assignedRange.Start.Value) is { } reply)
+            && context.RecentReplies?.Find(assignedRange.Start.Value) is { } reply)
         {
             callWithoutReply.Replies = [reply];
         }
 
-        _context.Statistics.OnWriteCompleted(call, completion.IsSuccess);
+        context.Statistics.OnWriteCompleted(call, completion.IsSuccess);
         if (call is { Mode: SubmitMode.Feed, Trace: { } trace } && completion is { IsSuccess: true, AssignedRange: { } feedRange })
             traces.OnFeedAppended(trace, feedRange, status.Term);
         var isInFlight = call.Mode == SubmitMode.Feed && completion.AssignedRange is { } range && range.End > status.Committed.Index;
@@ -239,13 +231,13 @@ internal sealed class GroupCalls
             return;
         }
 
-        if (completion.Outcome == QueryOutcome.Offline && call.Retry is { } retry && _retrier.TryRetry(retry, _context.Now))
+        if (completion.Outcome == QueryOutcome.Offline && call.Retry is { } retry && _retrier.TryRetry(retry, context.Now))
             return;
         if (!_pendingCalls.Remove(call))
             return;
         using var handOff = ContinuationChain.BeginHandOff();
         if (completion.Outcome == QueryOutcome.Diverged)
-            call.Fail(new GroupDivergedException(_context.GroupId, status.DivergedAt ?? status.Committed));
+            call.Fail(new GroupDivergedException(context.GroupId, status.DivergedAt ?? status.Committed));
         else
             call.Result.TrySetResult(completion);
     }

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Mosaik.Diagnostics;
 using Mosaik.Diagnostics.Prometheus;
@@ -8,61 +7,40 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>The <c>mosaik.groups.*</c> metrics of one group.</summary>
-internal sealed class GroupMetrics
+internal sealed class GroupMetrics(Meter meter, NetworkId network, GroupId group)
 {
-    private readonly GuardedCounter _activeGroups;
-    private readonly GuardedCounter _elections;
-    private readonly GuardedCounter _leaderChanges;
-    private readonly GuardedCounter _rollbacks;
-    private readonly GuardedCounter _catchUps;
-    private readonly GuardedCounter _traceRecordsDropped;
-    private readonly GuardedGauge _commitIndex;
-    private readonly GuardedGauge _voters;
-    private readonly GuardedGauge _nonVoters;
-    private readonly GuardedGauge _members;
-    private readonly GuardedGauge _logBytes;
-    private readonly GuardedGauge _logEntries;
-    private readonly (GuardedGauge Bytes, GuardedCounter Refusals) _quota;
-    private readonly Meter _meter;
-    private readonly TagList _networkLabels;
-    private (string Network, string Group) _ids;
-    private TagList _labels;
-
-    public GroupMetrics(Meter meter, NetworkId network, GroupId group)
-    {
-        _meter = meter;
-        _ids.Network = network.ToString("S", null);
-        _networkLabels = new TagList { { "network", _ids.Network } };
-        SetLabels(group);
-        _activeGroups = meter.CreateUpDownCounter<long>(
-            "mosaik.groups.active", null, "Number of groups that this node has joined.");
-        _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections started by this node.");
-        _leaderChanges = meter.CreateCounter<long>(
-            "mosaik.groups.raft.leader.changes", null, "Number of leader changes.");
-        _rollbacks = meter.CreateCounter<long>("mosaik.groups.raft.rollbacks", null, "Rollbacks of committed log entries.");
-        _catchUps = meter.CreateCounter<long>(
-            "mosaik.groups.raft.catchups", null, "Times this member fell behind and had to catch up.");
-        _traceRecordsDropped = meter.CreateCounter<long>(
-            "mosaik.groups.traces.dropped", null, "Trace context records dropped because a buffer was full or they "
-            + "arrived too late.");
-        _commitIndex = meter.CreateGauge<long>(
-            "mosaik.groups.raft.committed", null, "Highest log index committed and applied on this node.");
-        _voters = meter.CreateGauge<long>(
-            "mosaik.groups.raft.voters", null, "Number of voting members, reported by the leader.");
-        _nonVoters = meter.CreateGauge<long>(
-            "mosaik.groups.raft.non_voters", null, "Number of non-voting members, reported by the leader.");
-        _quota.Bytes = meter.CreateGauge<long>("mosaik.groups.state.bytes", "By", "Estimated heap size of the data of a collection, table or work queue.");
-        _quota.Refusals = meter.CreateCounter<long>("mosaik.quota.refusals", null, "Writes that were refused because of a memory or disk quota.");
-        _logBytes = meter.CreateGauge<long>("mosaik.groups.log.bytes", "By", "Size of the in-memory log.");
-        _logEntries = meter.CreateGauge<long>(
-            "mosaik.groups.log.entries", null, "Number of entries in the in-memory log.");
-        _members = meter.CreateGauge<long>(
-            "mosaik.groups.raft.members", null, "Total number of members, reported by the leader.");
-    }
+    private readonly GuardedCounter _activeGroups = meter.CreateUpDownCounter<long>(
+        "mosaik.groups.active", null, "Number of groups that this node has joined.");
+    private readonly GuardedCounter _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections started by this node.");
+    private readonly GuardedCounter _leaderChanges = meter.CreateCounter<long>(
+        "mosaik.groups.raft.leader.changes", null, "Number of leader changes.");
+    private readonly GuardedCounter _rollbacks = meter.CreateCounter<long>("mosaik.groups.raft.rollbacks", null, "Rollbacks of committed log entries.");
+    private readonly GuardedCounter _catchUps = meter.CreateCounter<long>(
+        "mosaik.groups.raft.catchups", null, "Times this member fell behind and had to catch up.");
+    private readonly GuardedCounter _traceRecordsDropped = meter.CreateCounter<long>(
+        "mosaik.groups.traces.dropped", null, "Trace context records dropped because a buffer was full or they "
+        + "arrived too late.");
+    private readonly GuardedGauge _commitIndex = meter.CreateGauge<long>(
+        "mosaik.groups.raft.committed", null, "Highest log index committed and applied on this node.");
+    private readonly GuardedGauge _voters = meter.CreateGauge<long>(
+        "mosaik.groups.raft.voters", null, "Number of voting members, reported by the leader.");
+    private readonly GuardedGauge _nonVoters = meter.CreateGauge<long>(
+        "mosaik.groups.raft.non_voters", null, "Number of non-voting members, reported by the leader.");
+    private readonly GuardedGauge _members = meter.CreateGauge<long>(
+        "mosaik.groups.raft.members", null, "Total number of members, reported by the leader.");
+    private readonly GuardedGauge _logBytes = meter.CreateGauge<long>("mosaik.groups.log.bytes", "By", "Size of the in-memory log.");
+    private readonly GuardedGauge _logEntries = meter.CreateGauge<long>(
+        "mosaik.groups.log.entries", null, "Number of entries in the in-memory log.");
+    private readonly (GuardedGauge Bytes, GuardedCounter Refusals) _quota = (
+        meter.CreateGauge<long>("mosaik.groups.state.bytes", "By", "Estimated heap size of the data of a collection, table or work queue."),
+        meter.CreateCounter<long>("mosaik.quota.refusals", null, "Writes that were refused because of a memory or disk quota."));
+    private readonly TagList _networkLabels = new() { { "network", network.ToString("S", null) } };
+    private (string Network, string Group) _ids = (network.ToString("S", null), group.ToString("S", null));
+    private TagList _labels = CreateLabels(network, group);
 
     public TagList Labels => _labels;
 
-    public BondMetrics Bonds { get; private set; }
+    public BondMetrics Bonds { get; private set; } = new(meter, CreateLabels(network, group));
 
     public void RecordStateSize(long bytes) => _quota.Bytes.Record(bytes, _labels);
 
@@ -86,7 +64,9 @@ internal sealed class GroupMetrics
     public void ChangeGroupId(GroupId group)
     {
         RecordLeft();
-        SetLabels(group);
+        _ids.Group = group.ToString("S", null);
+        _labels = CreateLabels(network, group);
+        Bonds = new BondMetrics(meter, _labels);
         RecordJoined();
     }
 
@@ -120,11 +100,6 @@ internal sealed class GroupMetrics
         _members.Record(voters + nonVoters, _labels);
     }
 
-    [MemberNotNull(nameof(Bonds))]
-    private void SetLabels(GroupId group)
-    {
-        _ids.Group = group.ToString("S", null);
-        _labels = new TagList { { "network", _ids.Network }, { "group", _ids.Group }, { "name", group.Name ?? "" } };
-        Bonds = new BondMetrics(_meter, _labels);
-    }
+    private static TagList CreateLabels(NetworkId network, GroupId group) =>
+        new() { { "network", network.ToString("S", null) }, { "group", group.ToString("S", null) }, { "name", group.Name ?? "" } };
 }

@@ -5,40 +5,29 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>Publishes a group's status, rollbacks and metrics, and cancels the leadership token when this node steps down.</summary>
-internal sealed class StatusPublisher
+/// <param name="context">The group's context.</param>
+/// <param name="logGauge">Reports the size of the log; null if the log is not in memory.</param>
+internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
 {
-    private readonly GroupContext _context;
-    private readonly LogGauge? _logGauge;
     private readonly LeadershipTokenSource _leadership = new();
-    private readonly TaskSet _tasks;
+    private readonly TaskSet _tasks = new(context.Scheduler);
     private (int Voters, int Others) _memberCounts;
     private bool _hasQuorumWithoutDisks;
 
-    /// <param name="context">The group's context.</param>
-    /// <param name="logGauge">Reports the size of the log; null if the log is not in memory.</param>
-    public StatusPublisher(GroupContext context, LogGauge? logGauge)
-    {
-        _context = context;
-        _logGauge = logGauge;
-        _tasks = new TaskSet(context.Scheduler);
-        Status = new ObservedValue<GroupStatus>(
-            new GroupStatus(new RaftStatus
-            {
-                IsVoter = !context.RequiresQuorum,
-                IsAuthorized = context.Options.Tickets.Count == 0,
-                Voters = [],
-            }),
-            context.Scheduler)
+    public ObservedValue<GroupStatus> Status { get; } = new(
+        new GroupStatus(new RaftStatus
         {
-            Time = context.TimeProvider,
-        };
-        Divergences = new DivergenceHub<RaftDivergence>(context.Scheduler);
-    }
-
-    public ObservedValue<GroupStatus> Status { get; }
+            IsVoter = !context.RequiresQuorum,
+            IsAuthorized = context.Options.Tickets.Count == 0,
+            Voters = [],
+        }),
+        context.Scheduler)
+    {
+        Time = context.TimeProvider,
+    };
 
     /// <summary>Publishes the entries that were rolled back.</summary>
-    public DivergenceHub<RaftDivergence> Divergences { get; }
+    public DivergenceHub<RaftDivergence> Divergences { get; } = new(context.Scheduler);
 
     /// <summary>Canceled when this node loses leadership. It is already canceled if the node is not the leader.</summary>
     public CancellationToken LeadershipToken => _leadership.Token;
@@ -46,19 +35,19 @@ internal sealed class StatusPublisher
     /// <summary>Publishes rollbacks. Observers must see them before the commits that followed.</summary>
     public void Publish(IReadOnlyList<RaftDivergence> divergences)
     {
-        Invariant.Holds(_context.Loop.IsCurrent);
+        Invariant.Holds(context.Loop.IsCurrent);
         foreach (var divergence in divergences)
         {
             // In a quorum-based group, a rollback to zero means that the whole log was replaced, for example by a restored backup. That
             // case is logged separately and is not reported as a fault.
-            var isReplaced = _context.RequiresQuorum && divergence.To == LogCursor.Zero;
+            var isReplaced = context.RequiresQuorum && divergence.To == LogCursor.Zero;
             if (divergence.IsRebuilt && !isReplaced)
-                GroupsLog.Diverged(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
+                GroupsLog.Diverged(context.Logger, context.GroupId, divergence.From, divergence.To, divergence.Leader);
             else if (!divergence.IsRebuilt)
-                GroupsLog.MachineNotRebuildable(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
-            _context.Metrics.RecordRollback();
+                GroupsLog.MachineNotRebuildable(context.Logger, context.GroupId, divergence.From, divergence.To, divergence.Leader);
+            context.Metrics.RecordRollback();
             if (!isReplaced)
-                _context.Statistics.OnRollback(divergence);
+                context.Statistics.OnRollback(divergence);
             var before = Status.Current;
             Status.Publish(before.WithCoreStatus(before.Core with { Committed = divergence.To, IsOnline = false }));
             Divergences.Post(divergence);
@@ -70,23 +59,23 @@ internal sealed class StatusPublisher
     /// <param name="bondCount">The number of connected members.</param>
     public void Publish(in RaftStatus current, int bondCount)
     {
-        Invariant.Holds(_context.Loop.IsCurrent);
+        Invariant.Holds(context.Loop.IsCurrent);
         RecordMemberCounts(current.VotingMemberCount, bondCount);
         var before = Status.Current;
         var after = before.WithCoreStatus(current);
         if (ReferenceEquals(after, before))
             return;
         if (after.IsOnline && !before.IsOnline)
-            RaftWarmupLauncher.StartOnce(_context, _tasks);
+            RaftWarmupLauncher.StartOnce(context, _tasks);
         if (after.IsLeader != before.IsLeader)
             ChangeLeadership(after.IsLeader);
         if (after.Committed != before.Committed)
-            _context.Metrics.RecordCommitIndex(after.Committed.Index);
+            context.Metrics.RecordCommitIndex(after.Committed.Index);
         if (after.Log != before.Log)
-            _logGauge?.OnLogChanged();
+            logGauge?.OnLogChanged();
         if (!ReferenceEquals(current.VoterRecords, before.Core.VoterRecords) || current.TargetVoterCount != before.Core.TargetVoterCount)
             WarnIfQuorumIsDiskless(current);
-        _context.Statistics.OnStatusChanged(before, after);
+        context.Statistics.OnStatusChanged(before, after);
         Status.Publish(after);
     }
 
@@ -96,7 +85,7 @@ internal sealed class StatusPublisher
         if (last.IsLeader)
             ChangeLeadership(isLeader: false);
         if (error.InnerException is { } cause)
-            _context.Statistics.OnFailed(cause);
+            context.Statistics.OnFailed(cause);
         Status.Publish(last.WithCoreStatus(last.Core with
         {
             State = RaftState.Terminated,
@@ -118,7 +107,7 @@ internal sealed class StatusPublisher
         if ((voters, nonVoters) == _memberCounts)
             return;
         _memberCounts = (voters, nonVoters);
-        _context.Metrics.RecordMemberCounts(voters, nonVoters);
+        context.Metrics.RecordMemberCounts(voters, nonVoters);
     }
 
     // Warns if a majority of the voters has no data directory. Only nodes that have a data directory warn, because their configuration
@@ -129,9 +118,9 @@ internal sealed class StatusPublisher
         if (voters.Count != status.TargetVoterCount)
             return;
         var disklessCount = voters.Count(static voter => voter.HasDisk == false);
-        var isAtRisk = disklessCount > voters.Count / 2 && voters.Any(voter => voter.HasDisk == true && voter.Member.PeerId == _context.LocalId);
+        var isAtRisk = disklessCount > voters.Count / 2 && voters.Any(voter => voter.HasDisk == true && voter.Member.PeerId == context.LocalId);
         if (isAtRisk && !_hasQuorumWithoutDisks)
-            GroupsLog.QuorumWithoutDisks(_context.Logger, _context.GroupId, disklessCount, voters.Count);
+            GroupsLog.QuorumWithoutDisks(context.Logger, context.GroupId, disklessCount, voters.Count);
         _hasQuorumWithoutDisks = isAtRisk;
     }
 
@@ -156,7 +145,7 @@ internal sealed class StatusPublisher
         }
         catch (AggregateException error)
         {
-            GroupsLog.LeadershipCallbackFailed(_context.Logger, error, _context.GroupId);
+            GroupsLog.LeadershipCallbackFailed(context.Logger, error, context.GroupId);
         }
     }
 }

@@ -107,25 +107,16 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         writer.WriteUInt64(Capabilities);
         var tlvs = new PostcardWriter(stackalloc byte[InitialTlvBytes]);
         if (Role is { } role)
-        {
-            tlvs.WriteUInt32(RoleType);
-            tlvs.WriteBytes([(byte)role]);
-        }
+            WriteField(ref tlvs, RoleType, [(byte)role]);
 
         Write(ref tlvs, IncarnationType, Incarnation);
         Write(ref tlvs, StartIdType, StartId);
         Write(ref tlvs, Profile);
         if (Layouts is not null)
-        {
-            tlvs.WriteUInt32(LayoutsType);
-            tlvs.WriteBytes(Layouts.Encode());
-        }
+            WriteField(ref tlvs, LayoutsType, Layouts.Encode());
 
         if (History is not null)
-        {
-            tlvs.WriteUInt32(HistoryType);
-            tlvs.WriteBytes(History.Encode());
-        }
+            WriteField(ref tlvs, HistoryType, History.Encode());
 
         writer.WriteBytes(tlvs.Written);
         tlvs.Dispose();
@@ -148,6 +139,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         return TryReadTlvs(tlvs, capabilities, out extension);
     }
 
+    private static void WriteField(ref PostcardWriter tlvs, uint type, scoped ReadOnlySpan<byte> value)
+    {
+        tlvs.WriteUInt32(type);
+        tlvs.WriteBytes(value);
+    }
+
     private static void Write(ref PostcardWriter tlvs, uint type, Incarnation? value)
     {
         if (value is not { } incarnation)
@@ -167,22 +164,13 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         }
 
         if (profile.Levels is var (max, active))
-        {
-            tlvs.WriteUInt32(LevelsType);
-            tlvs.WriteBytes([(byte)max, (byte)active]);
-        }
+            WriteField(ref tlvs, LevelsType, [(byte)max, (byte)active]);
 
         if (profile.Zone is { } zone)
-        {
-            tlvs.WriteUInt32(ZoneType);
-            tlvs.WriteBytes(Encoding.UTF8.GetBytes(zone));
-        }
+            WriteField(ref tlvs, ZoneType, Encoding.UTF8.GetBytes(zone));
 
         if (profile.Name is { } name)
-        {
-            tlvs.WriteUInt32(NameType);
-            tlvs.WriteBytes(Encoding.UTF8.GetBytes(name));
-        }
+            WriteField(ref tlvs, NameType, Encoding.UTF8.GetBytes(name));
     }
 
     private static bool TryReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities, out BondExtension? extension)

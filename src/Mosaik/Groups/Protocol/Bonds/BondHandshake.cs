@@ -46,10 +46,9 @@ internal static class BondHandshake
         var reader = new PostcardReader(payload.Span);
         if (!reader.TryReadRaw(UniqueId.Length, out var network) || !reader.TryReadRaw(UniqueId.Length, out var group))
             return false;
-        var (networkId, groupId) = (NetworkId.FromRaw(network), GroupId.FromRaw(group));
         if (!TryReadResponse(payload[reader.Position..], out var body))
             return false;
-        request = new Request(networkId, groupId, body);
+        request = new Request(NetworkId.FromRaw(network), GroupId.FromRaw(group), body);
         return true;
     }
 

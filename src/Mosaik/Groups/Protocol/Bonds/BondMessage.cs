@@ -30,9 +30,9 @@ internal static class BondMessage
     public static ReadOnlySpan<byte> SharedHeartbeatWithoutAck => [Pong, 3];
 
     // These frames are reference-counted. Their initial reference is never released, so they are never returned to the pool.
-    public static SharedFrame PingFrame { get; } = CreateEmptyFrame(Ping);
+    public static SharedFrame PingFrame { get; } = CreateFrame(Ping, default);
 
-    public static SharedFrame PongFrame { get; } = CreateEmptyFrame(Pong);
+    public static SharedFrame PongFrame { get; } = CreateFrame(Pong, default);
 
     public static SharedFrame ProgressAckFrame { get; } = CreateFrame(Pong, ProgressAck[1..].ToArray());
 
@@ -40,7 +40,7 @@ internal static class BondMessage
 
     public static SharedFrame SharedHeartbeatWithoutAckFrame { get; } = CreateFrame(Pong, SharedHeartbeatWithoutAck[1..].ToArray());
 
-    public static SharedFrame DepartureFrame { get; } = CreateEmptyFrame(Departure);
+    public static SharedFrame DepartureFrame { get; } = CreateFrame(Departure, default);
 
     public static SharedFrame CreateFrame(byte tag, ReadOnlyMemory<byte> payload)
     {
@@ -48,14 +48,6 @@ internal static class BondMessage
         frame.FreeSpan[0] = tag;
         payload.Span.CopyTo(frame.FreeSpan[1..]);
         frame.Seal(1 + payload.Length);
-        return frame;
-    }
-
-    private static SharedFrame CreateEmptyFrame(byte tag)
-    {
-        var frame = SharedFrame.Rent(1);
-        frame.FreeSpan[0] = tag;
-        frame.Seal(1);
         return frame;
     }
 }

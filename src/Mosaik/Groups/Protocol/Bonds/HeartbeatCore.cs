@@ -1,3 +1,4 @@
+using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Waiting;
 
@@ -14,22 +15,12 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// plus jitter. After the maximum number of missed heartbeats, the bond times out. A tick sends a ping if the send queue is empty, unless
 /// Raft heartbeats and their responses already prove liveness.</para>
 /// </remarks>
-internal sealed class HeartbeatCore
+internal sealed class HeartbeatCore(ConsensusOptions options, RandomSource random, TimeSpan createdAt)
 {
-    private readonly TimeSpan _interval;
-    private readonly TimeSpan _jitter;
-    private readonly uint _maxMissed;
-    private readonly RandomSource _random;
-    private TimeSpan _lastReceivedAt;
-
-    public HeartbeatCore(ConsensusOptions options, RandomSource random, TimeSpan now)
-    {
-        _interval = options.HeartbeatInterval;
-        _jitter = options.HeartbeatJitter;
-        _maxMissed = options.MaxMissedHeartbeats;
-        _random = random;
-        _lastReceivedAt = NextTickAt = now;
-    }
+    private readonly TimeSpan _interval = options.HeartbeatInterval;
+    private readonly TimeSpan _jitter = options.HeartbeatJitter;
+    private readonly uint _maxMissed = options.MaxMissedHeartbeats;
+    private TimeSpan _lastReceivedAt = createdAt;
 
     /// <summary>The action that a tick requests.</summary>
     internal enum Action
@@ -43,7 +34,7 @@ internal sealed class HeartbeatCore
     }
 
     /// <summary>When <see cref="Tick"/> must be called next.</summary>
-    public TimeSpan NextTickAt { get; private set; }
+    public TimeSpan NextTickAt { get; private set; } = createdAt;
 
     /// <summary>The number of missed heartbeats since data was last received.</summary>
     public uint MissedCount { get; private set; }
@@ -63,9 +54,7 @@ internal sealed class HeartbeatCore
         {
             _lastReceivedAt = lastReceivedAt;
             MissedCount = 0;
-            NextTickAt = lastReceivedAt + GetJitteredInterval();
-            if (lastSentAt + _interval < NextTickAt)
-                NextTickAt = lastSentAt + _interval;
+            NextTickAt = TimeMath.Min(lastReceivedAt + GetJitteredInterval(), lastSentAt + _interval);
         }
 
         if (now < NextTickAt)
@@ -95,6 +84,6 @@ internal sealed class HeartbeatCore
     private TimeSpan GetJitteredInterval()
     {
         var jitter = _jitter.Ticks / TimeSpan.TicksPerMillisecond;
-        return jitter == 0 ? _interval : _interval - TimeSpan.FromMilliseconds(_random.NextBelow((ulong)jitter));
+        return jitter == 0 ? _interval : _interval - TimeSpan.FromMilliseconds(random.NextBelow((ulong)jitter));
     }
 }

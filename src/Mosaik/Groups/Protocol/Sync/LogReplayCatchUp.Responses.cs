@@ -19,7 +19,8 @@ internal sealed partial class LogReplayCatchUp
             Host.LegacyBatchLimit.OnResponse(sender.Peer, response.Entries.Count, response.Entries.Size);
         if (response.Entries.Count == 0)
         {
-            OnEmptyResponse(sender);
+            if (_ranges.DropInFlight(sender.Peer) > 0)
+                BackOff(sender);
             return true;
         }
 
@@ -60,12 +61,6 @@ internal sealed partial class LogReplayCatchUp
 
         range.Complete(response.Entries, response.Range.End.Value + 1);
         return ApplyReceivedRanges();
-    }
-
-    private void OnEmptyResponse(BondView sender)
-    {
-        if (_ranges.DropInFlight(sender.Peer) > 0)
-            BackOff(sender);
     }
 
     // The response had space only for the overlapping entry. Compare that entry now, so that the range can be requested again without the

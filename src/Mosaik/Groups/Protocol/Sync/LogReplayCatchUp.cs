@@ -49,7 +49,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         Restart();
     }
 
-    public override TimeSpan NextDeadline => _ranges.GetNextDeadline(Host.Now) is var deadline && deadline < _nextAvailabilityRequestAt ? deadline : _nextAvailabilityRequestAt;
+    public override TimeSpan NextDeadline => TimeMath.Min(_ranges.GetNextDeadline(Host.Now), _nextAvailabilityRequestAt);
 
     private ulong TargetIndex => MessageBuffer.Target.Index.Value;
 

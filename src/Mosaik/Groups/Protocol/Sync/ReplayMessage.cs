@@ -53,29 +53,11 @@ internal abstract record ReplayMessage
         };
     }
 
-    public static SharedFrame EncodeAvailabilityRequest()
-    {
-        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
-        var writer = BeginMessage(frame, Kind.AvailabilityRequest);
-        return RaftFrames.EndMessage(frame, ref writer);
-    }
+    public static SharedFrame EncodeAvailabilityRequest() => Encode(Kind.AvailabilityRequest, null, null);
 
-    public static SharedFrame EncodeAvailabilityResponse(LogRange range, UniqueId? lineage)
-    {
-        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
-        var writer = BeginMessage(frame, Kind.AvailabilityResponse);
-        range.Write(ref writer);
-        new MessageTail(lineage, null).Write(ref writer);
-        return RaftFrames.EndMessage(frame, ref writer);
-    }
+    public static SharedFrame EncodeAvailabilityResponse(LogRange range, UniqueId? lineage) => Encode(Kind.AvailabilityResponse, range, new MessageTail(lineage, null));
 
-    public static SharedFrame EncodeFetchRequest(LogRange range)
-    {
-        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
-        var writer = BeginMessage(frame, Kind.FetchRequest);
-        range.Write(ref writer);
-        return RaftFrames.EndMessage(frame, ref writer);
-    }
+    public static SharedFrame EncodeFetchRequest(LogRange range) => Encode(Kind.FetchRequest, range, null);
 
     public static SharedFrame EncodeFetchResponse(LogRange range, IReadOnlyList<LogEntry> entries, UniqueId? lineage)
     {
@@ -93,6 +75,15 @@ internal abstract record ReplayMessage
         }
 
         new MessageTail(lineage, null).Write(ref writer);
+        return RaftFrames.EndMessage(frame, ref writer);
+    }
+
+    private static SharedFrame Encode(Kind kind, LogRange? range, MessageTail? tail)
+    {
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
+        var writer = BeginMessage(frame, kind);
+        range?.Write(ref writer);
+        tail?.Write(ref writer);
         return RaftFrames.EndMessage(frame, ref writer);
     }
 

@@ -8,22 +8,14 @@ namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 /// Failure detection for a bond (a group's connection to another member) that uses the heartbeat shared by all groups on the same
 /// underlying connection (<see cref="Heartbeats.SharedHeartbeat"/>). This class has no timer and sends no pings.
 /// </summary>
-internal sealed class SharedHeartbeatMonitor : IBondHeartbeat
+internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnection bond, SharedConnection connection) : IBondHeartbeat
 {
-    private readonly GroupContext _context;
-    private readonly HeartbeatCore _core;
-    private readonly SharedHeartbeat _heartbeat;
+    private readonly HeartbeatCore _core = new(context.Options.Consensus, context.Random, context.Now);
+    private readonly SharedHeartbeat _heartbeat = context.Node.SharedHeartbeats.Acquire(connection, context.Options.Consensus);
     private bool _hasMissedHeartbeat;
     private bool _wasUsed;
 
-    public SharedHeartbeatMonitor(GroupContext context, BondConnection bond, SharedConnection connection)
-    {
-        (_context, Bond) = (context, bond);
-        _core = new HeartbeatCore(context.Options.Consensus, context.Random, context.Now);
-        _heartbeat = context.Node.SharedHeartbeats.Acquire(connection, context.Options.Consensus);
-    }
-
-    public BondConnection Bond { get; }
+    public BondConnection Bond => bond;
 
     /// <inheritdoc/>
     public SharedHeartbeat? SharedHeartbeat => _heartbeat;
@@ -55,22 +47,22 @@ internal sealed class SharedHeartbeatMonitor : IBondHeartbeat
 
         // A bond that has paused reading consumes part of the shared connection's flow control window. Use the bond's own last read time,
         // so that the bond times out before it stalls the other bonds.
-        var hasTimedOut = _core.CheckTimeout(now, Bond.IsReadPaused ? _context.Node.ToElapsedTime(Bond.LastReadAt) : lastReceivedAt);
+        var hasTimedOut = _core.CheckTimeout(now, Bond.IsReadPaused ? context.Node.ToElapsedTime(Bond.LastReadAt) : lastReceivedAt);
         Volatile.Write(ref _hasMissedHeartbeat, _core.MissedCount > 0);
-        var timing = _context.Options.Consensus;
+        var timing = context.Options.Consensus;
         if (hasTimedOut)
             Bond.Close(CloseCode.Timeout);
         else if (_heartbeat.AcknowledgedAt + timing.ElectionTimeout <= now)
             WakeGroup(); // an idle (quiescent) group may have to resume its Raft timers before the next tick
     }
 
-    public void WakeGroup() => _context.Loop.Wake();
+    public void WakeGroup() => context.Loop.Wake();
 
     /// <inheritdoc/>
     public ValueTask StopAsync()
     {
         _heartbeat.Remove(this);
-        _context.Node.SharedHeartbeats.Release(_heartbeat);
+        context.Node.SharedHeartbeats.Release(_heartbeat);
         return ValueTask.CompletedTask;
     }
 }
