@@ -124,6 +124,20 @@ internal sealed class SharedFlusher(
         }
     }
 
+    /// <summary>
+    /// Without a retry, one failure would leave an idle node fenced. The caller must hold <see cref="_logLock"/>, so that the
+    /// <see cref="Stop"/> of a closing group cancels the retry.
+    /// </summary>
+    private void StopOrScheduleRetry()
+    {
+        Stop();
+        lock (_lock)
+        {
+            if (_log is not null)
+                _idleTimer ??= time.StartTimer(_ => OnIdleTimer(), null, RetryDelay, SharingPolicy.Window);
+        }
+    }
+
     private void DeleteLog()
     {
         SwitchToDirect(SharingPolicy.Window); // ends the rounds of Drain, which could otherwise keep the lock indefinitely
@@ -195,7 +209,8 @@ internal sealed class SharedFlusher(
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
                 OnFailed(error);
-                Stop();
+                StopOrScheduleRetry();
+                return; // during a slow cleanup, a new batch may have set the mode to Preparing again
             }
 
             lock (_lock)
@@ -212,7 +227,7 @@ internal sealed class SharedFlusher(
     {
         lock (_lock)
         {
-            if (_mode != Mode.Shared || _policy.ShouldShare(Now))
+            if (_idleTimer is null || _policy.ShouldShare(Now))
                 return;
             _idleTimer?.Dispose();
         }
@@ -221,8 +236,8 @@ internal sealed class SharedFlusher(
         {
             lock (_logLock)
             {
-                if (_mode != Mode.Direct) // otherwise the node may have released the directory
-                    Stop();
+                if (_idleTimer is not null) // otherwise the node may have released the directory
+                    StopOrScheduleRetry();
             }
         });
     }
@@ -291,7 +306,7 @@ internal sealed class SharedFlusher(
         {
             OnFailed(error);
             _round.ForEach(static request => request.Job.Run(request.Writer.Flush));
-            Stop();
+            StopOrScheduleRetry();
         }
 
         foreach (var request in _round)

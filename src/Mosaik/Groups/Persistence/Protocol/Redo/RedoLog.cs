@@ -56,8 +56,9 @@ internal sealed class RedoLog(IDisk root, int length) : IDisposable
     /// <summary>Makes the added records durable. After an exception, no record may be added until the next <see cref="Begin"/>.</summary>
     public void Flush()
     {
-        if (_header.BodyLength == 0 || _file is not { } log)
+        if (_header.BodyLength == 0)
             return;
+        var log = _file ?? throw new InvalidOperationException("The redo log is closed.");
         var bytes = _content.AsSpan(_position, (int)BatchHeader.SizeOfBatch(_header.BodyLength));
         _header.Write(bytes);
         log.Write(_position, bytes);
