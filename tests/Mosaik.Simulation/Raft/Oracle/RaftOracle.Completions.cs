@@ -146,8 +146,13 @@ internal sealed partial class RaftOracle
             return;
         var isAsked = inputs == 1 && leads && settled < Step
             && (input is { Kind: InputKind.Query, IsStrong: true } || ForwardedIn(input) is ForwardMessage.Query);
-        Require(!isAsked || view.Bonds.Count == 0 || HasSent(view, RaftMessageKind.AppendEntries), "READ", view,
+        var voters = view.VoterSetAt(ulong.MaxValue)?.VoterSet;
+        var sender = isAsked && ForwardedIn(input)?.Term == leadership.Term ? view.MemberIdOf(input.From!) : view.Node.Member;
+        var needsNoRound = voters is not null && voters.Members.Count(m => m == node.Member || m == sender) >= QuorumOf(voters);
+        Require(!isAsked || needsNoRound || view.Bonds.Count == 0 || HasSent(view, RaftMessageKind.AppendEntries), "READ", view,
             "does not begin a round for a read at once");
+        if (isAsked && needsNoRound && ForwardedIn(input) is ForwardMessage.Query query)
+            Require(!leadership.Reads.ContainsKey((input.From!.Peer, query.RequestId)), "READ", view, "does not answer a read whose sender completes the quorum");
         foreach (var open in History.OpenOn(node))
         {
             if (open is { Mode: null, IsStrong: true } && !node.Queries.ContainsKey(open.Token))
@@ -156,6 +161,9 @@ internal sealed partial class RaftOracle
 
         foreach ((var read, (var step, var at)) in leadership.Reads)
         {
+            var broadcastDue = at + TimeSpan.FromMilliseconds(10);
+            Require(step <= settled || view.BroadcastAt >= at || node.Now >= at + node.Settings.QueryTimeout || node.Core.NextDeadline <= broadcastDue, "READ", view,
+                $"does not wake to ask all members about the read {read.Request}");
             if (node.Now < at + node.Settings.QueryTimeout)
                 Require(!IsConfirmed(view, leadership, Math.Max(step, settled)), "READ", view, $"does not answer the read {read.Request} that is confirmed");
         }

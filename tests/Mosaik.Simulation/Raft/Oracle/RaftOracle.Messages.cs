@@ -9,8 +9,8 @@ namespace Mosaik.Simulation.Raft.Oracle;
 // Checks outgoing messages and the responses to incoming ones.
 internal sealed partial class RaftOracle
 {
-    // When forwarded reads arrived.
-    private readonly Dictionary<(ClusterNode Node, PeerId Asker, ulong Request), long> _forwarded = [];
+    // When forwarded reads arrived, and the term that they carried.
+    private readonly Dictionary<(ClusterNode Node, PeerId Asker, ulong Request), (long Step, Term? Term)> _forwarded = [];
 
     // The incarnation that sent each forwarded read.
     private readonly Dictionary<(ClusterNode Node, PeerId Asker, ulong Request), GroupMember> _askers = [];
@@ -305,39 +305,40 @@ internal sealed partial class RaftOracle
             Require(HasSent(view, RaftMessageKind.AppendEntries), "HEARTBEAT", view, "does not greet a new bond");
     }
 
-    // A strong read is answered only after a quorum has answered a round that began after the read arrived.
+    // A strong read is answered only after a quorum has answered a round that began after the read arrived. The member that
+    // forwarded the read in the leader's term counts toward that quorum, for its own read only.
     private void CheckReads(NodeView view, in ClusterInput input)
     {
         if (!isMajority)
             return;
         if (input.Kind == InputKind.Message && ForwardedQuery(input.Message!) is { } arrived)
         {
-            _forwarded[(view.Node, input.From!.Peer, arrived)] = Step;
-            _askers[(view.Node, input.From.Peer, arrived)] = view.MemberIdOf(input.From);
+            _forwarded[(view.Node, input.From!.Peer, arrived.RequestId)] = (Step, arrived.Term);
+            _askers[(view.Node, input.From.Peer, arrived.RequestId)] = view.MemberIdOf(input.From);
         }
 
         if (view.Candidacy is not { ElectedAtIndex: not null } leadership || view.Node.Core.Role != RaftRole.Leader)
             return;
         foreach (var token in History.AnsweredNow(view.Node))
-            CheckConfirmed(view, leadership, History.StartStepOf(token));
+            CheckConfirmed(view, leadership, History.StartStepOf(token), null);
         foreach ((var to, var message) in view.Outbox)
         {
             if (to is { } asker && (RaftMessageKind)message[0] == RaftMessageKind.Forward
                 && ForwardMessage.Read(message, true) is ForwardMessage.QueryResponse answer
                 && _forwarded.TryGetValue((view.Node, asker, answer.RequestId), out var asked))
-                CheckConfirmed(view, leadership, asked);
+                CheckConfirmed(view, leadership, asked.Step, asked.Term == leadership.Term ? _askers[(view.Node, asker, answer.RequestId)] : null);
         }
     }
 
-    private static ulong? ForwardedQuery(byte[] message) => (RaftMessageKind)message[0] == RaftMessageKind.Forward
-        && ForwardMessage.Read(message, true) is ForwardMessage.Query query ? query.RequestId : null;
+    private static ForwardMessage.Query? ForwardedQuery(byte[] message) => (RaftMessageKind)message[0] == RaftMessageKind.Forward
+        && ForwardMessage.Read(message, true) is ForwardMessage.Query query ? query : null;
 
-    private static void CheckConfirmed(NodeView view, Candidacy leadership, long askedAt)
+    private static void CheckConfirmed(NodeView view, Candidacy leadership, long askedAt, GroupMember? confirmingSender)
     {
         if (view.VoterSetAt(ulong.MaxValue) is not { } config)
             return;
         Require(view.Node.Core.Committed.Term == view.Node.Core.Term, "READ", view, "answers before an entry of its term is committed");
-        var confirmed = config.VoterSet.Members.Count(m => m == view.Node.Member
+        var confirmed = config.VoterSet.Members.Count(m => m == view.Node.Member || m == confirmingSender
             || (leadership.Answered.TryGetValue(m, out var round) && leadership.RoundSentAt.TryGetValue(round, out var sent) && sent >= askedAt));
         Require(confirmed >= (config.VoterSet.Members.Length / 2) + 1, "READ", view,
             $"answers a read that {confirmed} of {config.VoterSet.Members.Length} have confirmed");

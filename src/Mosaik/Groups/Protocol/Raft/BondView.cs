@@ -83,6 +83,9 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// </summary>
     public ulong? ReportedIndex { get; set; }
 
+    /// <summary>On the leader, whether the peer is a voter that responded to its latest round before a quorum had confirmed that round.</summary>
+    public bool IsInFastestQuorum { get; set; }
+
     /// <summary>On the leader, the last time at which the peer confirmed that it receives the leader's messages.</summary>
     public TimeSpan RespondedAt { get; set; }
 

@@ -99,7 +99,7 @@ internal sealed partial class RaftCore
         else if (_leadership is { } leadership)
             leadership.Submit(new QueuedRead(token, null, 0, query, deadline));
         else if (_acceptedLeader is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
-            _step.Send(bond, RaftFrames.EncodeForwardQuery(query.Span, _pendingCalls.AddForwardedQuery(token, bond, deadline)));
+            _step.Send(bond, RaftFrames.EncodeForwardQuery(query.Span, _pendingCalls.AddForwardedQuery(token, bond, deadline), _settings.IsMajority ? _term : null));
         else
             effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
         EndInput();
@@ -172,7 +172,7 @@ internal sealed partial class RaftCore
     private bool OnForwardedRequest(Leadership leadership, BondView bond, ForwardMessage message)
     {
         if (message is ForwardMessage.Query query)
-            leadership.Submit(new QueuedRead(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout));
+            leadership.Submit(new QueuedRead(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout) { IsConfirmedBySender = query.Term == _term });
         if (message is not ForwardMessage.Command call)
             return true;
 

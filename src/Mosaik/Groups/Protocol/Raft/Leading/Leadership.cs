@@ -2,6 +2,7 @@ using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
@@ -64,6 +65,7 @@ internal sealed class Leadership
             if (Quiescence.IsActive)
                 return TimeSpan.MaxValue;
             var next = _replicator.NextHeartbeatAt < _reads.Deadline ? _replicator.NextHeartbeatAt : _reads.Deadline;
+            next = TimeMath.Min(next, _reads.GetBroadcastDeadline(_replicator.BroadcastRound));
             return next < _progress.StepDownDeadline ? next : _progress.StepDownDeadline;
         }
     }
@@ -182,7 +184,9 @@ internal sealed class Leadership
         AdvanceCommit();
         if (!TryChangeConfig())
             return false;
-        if (_log.Committed.Term == _term && _reads.AssignRound(_replicator.Round + 1))
+        var readRound = _replicator.Round + 1;
+        var needsReadRound = _log.Committed.Term == _term && _reads.AssignRound(readRound, _progress);
+        if (needsReadRound && !_progress.HasFastestQuorum)
             _replicator.RequestHeartbeat();
         if (_log.Configs.IsBelowMajority)
             _calls.RejectWrites();
@@ -196,7 +200,11 @@ internal sealed class Leadership
         if (_replicator.IsHeartbeatRequested || (!hasMoreCommands && _replicator.HasUnannouncedCommit))
             _replicator.BroadcastHeartbeat();
         _replicator.IsOnlyReplicating = false;
+        if (needsReadRound && _replicator.BroadcastRound < readRound)
+            _replicator.ProbeFastestQuorum();
         _reads.Respond(_progress);
+        if (_step.Now >= _reads.GetBroadcastDeadline(_replicator.BroadcastRound))
+            _replicator.BroadcastHeartbeat();
         ReleaseLeavingMembers();
         return true;
     }

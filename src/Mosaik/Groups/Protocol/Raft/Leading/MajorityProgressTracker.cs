@@ -48,6 +48,8 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override ulong ConfirmedRound => GetQuorumValue(ulong.MaxValue, static (self, member) => self._progress.GetRound(member));
 
+    public override bool HasFastestQuorum => GetQuorumValue(leaderValue: true, static (self, member) => self._bonds.Find(member)?.IsInFastestQuorum == true);
+
     /// <inheritdoc/>
     /// <remarks>
     /// The deadline is one election timeout after the last contact with a quorum. Initially, it is measured from the election.
@@ -63,10 +65,14 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override ulong GetQuorumIndex(ulong leaderIndex) => GetQuorumValue(leaderIndex, static (self, member) => self._progress.GetMatchIndex(member));
 
+    public override bool FormsQuorumWith(GroupMember member) => GetQuorumValue(leaderValue: true, (_, voter) => voter == member);
+
     public override ulong? GetMatchIndex(BondView bond) => _configs.Current?.Contains(bond.Member) == true ? _progress.GetMatchIndex(bond.Member) : null;
 
     public override void OnResponse(BondView bond, Vote vote, ulong index, ulong round)
     {
+        if (round > _progress.GetRound(bond.Member))
+            bond.IsInFastestQuorum = round > ConfirmedRound && GetMatchIndex(bond) is not null;
         _progress.RecordContact(bond.Member, _step.Now, round);
         if (vote == Vote.Granted && bond.IsVoter)
             _progress.Acknowledge(bond.Member, index);

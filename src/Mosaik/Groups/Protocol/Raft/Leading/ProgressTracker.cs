@@ -42,11 +42,17 @@ internal abstract class ProgressTracker
     /// <summary>The highest ReadIndex round that a quorum has responded to.</summary>
     public virtual ulong ConfirmedRound => 0;
 
+    /// <summary>Whether the leader and the connected members with <see cref="BondView.IsInFastestQuorum"/> form a quorum.</summary>
+    public virtual bool HasFastestQuorum => false;
+
     /// <summary>When the leader steps down unless a quorum responds (check-quorum).</summary>
     public virtual TimeSpan StepDownDeadline => TimeSpan.MaxValue;
 
     /// <summary>The highest index that a quorum has acknowledged, given the leader's own durable index.</summary>
     public abstract ulong GetQuorumIndex(ulong leaderIndex);
+
+    /// <summary>Whether the leader and <paramref name="member"/> alone form a quorum.</summary>
+    public virtual bool FormsQuorumWith(GroupMember member) => false;
 
     /// <summary>The match index of a member; null if the member does not count toward the quorum.</summary>
     public abstract ulong? GetMatchIndex(BondView bond);

@@ -12,6 +12,9 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     private const int MaxReadsPerPeer = 4096;
     private const int MaxReads = 65_536;
 
+    /// <summary>How long a read waits for the fastest quorum before the leader asks all members.</summary>
+    public static readonly TimeSpan ProbeTimeout = TimeSpan.FromMilliseconds(10);
+
     // Ordered by arrival, so reads with an assigned round precede unassigned reads.
     private readonly List<QueuedRead> _reads = [];
 
@@ -32,17 +35,33 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
             _reads.Add(read);
     }
 
-    /// <summary>Assigns the upcoming round to all unassigned reads. Returns whether any read was assigned.</summary>
-    public bool AssignRound(ulong round)
+    /// <summary>Returns when a read next needs a round with all members, given the last round that all members were sent.</summary>
+    public TimeSpan GetBroadcastDeadline(ulong broadcastRound)
     {
-        var hasAssigned = false;
-        for (var i = _reads.Count - 1; i >= 0 && _reads[i].Round == 0; i--)
+        var deadline = TimeSpan.MaxValue;
+        for (var i = _reads.Count - 1; i >= 0 && _reads[i].Round > broadcastRound; i--)
+            deadline = _reads[i].AssignedAt + ProbeTimeout;
+        return deadline;
+    }
+
+    /// <summary>
+    /// Answers the unassigned reads whose sender completes a quorum, and assigns the upcoming round to the other unassigned reads. Returns
+    /// whether any read waits for that round.
+    /// </summary>
+    public bool AssignRound(ulong round, ProgressTracker progress)
+    {
+        var start = _reads.FindLastIndex(static read => read.Round != 0) + 1;
+        var end = start;
+        for (var i = start; i < _reads.Count; i++)
         {
-            _reads[i] = _reads[i] with { Round = round };
-            hasAssigned = true;
+            if (_reads[i] is { IsConfirmedBySender: true, Sender: { } sender } && progress.FormsQuorumWith(sender.Member))
+                Respond(_reads[i]);
+            else
+                _reads[end++] = _reads[i] with { Round = round, AssignedAt = step.Now };
         }
 
-        return hasAssigned;
+        _reads.RemoveRange(end, _reads.Count - end);
+        return end > start;
     }
 
     /// <summary>Answers the reads whose round a quorum has confirmed.</summary>
@@ -111,4 +130,14 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
 /// <param name="Round">The round that a quorum must confirm; 0 if none is assigned yet.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct QueuedRead(
-    object? Token, BondView? Sender, ulong RequestId, ReadOnlyMemory<byte> Query, TimeSpan Deadline, ulong Round = 0);
+    object? Token, BondView? Sender, ulong RequestId, ReadOnlyMemory<byte> Query, TimeSpan Deadline, ulong Round = 0)
+{
+    /// <summary>
+    /// Whether the sender was in the leader's term when it forwarded the query. The read had already begun at that time, so the query proves
+    /// the same as a response to a round: the sender had not voted for a later leader before the read.
+    /// </summary>
+    public bool IsConfirmedBySender { get; init; }
+
+    /// <summary>When <see cref="Round"/> was assigned.</summary>
+    public TimeSpan AssignedAt { get; init; }
+}

@@ -22,6 +22,9 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// <summary>The ReadIndex round of the last message. Every message starts a new round.</summary>
     public ulong Round { get; private set; }
 
+    /// <summary>The last round that was sent to all members.</summary>
+    public ulong BroadcastRound { get; private set; }
+
     /// <summary>Whether the commit index has advanced since the last broadcast.</summary>
     public bool HasUnannouncedCommit => log.Committed.Index.Value > _announcedCommit;
 
@@ -42,6 +45,17 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     public void BeginQuiescence() => Broadcast(CreateMessage(StartRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
 
     public void SendHeartbeatTo(BondView bond) => step.Send(bond, CreateMessage(StartRound(), log.Last, [], 0), FrameKind.Heartbeat);
+
+    /// <summary>Starts a round that involves only the voters that responded first to the previous rounds.</summary>
+    public void ProbeFastestQuorum()
+    {
+        var round = StartRound();
+        foreach (var bond in bonds)
+        {
+            if (bond.IsInFastestQuorum)
+                step.Send(bond, CreateMessage(round, log.Last, [], 0), FrameKind.Heartbeat);
+        }
+    }
 
     /// <summary>
     /// Resends the last entry to Rust peers if it is uncommitted. Rust peers acknowledge entries but not heartbeats, so this is the only
@@ -123,6 +137,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         if (settings.ElectionTimeout / 4 < settings.HeartbeatInterval && bonds is { Count: > 0, AllSupportPreVote: true })
             NextHeartbeatAt = step.Now + (settings.ElectionTimeout / 4);
         _announcedCommit = log.Committed.Index.Value;
+        BroadcastRound = Round;
         _isHeartbeatRequested = false;
     }
 

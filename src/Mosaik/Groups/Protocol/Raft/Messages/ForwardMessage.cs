@@ -22,6 +22,9 @@ internal abstract record ForwardMessage
         QueryResponse = 3,
     }
 
+    /// <inheritdoc cref="MessageTail.Term"/>
+    public Term? Term { get; private set; }
+
     /// <summary>Decodes a message, or returns null if it is malformed. Payloads are slices of the message.</summary>
     public static ForwardMessage? Read(ReadOnlyMemory<byte> message, bool supportsExtensions)
     {
@@ -38,8 +41,7 @@ internal abstract record ForwardMessage
         };
         if (value is null || !reader.IsValid() || !MessageTail.TryRead(ref reader, supportsExtensions, out var tail))
             return null;
-        if (value is Command command)
-            command.Term = tail.Term;
+        value.Term = tail.Term;
         return value;
     }
 
@@ -60,11 +62,7 @@ internal abstract record ForwardMessage
             : null;
 
     /// <summary>Commands to append, without the entry kind prefix. The leader acknowledges them only if RequestId is set.</summary>
-    internal sealed record Command(List<ReadOnlyMemory<byte>> Commands, ulong? RequestId) : ForwardMessage
-    {
-        /// <summary>The only term in which the commands may be appended; null means any term.</summary>
-        public Term? Term { get; set; }
-    }
+    internal sealed record Command(List<ReadOnlyMemory<byte>> Commands, ulong? RequestId) : ForwardMessage;
 
     /// <summary>The indices at which the leader appended the commands.</summary>
     internal sealed record CommandAck(ulong RequestId, LogRange AssignedRange) : ForwardMessage;

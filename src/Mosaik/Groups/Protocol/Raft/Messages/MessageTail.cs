@@ -31,7 +31,10 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     /// <summary>Describes the sender's side of a healing network partition. Only messages without log entries include it.</summary>
     public PartitionSide? Side { get; init; }
 
-    /// <summary>For a forwarded call, the term in which it was sent. A leader in any other term ignores the call.</summary>
+    /// <summary>
+    /// The term in which a command or query was forwarded. A leader in any other term ignores the command, and does not count the query as
+    /// a confirmation of its leadership.
+    /// </summary>
     public Term? Term { get; init; }
 
     /// <summary>Whether the leader pauses its heartbeats after this one, because the group is idle.</summary>

@@ -107,13 +107,14 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame EncodeForwardQuery(ReadOnlySpan<byte> query, ulong requestId)
+    public static SharedFrame EncodeForwardQuery(ReadOnlySpan<byte> query, ulong requestId, Term? term = null)
     {
         var frame = SharedFrame.Rent(checked(MaxFixedFieldBytes + query.Length));
         var writer = BeginMessage(frame, RaftMessageKind.Forward);
         writer.WriteVariant((uint)ForwardMessage.Kind.Query);
         writer.WriteBytes(query);
         writer.WriteUInt64(requestId);
+        new MessageTail { Term = term }.Write(ref writer);
         return EndMessage(frame, ref writer);
     }
 
