@@ -1,9 +1,12 @@
 namespace Mosaik.Primitives;
 
-/// <summary>Min and Max functions for <see cref="TimeSpan"/>, which <see cref="Math"/> does not provide.</summary>
+/// <summary>Functions for <see cref="TimeSpan"/>, which <see cref="Math"/> does not provide.</summary>
 internal static class TimeMath
 {
     public static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
 
     public static TimeSpan Max(TimeSpan x, TimeSpan y) => x > y ? x : y;
+
+    /// <summary>Rounds a time down to a multiple of an interval. Periodic timers that are rounded in this way share one wake-up.</summary>
+    public static TimeSpan RoundDown(TimeSpan time, TimeSpan interval) => new(time.Ticks - (time.Ticks % interval.Ticks));
 }

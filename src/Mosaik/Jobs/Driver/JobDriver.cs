@@ -93,7 +93,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     {
         if (Context.Now >= _nextCheckAt)
         {
-            _nextCheckAt = Context.Now + CheckInterval;
+            _nextCheckAt = TimeMath.RoundDown(Context.Now + CheckInterval, CheckInterval); // all queues share one readiness evaluation
             if (Telemetry.HasGaugeListener)
                 Telemetry.Record(GetStatistics());
         }

@@ -10,6 +10,9 @@ internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan EarlyRenewalInterval = TimeSpan.FromSeconds(1);
 
+    // The idle queues of a node renew their leases together, so that the renewals share wake-ups and packets.
+    private static readonly TimeSpan IdleRenewalAlignment = TimeSpan.FromSeconds(10);
+
     private TimeSpan? _leaderSince, _lastBusyAt;
     private long _lastEnqueuedCount;
     private bool _isIdle;
@@ -19,7 +22,7 @@ internal sealed partial class JobSessionCore
     private long LeaseMs => Math.Max((long)Math.Ceiling(_settings.Lease.TotalMilliseconds), IsIdleConfirmed ? JobLimits.MinIdleLeaseMs : 0);
 
     private TimeSpan GetRenewalTime(WorkerProcess localProcess) => IsIdleConfirmed && localProcess.Heartbeat.LeaseMs == LeaseMs
-        ? TimeSpan.FromTicks(localProcess.Heartbeat.RenewalTicks) + TimeSpan.FromMilliseconds(LeaseMs / 2)
+        ? RoundDown(TimeSpan.FromTicks(localProcess.Heartbeat.RenewalTicks) + TimeSpan.FromMilliseconds(LeaseMs / 2), IdleRenewalAlignment)
         : Min(_leases.RenewAt, HasFreeSlotForReadyJob(localProcess) ? TimeSpan.FromTicks(localProcess.Heartbeat.RenewalTicks) + EarlyRenewalInterval : TimeSpan.MaxValue);
 
     // A job can stay unassigned despite a free slot: the queue assigns an interrupted job only to the sender of a command, and a clock jump

@@ -31,7 +31,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     public GroupTime Time { get; } = new(context.Node, wallClockMachine is not null);
 
     /// <summary>The next multiple of the idle interval, so that all idle groups of a node share one timer wake-up.</summary>
-    public TimeSpan NextDeadline => new((((_checkedAt + BusyInterval).Ticks / IdleInterval.Ticks) + 1) * IdleInterval.Ticks);
+    public TimeSpan NextDeadline => TimeMath.RoundDown(_checkedAt + BusyInterval + IdleInterval, IdleInterval);
 
     /// <summary>
     /// Requests the time from a newly connected member. The request precedes all Raft messages, so a new leader already has clock samples

@@ -1,4 +1,5 @@
 using Mosaik.Networking.Driver.Sharing;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
@@ -55,7 +56,7 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext node)
         }
     }
 
-    private static TimeSpan GetNextTickTime(TimeSpan after, TimeSpan interval) => new(((after.Ticks / interval.Ticks) + 1) * interval.Ticks);
+    private static TimeSpan GetNextTickTime(TimeSpan after, TimeSpan interval) => TimeMath.RoundDown(after + interval, interval);
 
     private void Tick()
     {
