@@ -125,7 +125,7 @@ internal sealed partial class RaftWorld
             4 => ("a candidacy of no term", Bytes(RaftFrames.EncodeRequestVote(new Term(TooLarge), from.Peer, ahead))),
             5 => ("an answer of no term", Bytes(RaftFrames.EncodeAppendEntriesResponse(new Term(TooLarge), last.Index, Vote.Granted, default))),
             6 => ("half a candidacy", Bytes(RaftFrames.EncodeRequestVote(later, from.Peer, ahead))[..20]),
-            7 => ("nothing known", [(byte)(9 + _random.NextBelow(100)), 1, 2, 3]),
+            7 => ("nothing known", [(byte)(9 + _random.NextBelow(100) is var kind and not (int)RaftMessageKind.ActivateLevel ? kind : byte.MaxValue), 1, 2, 3]),
             8 => ("an entry without a kind", Bytes(Entries(later, from.Peer, last, []))),
             9 => ("an entry of an unknown kind", Bytes(Entries(later, from.Peer, last, [9, 1]))),
             10 => ("a no-op that says something", Bytes(Entries(later, from.Peer, last, [(byte)EntryKind.NoOp, 1]))),

@@ -18,6 +18,22 @@ internal sealed partial class RaftWorld
             RejectLateBootstrapEntry();
         else
             FloodWithReads();
+        ForwardReadOfEarlierTerm();
+    }
+
+    // Random schedules rarely delay a query until its receiver leads a later term. Such a query must wait for a round.
+    private static void ForwardReadOfEarlierTerm()
+    {
+        var cluster = new RaftCluster();
+        foreach (var name in (string[])["A", "B", "C"])
+            cluster.Start(name, static settings => settings with { InitialVoterCount = 3 });
+        cluster.Mesh();
+        var leader = cluster.Converge();
+        var sender = cluster.Nodes.First(node => node != leader);
+        cluster.Inject(sender.Name, leader.Name, Bytes(RaftFrames.EncodeForwardQuery(default, 1, new Term(leader.Core.Term.Value - 1))));
+        cluster.Deliver(sender.Name, leader.Name);
+        if (leader.Core.PendingCount != 1)
+            throw new InvariantViolationException("READ", $"answers a query of an earlier term without a round; {leader}");
     }
 
     private ClusterNode StartAlone(ClusterNode peer, int voters)
