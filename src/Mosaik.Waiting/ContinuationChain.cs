@@ -8,7 +8,8 @@ namespace Mosaik.Waiting;
 /// <para>Chaining is faster than queuing, because most continuations finish sooner than another thread could wake up. To avoid delaying the
 /// successor, code should schedule a successor only when it is about to await. Additional continuations are queued to the thread
 /// pool.</para> <para>A socket's receive thread starts a chain by <em>collecting</em>: while the thread processes datagrams, the first
-/// continuation that becomes ready is saved instead of queued. The thread runs that continuation afterwards.</para>
+/// continuation that becomes ready is saved instead of queued. The thread runs that continuation afterwards, followed by a
+/// <see cref="ContinuationBatch"/> of further internal continuations.</para>
 /// </remarks>
 internal static class ContinuationChain
 {
@@ -26,6 +27,16 @@ internal static class ContinuationChain
 
     [ThreadStatic]
     private static bool IsHandingOff;
+
+    [ThreadStatic]
+    private static ContinuationBatch? Batch;
+
+    /// <summary>
+    /// Whether this thread's latest chain has run a step of a built-in data type's group or of the QUIC event loop. A receive thread grants
+    /// such a chain more time than application code.
+    /// </summary>
+    [field: ThreadStatic]
+    public static bool HasRunBuiltInStep { get; set; }
 
     /// <summary>
     /// Opens a scope in which the first internal continuation (<see cref="NodeWork"/>) that this thread wakes becomes the successor. This
@@ -45,6 +56,7 @@ internal static class ContinuationChain
     public static void Run(IChainableContinuation work)
     {
         var remainingSuccessors = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be application code, which StandbyThread must not run
+        HasRunBuiltInStep = false;
         try
         {
             for (var next = work; next is not null; (next, Successor) = (Successor, null))
@@ -64,6 +76,9 @@ internal static class ContinuationChain
     /// </summary>
     public static bool TrySetSuccessor(IChainableContinuation work)
     {
+        // A group that runs after all readers of the batch handles the messages of all its peers in one step.
+        if (AcceptsSuccessor && TryAppendToBatch(work))
+            return true;
         if (!AcceptsSuccessor || Successor is not null)
             return false;
         Successor = work;
@@ -71,10 +86,13 @@ internal static class ContinuationChain
     }
 
     /// <summary>
-    /// Starts collecting, so that <see cref="TryCollect"/> saves one continuation for this thread. Collecting is disabled while the thread
+    /// Starts collecting, so that <see cref="TryCollect"/> saves continuations for this thread. Collecting is disabled while the thread
     /// pool is starved, because all of Mosaik's internal work must then run on one fallback thread, the <see cref="StandbyThread"/>.
     /// </summary>
-    public static void BeginCollecting() => IsCollecting = !StarvationMonitor.IsStarved;
+    public static void BeginCollecting(ContinuationBatch batch) => (IsCollecting, Batch) = (!StarvationMonitor.IsStarved, batch);
+
+    /// <summary>Schedules internal work after the other continuations of this thread's batch. Returns false if no continuation is waiting.</summary>
+    public static bool TryAppendToBatch(IChainableContinuation work) => Batch?.TryAdd(work, mayBeFirst: false) == true;
 
     /// <summary>
     /// Moves the scheduled successor to the thread pool. Call this method if the current continuation keeps running instead of awaiting.
@@ -93,8 +111,10 @@ internal static class ContinuationChain
     /// </summary>
     public static bool TryCollect(IChainableContinuation work)
     {
-        if (!IsCollecting || Successor is not null)
+        if (!IsCollecting)
             return false;
+        if (Successor is not null)
+            return Successor.IsNodeWork && Batch?.TryAdd(work, mayBeFirst: true) == true;
         Successor = work;
         return true;
     }

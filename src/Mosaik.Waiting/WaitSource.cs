@@ -47,6 +47,8 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
 
     internal ValueTask UntypedTask => new(this, _version);
 
+    bool IChainableContinuation.IsNodeWork => _isNodeWork;
+
     private bool UsesThreadPool => ReferenceEquals(_scheduler, TaskScheduler.Default);
 
     /// <summary>Registers for cancellation. Call it outside the owner's lock, before returning the task.</summary>

@@ -4,6 +4,20 @@ namespace Mosaik.Waiting.Tests;
 public sealed class ContinuationChainTests
 {
     [Fact]
+    public void A_batch_is_bounded_and_keeps_only_distinct_node_work_in_order()
+    {
+        var batch = new ContinuationBatch();
+        Work[] items = [.. Enumerable.Range(0, ContinuationBatch.Capacity).Select(static _ => new Work(isNodeWork: true))];
+        Assert.False(batch.TryAdd(new Work(isNodeWork: false), mayBeFirst: true));
+        Assert.False(batch.TryAdd(items[0], mayBeFirst: false));
+        Assert.True(batch.TryAdd(items[0], mayBeFirst: true));
+        Assert.All(items, item => Assert.True(batch.TryAdd(item, mayBeFirst: false)));
+        Assert.False(batch.TryAdd(new Work(isNodeWork: true), mayBeFirst: true));
+        Assert.All(items, item => Assert.Same(item, batch.TakeNext()));
+        Assert.Null(batch.TakeNext());
+    }
+
+    [Fact]
     public async Task The_reader_of_an_item_posted_last_continues_on_the_same_thread_when_the_loop_waits_again()
     {
         var input = new Mailbox<int>(4);
@@ -135,5 +149,16 @@ public sealed class ContinuationChainTests
         Assert.True(output.TryPostLast(4)); // no reader is waiting, so the item is queued
         Assert.False(output.TryPostLast(5));
         Assert.Equal(4, await output.ReadAsync());
+    }
+
+    private sealed class Work(bool isNodeWork) : IChainableContinuation
+    {
+        public bool IsNodeWork => isNodeWork;
+
+        public void Queue() => throw new NotSupportedException();
+
+        public void Run() => throw new NotSupportedException();
+
+        public void Execute() => throw new NotSupportedException();
     }
 }

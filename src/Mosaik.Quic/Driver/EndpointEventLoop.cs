@@ -17,7 +17,7 @@ namespace Mosaik.Quic.Driver;
 /// awaits received data. No application code runs under the lock, because continuations are always deferred. The clock is read once per
 /// iteration.</para>
 /// </remarks>
-internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
+internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
 {
     private readonly IEventLoopSteps _steps;
     private readonly DriverLock _lock;
@@ -62,6 +62,8 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     private int ExpectedWriterCount =>
         Math.Max(Volatile.Read(ref _pendingReaderCount), ReferenceEquals(Scheduler, TaskScheduler.Default) ? NodeWorkSlot.WaitingCount : 0);
 
+    bool IChainableContinuation.IsNodeWork => true;
+
     public bool TryEnter()
     {
         if (!_lock.TryEnter())
@@ -98,7 +100,8 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     /// <summary>Releases the lock after a write of <paramref name="length"/> bytes.</summary>
     public void LeaveAfterWrite(int length)
     {
-        Leave(_policy.DecideAfterWrite(Now, length, ExpectedWriterCount, _steps.HasWork));
+        // If more groups are about to run on this thread, one turn after the last group sends the messages of all groups together.
+        Leave(ContinuationChain.TryAppendToBatch(this) ? SendAction.None : _policy.DecideAfterWrite(Now, length, ExpectedWriterCount, _steps.HasWork));
         _policy.OnWriteFinished(_timer.Elapsed);
     }
 
@@ -191,6 +194,14 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
         Volatile.Write(ref _isScheduled, 0);
         _lock.RequestTurn();
     }
+
+    void IChainableContinuation.Run()
+    {
+        ContinuationChain.HasRunBuiltInStep = true;
+        RequestTurn();
+    }
+
+    void IChainableContinuation.Queue() => ScheduleTurn();
 
     /// <summary>Stops the timer. Requires the lock.</summary>
     public void Dispose() => _timer.Dispose();

@@ -21,6 +21,12 @@ internal sealed class AckPolicy(PacketSpaceId space)
     /// </summary>
     public const int AckElicitingByteThreshold = 1200;
 
+    /// <summary>
+    /// After this many packets without a gap or a congestion mark, the sender's window is unlikely to be minimal, and the byte threshold doubles
+    /// to two full packets. The ACK for a request of about 1 KB can then wait for a response that needs an fsync.
+    /// </summary>
+    public const int UncongestedPacketCount = 64;
+
     /// <summary>The local max_ack_delay. It equals the protocol default, so the transport parameter is omitted.</summary>
     public static readonly TimeSpan MaxAckDelay = TimeSpan.FromMilliseconds(25);
 
@@ -33,6 +39,7 @@ internal sealed class AckPolicy(PacketSpaceId space)
     private readonly bool _delaysAcks = space == PacketSpaceId.Application;
     private int _pendingAckElicitingCount;
     private long _unacknowledgedBytes;
+    private long _packetsSinceCongestion;
     private bool _isImmediateAckDue;
     private ulong? _largestReceived;
     private TimeSpan _largestReceivedAt;
@@ -47,11 +54,14 @@ internal sealed class AckPolicy(PacketSpaceId space)
     /// <summary>Whether an ack-eliciting packet has not been acknowledged yet. If so, any outgoing packet should include an ACK frame.</summary>
     public bool IsPending => _pendingAckElicitingCount > 0;
 
+    private int ByteThreshold => _packetsSinceCongestion > UncongestedPacketCount ? 2 * AckElicitingByteThreshold : AckElicitingByteThreshold;
+
     /// <summary>Records an authenticated packet that is not a duplicate.</summary>
     public void OnPacketReceived(
         TimeSpan now, ulong packetNumber, int size, bool ackEliciting, bool congestionExperienced = false)
     {
         var inOrder = _largestReceived is null || packetNumber == _largestReceived + 1;
+        _packetsSinceCongestion = inOrder && !congestionExperienced ? _packetsSinceCongestion + 1 : 0;
         HasUnreportedPackets = true;
         if (_largestReceived is null || packetNumber > _largestReceived)
         {
@@ -72,7 +82,7 @@ internal sealed class AckPolicy(PacketSpaceId space)
     /// <summary>Whether an ACK must be sent now, even in a packet of its own.</summary>
     public bool IsDue(TimeSpan now) =>
         IsPending && (_isImmediateAckDue || now >= Deadline
-            || (_pendingAckElicitingCount >= AckElicitingThreshold && _unacknowledgedBytes >= AckElicitingByteThreshold));
+            || (_pendingAckElicitingCount >= AckElicitingThreshold && _unacknowledgedBytes >= ByteThreshold));
 
     /// <summary>Returns the time since the highest-numbered packet arrived, which is the unscaled value of the ACK Delay field.</summary>
     public TimeSpan GetAckDelay(TimeSpan now) =>

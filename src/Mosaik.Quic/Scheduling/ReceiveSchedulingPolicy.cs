@@ -17,6 +17,9 @@ internal static class ReceiveSchedulingPolicy
     /// <summary>The maximum time spent receiving before responding.</summary>
     private static readonly TimeSpan MaxDrainTime = TimeSpan.FromMicroseconds(50);
 
+    /// <summary>The time after which the remaining readers of a batch move to the thread pool, where they can use other cores.</summary>
+    public static readonly TimeSpan MaxBatchTime = TimeSpan.FromMilliseconds(2);
+
     /// <summary>A reader that runs longer than this adds to the cooldown.</summary>
     private static readonly TimeSpan SlowReaderThreshold = TimeSpan.FromMicroseconds(100);
 
@@ -53,9 +56,13 @@ internal static class ReceiveSchedulingPolicy
     /// <summary>Returns the remaining cooldown after a reader has run.</summary>
     /// <param name="cooldown">The previous remaining cooldown; negative if it has expired.</param>
     /// <param name="runTime">How long the reader ran.</param>
-    public static TimeSpan ComputeCooldown(TimeSpan cooldown, TimeSpan runTime)
+    /// <param name="isBuiltInStep">
+    /// Whether the reader ran a step of a built-in data type's group. Such a step sends packets and wakes threads, so it often exceeds the
+    /// limit for application code, and it would take longer still on another thread.
+    /// </param>
+    public static TimeSpan ComputeCooldown(TimeSpan cooldown, TimeSpan runTime, bool isBuiltInStep = false)
     {
-        if (runTime <= SlowReaderThreshold)
+        if (runTime <= (isBuiltInStep ? WatchdogInterval : SlowReaderThreshold))
             return cooldown;
         // Count at most MaxBlockingTime, because a replacement thread is receiving after that time.
         var blockingTime = runTime < MaxBlockingTime ? runTime : MaxBlockingTime;

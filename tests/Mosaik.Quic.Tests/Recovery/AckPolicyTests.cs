@@ -10,6 +10,29 @@ public sealed class AckPolicyTests
 
     private static TimeSpan At(double ms) => T0 + TimeSpan.FromMilliseconds(ms);
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void An_ack_waits_for_two_full_packets_until_there_is_congestion(bool isMarked)
+    {
+        var (policy, number) = (new AckPolicy(PacketSpaceId.Application), 0UL);
+        while (number < AckPolicy.UncongestedPacketCount)
+            Assert.True(IsDueAfter(Full, 100));
+        Assert.False(IsDueAfter(Full, 100));
+        Assert.True(IsDueAfter(Full, Full));
+        number += isMarked ? 0UL : 1UL;
+        policy.OnPacketReceived(T0, number++, Full, ackEliciting: true, congestionExperienced: isMarked);
+        Assert.True(IsDueAfter(Full, 100));
+
+        bool IsDueAfter(params int[] sizes)
+        {
+            policy.OnAckSent();
+            foreach (var size in sizes)
+                policy.OnPacketReceived(T0, number++, size, ackEliciting: true);
+            return policy.IsDue(T0);
+        }
+    }
+
     [Fact]
     public void One_packet_waits_25_ms_and_two_do_not_wait()
     {

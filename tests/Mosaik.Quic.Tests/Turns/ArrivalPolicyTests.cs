@@ -26,6 +26,12 @@ public sealed class ArrivalPolicyTests
         TimeSpan.FromMicroseconds(expected),
         ReceiveSchedulingPolicy.ComputeCooldown(TimeSpan.FromMicroseconds(cooldown), TimeSpan.FromMicroseconds(run)));
 
+    [Theory]
+    [InlineData(5000, 0)]
+    [InlineData(6000, 120_000)]
+    public void A_built_in_step_may_run_for_one_watchdog_interval(int run, int expected) => Assert.Equal(
+        TimeSpan.FromMicroseconds(expected), ReceiveSchedulingPolicy.ComputeCooldown(TimeSpan.Zero, TimeSpan.FromMicroseconds(run), isBuiltInStep: true));
+
     [Fact]
     public void One_slow_reader_is_tolerated_and_two_disable_inlining()
     {

@@ -123,7 +123,7 @@ internal sealed class ReceiveLoop : IDisposable
         if (count == 0)
             return datagramCount == 0 || !_isClosing; // closing the socket can look like an empty datagram
         if (_supervisor.CanRunInline)
-            ContinuationChain.BeginCollecting();
+            ContinuationChain.BeginCollecting(_supervisor.Batch);
         _receiver.OnReceivedBatch(_batch.AsSpan(0, count));
         return true;
     }

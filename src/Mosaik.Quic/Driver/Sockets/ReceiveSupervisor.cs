@@ -45,6 +45,9 @@ internal sealed class ReceiveSupervisor : IDisposable
     /// <summary>Whether the receive thread may run a continuation inline now.</summary>
     public bool CanRunInline => !_hasStuckThread && ReceiveSchedulingPolicy.AllowsInlining(GetRemainingCooldown(Elapsed));
 
+    /// <summary>The continuations that <see cref="RunInline"/> runs after the first one.</summary>
+    public ContinuationBatch Batch { get; } = new();
+
     private static TimeProvider Clock => TimeProvider.System;
 
     private TimeSpan Elapsed => Clock.GetElapsedTime(_epoch);
@@ -68,16 +71,14 @@ internal sealed class ReceiveSupervisor : IDisposable
         if (Volatile.Read(ref _isClosed))
         {
             ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
+            Batch.QueueAll();
             return TryResumeReceiving(runningState, idleState);
         }
 
         // Likewise, either the watchdog sees this run, or this thread sees that the watchdog is asleep.
         if (!Volatile.Read(ref _isWatching))
             WakeWatchdog();
-        var start = Elapsed;
-        ContinuationChain.Run(work);
-        var end = Elapsed;
-        Volatile.Write(ref _cooldownUntil, (end + ReceiveSchedulingPolicy.ComputeCooldown(GetRemainingCooldown(end), end - start)).Ticks);
+        RunBatch(work);
         return TryResumeReceiving(runningState, idleState);
     }
 
@@ -93,6 +94,7 @@ internal sealed class ReceiveSupervisor : IDisposable
             Volatile.Write(ref _isClosed, true);
             Monitor.Pulse(_lock);
             Interlocked.MemoryBarrier();
+            Batch.QueueAll();
             var state = Volatile.Read(ref _state);
             if (IsRunning(state) && Interlocked.CompareExchange(ref _state, state + 1, state) == state)
                 return;
@@ -106,6 +108,22 @@ internal sealed class ReceiveSupervisor : IDisposable
     private static bool IsRunning(long state) => (state & 1) != 0;
 
     private TimeSpan GetRemainingCooldown(TimeSpan time) => TimeSpan.FromTicks(Volatile.Read(ref _cooldownUntil)) - time;
+
+    private void RunBatch(IChainableContinuation first)
+    {
+        var batchStart = Elapsed;
+        var start = batchStart;
+        for (var work = first; work is not null; work = Batch.TakeNext())
+        {
+            ContinuationChain.Run(work);
+            var end = Elapsed;
+            var cooldown = ReceiveSchedulingPolicy.ComputeCooldown(GetRemainingCooldown(end), end - start, ContinuationChain.HasRunBuiltInStep);
+            Volatile.Write(ref _cooldownUntil, (end + cooldown).Ticks);
+            if (end - batchStart >= ReceiveSchedulingPolicy.MaxBatchTime)
+                Batch.QueueAll();
+            start = end;
+        }
+    }
 
     private bool TryResumeReceiving(long runningState, long idleState)
     {
@@ -174,5 +192,6 @@ internal sealed class ReceiveSupervisor : IDisposable
             _receiveThread = _startThread((state + 1) / 2);
         else
             _hasStuckThread = false;
+        Batch.QueueAll();
     }
 }

@@ -79,6 +79,7 @@ internal sealed partial class GroupDriver
         while (!_shutdown.ShouldStopLoop)
         {
             ContinuationChain.QueueSuccessor(); // a caller that the previous step has completed must not wait for the state machine
+            ContinuationChain.HasRunBuiltInStep = _components.Machine.LargeState is not null;
             var effects = Step();
             var hasWork = effects is null ? _loop.HasItems : FinishStep(effects);
             if (effects is not null && _membership.MustRestart)

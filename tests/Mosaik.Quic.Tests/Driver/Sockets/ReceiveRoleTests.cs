@@ -86,6 +86,21 @@ public sealed class ReceiveRoleTests
         Assert.NotSame(delivered, await ran.Task.WaitAsync(TestTimeout));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_continuation_that_blocks_does_not_stall_the_rest_of_its_batch(bool isClosed)
+    {
+        using var receivers = new Receivers(isClosed ? TestTimeout * 2 : null);
+        using var release = new ManualResetEventSlim();
+        Assert.True(receivers.Role.Batch.TryAdd(new Work(release.Set, null), mayBeFirst: true));
+        var blocked = await receivers.BlockAsync(release);
+        if (isClosed)
+            receivers.Close();
+        Assert.True(blocked.Join(TestTimeout));
+        Assert.True(release.IsSet);
+    }
+
     /// <summary>Simulates a socket's receive threads, with a queue of continuations in place of the network.</summary>
     private sealed class Receivers : IDisposable
     {
@@ -200,7 +215,9 @@ public sealed class ReceiveRoleTests
     {
         public ManualResetEventSlim? Gate => gate;
 
-        public void Queue() => throw new NotSupportedException();
+        public bool IsNodeWork => true;
+
+        public void Queue() => ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
 
         public void Run() => action();
 

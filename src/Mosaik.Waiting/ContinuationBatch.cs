@@ -1,0 +1,43 @@
+namespace Mosaik.Waiting;
+
+/// <summary>
+/// The internal continuations that wait for a receive thread, which runs them one after another instead of waking a pool thread for each.
+/// Thread-safe, so that a watchdog can move the continuations to the thread pool if the receive thread blocks.
+/// </summary>
+internal sealed class ContinuationBatch
+{
+    public const int Capacity = 256;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<IChainableContinuation> _continuations = new();
+
+    /// <summary>Adds a continuation. Returns false if the caller must schedule the continuation in another way.</summary>
+    /// <param name="work">The continuation. Application code is refused.</param>
+    /// <param name="mayBeFirst">
+    /// Whether the batch may be empty. A running continuation must pass false, because the watchdog empties the batch only once.
+    /// </param>
+    public bool TryAdd(IChainableContinuation work, bool mayBeFirst)
+    {
+        lock (_lock)
+        {
+            if (!work.IsNodeWork || _continuations.Count == Capacity || (_continuations.Count == 0 && !mayBeFirst))
+                return false;
+            if (!_continuations.Contains(work))
+                _continuations.Enqueue(work);
+            return true;
+        }
+    }
+
+    public IChainableContinuation? TakeNext()
+    {
+        lock (_lock)
+            return _continuations.TryDequeue(out var work) ? work : null;
+    }
+
+    /// <summary>Moves all continuations to other threads.</summary>
+    public void QueueAll()
+    {
+        while (TakeNext() is { } work)
+            work.Queue();
+    }
+}
