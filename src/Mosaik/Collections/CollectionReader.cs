@@ -150,6 +150,11 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, codec, arguments), arguments, cancellationToken);
 
+    /// <summary>Submits a write whose encoder uses <see cref="CommandWriter.EncodeInEntry"/>.</summary>
+    private protected ValueTask<Revision> SubmitInEntryAsync<TArguments, TValue>(
+        Func<TArguments, ValueCodec<TValue>, ReadOnlyMemory<byte>> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
+        ExecuteAsync(EncodeAndValidate(encode, codec, arguments), arguments, cancellationToken);
+
     /// <summary>Submits a conditional write and returns whether it took effect.</summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
@@ -220,19 +225,22 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
     }
 
-    private long ReserveQuota(byte[] command, int items) => Instance.Group.Quota.Reserve(
+    private long ReserveQuota(ReadOnlyMemory<byte> command, int items) => Instance.Group.Quota.Reserve(
         command.Length + ((long)items * CollectionCore.MaxItemOverhead),
         (Instance, command),
         static write => write.Instance.CreateCore!().EstimateGrowth(write.command, write.Instance.PublishedState)); // null only for a table, which does not use this method
 
     private ValueTask<T> SubmitAfterMigrationAsync<TArguments, T>(
-        byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, RetrySettings retry, CancellationToken cancellationToken) =>
-        Instance.Gate!.RunWhenOpenAsync(arguments, () => submit(command, command, retry, cancellationToken), retry.Timeout, cancellationToken); // set while migrating
+        ReadOnlyMemory<byte> command, TArguments arguments, Func<byte[], ReadOnlyMemory<byte>, RetrySettings, CancellationToken, ValueTask<T>> submit, RetrySettings retry, CancellationToken cancellationToken) =>
+        Instance.Gate!.RunWhenOpenAsync(arguments, () => submit([], command, retry, cancellationToken), retry.Timeout, cancellationToken); // set while migrating
 
-    private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
-        Encode(static (args, encode) => encode(args), encode, arguments);
+    private ReadOnlyMemory<byte> Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
+        EncodeAndValidate(static (args, encode) => encode(args), encode, arguments);
 
-    private byte[] Encode<TArguments, TState>(Func<TArguments, TState, byte[]> encode, TState state, TArguments arguments)
+    private ReadOnlyMemory<byte> Encode<TArguments, TState>(Func<TArguments, TState, byte[]> encode, TState state, TArguments arguments) =>
+        EncodeAndValidate(static (args, call) => call.encode(args, call.state), (encode, state), arguments);
+
+    private ReadOnlyMemory<byte> EncodeAndValidate<TArguments, TState>(Func<TArguments, TState, ReadOnlyMemory<byte>> encode, TState state, TArguments arguments)
     {
         ThrowIfDisposed();
         try
@@ -248,14 +256,14 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<Revision> ExecuteAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken, int items = 1)
+    private async ValueTask<Revision> ExecuteAsync<TArguments>(ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, int items = 1)
     {
         var reservedBytes = ReserveQuota(command, items);
         try
         {
             var write = Instance.IsMigrating
                 ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, WriteRetry, cancellationToken)
-                : Instance.Group.ExecuteEncodedAsync(command, command, WriteRetry, cancellationToken);
+                : Instance.Group.ExecuteEncodedAsync([], command, WriteRetry, cancellationToken);
             return new Revision((await write.ConfigureAwait(false)).Value);
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
@@ -270,14 +278,14 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(
-        byte[] command, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null)
+        ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null)
     {
         var reservedBytes = ReserveQuota(command, items: 1);
         try
         {
             var write = Instance.IsMigrating
                 ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, WriteRetry with { Rebuild = rebuild }, cancellationToken)
-                : Instance.Group.ExecuteEncodedWithReplyAsync(command, command, WriteRetry with { Rebuild = rebuild }, cancellationToken);
+                : Instance.Group.ExecuteEncodedWithReplyAsync([], command, WriteRetry with { Rebuild = rebuild }, cancellationToken);
             return await write.ConfigureAwait(false);
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)

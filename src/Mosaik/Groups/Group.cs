@@ -139,10 +139,21 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// </param>
     /// <param name="retry">How long to wait for a leader, and when to resubmit the command.</param>
     /// <param name="cancellationToken">Cancels the wait and further retries. The command may still be executed.</param>
-    internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
+    internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, ReadOnlyMemory<byte> encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.AppendedCall, Scheduler), retry, cancellationToken);
         return WithTracing(call, AwaitIndexAsync(command, call, cancellationToken));
+    }
+
+    /// <summary>Executes an encoded command, including its headers, and retries the command only until this handle is disposed.</summary>
+    internal ValueTask<LogIndex> ExecuteEncodedWhileOpenAsync(TCommand command, byte[] encoded, CallOptions options)
+    {
+        ThrowIfDisposed();
+        var call = new CommandCall([encoded], encoded.Length, SubmitMode.AppendedCall, Scheduler);
+        if (options.Timeout != TimeSpan.Zero)
+            call.EnableRetries(RetrySettings.FromOptions(options), _groups.Context.Now, deduplicatedCall: null, CancellationToken.None);
+        call.Retry?.GetRetryBlocker = CreateRetryVeto([]);
+        return WithTracing(Submit(call), AwaitIndexAsync(command, call, CancellationToken.None));
     }
 
     private protected TaskScheduler Scheduler => _groups.Context.Scheduler;

@@ -90,7 +90,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     }
 
     /// <summary>Like <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, but returns the state machine's reply.</summary>
-    internal ValueTask<ReplyAt<TReply>> ExecuteEncodedWithReplyAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
+    internal ValueTask<ReplyAt<TReply>> ExecuteEncodedWithReplyAsync(TCommand command, ReadOnlyMemory<byte> encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler), retry, cancellationToken);
         return WithTracing(call, AwaitReplyAsync(command, call, cancellationToken));

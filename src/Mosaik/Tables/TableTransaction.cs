@@ -22,8 +22,9 @@ public sealed class TableTransaction<TKey, TValue>
     private readonly List<ReadCondition> _conditions = [];
     private readonly List<RowWrite> _writes = [];
 
-    // The row that the transaction sees for each key that it has read or written.
-    private readonly Dictionary<byte[], TableItem?> _rowsByKey = new(EncodedKeyComparer.Instance);
+    // The row that the transaction sees for each key that it has read or written. Most transactions never read their own writes, so a
+    // written row is kept as its content until TryGetSeenRow needs the row.
+    private readonly Dictionary<byte[], (TableItem? Row, byte[]? WrittenContent)> _rowsByKey = new(EncodedKeyComparer.Instance);
 
     // A copy-on-write view of the table with the transaction's writes applied. Only range reads create and update it.
     private RowIndex? _overlay;
@@ -71,7 +72,7 @@ public sealed class TableTransaction<TKey, TValue>
     public void Set(TKey key, TValue value, RowLifetime lifetime = default)
     {
         var sortKey = _codec.EncodeSortKey(key);
-        if (!_rowsByKey.TryGetValue(sortKey, out var originalRow) && _overlay is not null && _conditions.Exists(read => read.Covers(sortKey)))
+        if (!TryGetSeenRow(sortKey, out var originalRow) && _overlay is not null && HasRead(sortKey))
             originalRow = _state.Items.Find(sortKey);
         AddWrite(_codec.EncodeSet(sortKey, key, value, lifetime, originalRow));
     }
@@ -107,11 +108,23 @@ public sealed class TableTransaction<TKey, TValue>
     private TableItem? Read(byte[] sortKey)
     {
         ThrowIfClosed();
-        if (_rowsByKey.TryGetValue(sortKey, out var item))
+        if (TryGetSeenRow(sortKey, out var item))
             return item;
         item = _state.Items.Find(sortKey);
         AddCondition(ReadCondition.FromKey(sortKey, item?.Revision ?? 0));
-        return _rowsByKey[sortKey] = item;
+        _rowsByKey[sortKey] = (item, null);
+        return item;
+    }
+
+    private bool HasRead(byte[] sortKey) => _conditions.Exists(read => read.Covers(sortKey));
+
+    private bool TryGetSeenRow(byte[] sortKey, out TableItem? row)
+    {
+        var isSeen = _rowsByKey.TryGetValue(sortKey, out var seen);
+        if (seen.WrittenContent is { } content)
+            _rowsByKey[sortKey] = seen = (TableItem.Create(new SavedRow(sortKey, content, 0, 0, 0, TableChangeKind.Set)), null);
+        row = seen.Row;
+        return isSeen;
     }
 
     private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range)
@@ -130,7 +143,7 @@ public sealed class TableTransaction<TKey, TValue>
             if (_writes[_overlayWriteCount].Kind == WriteKind.Enqueue)
                 continue;
             var sortKey = _writes[_overlayWriteCount].SortKey;
-            if (_rowsByKey[sortKey] is { } writtenRow)
+            if (Read(sortKey) is { } writtenRow)
                 _overlay.Put(writtenRow);
             else if (_overlay.Find(sortKey) is { } removedRow)
                 _overlay.Remove(removedRow);
@@ -158,7 +171,7 @@ public sealed class TableTransaction<TKey, TValue>
         _commandBytes += write.CountBytes();
         _writes.Add(write);
         if (write.Kind != WriteKind.Enqueue)
-            _rowsByKey[write.SortKey] = write.Kind == WriteKind.Set ? TableItem.Create(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
+            _rowsByKey[write.SortKey] = (null, write.Kind == WriteKind.Set ? write.Content : null);
     }
 
     private void ThrowIfClosed()

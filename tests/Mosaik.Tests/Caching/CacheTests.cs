@@ -31,6 +31,17 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
+    public void Canceling_a_write_ends_only_the_wait_of_its_caller() => _world.Run(async () =>
+    {
+        var caches = await OpenAsync(2);
+        using var cancellation = new CancellationTokenSource();
+        var canceledWrite = caches[0].SetAsync("a", 1, cancellationToken: cancellation.Token).AsTask();
+        cancellation.Cancel();
+        await caches[0].SetAsync("b", 2);
+        Assert.Equal((true, 2), (canceledWrite.IsCanceled, caches[1].Count));
+    });
+
+    [Fact]
     public void An_awaited_write_is_visible_on_all_nodes() => _world.Run(async () =>
     {
         var caches = await OpenAsync(3);

@@ -1,6 +1,7 @@
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
 using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
 
@@ -66,6 +67,39 @@ public sealed class TableFormatTests
             bytes[random.Next(bytes.Length)] = (byte)random.Next(256);
             return random.Next(5) == 0 ? bytes[..random.Next(bytes.Length)] : bytes;
         }
+    }
+
+    [Fact]
+    public void The_batch_reader_accepts_the_same_bytes_as_the_serializer()
+    {
+        var job = new RowWrite(WriteKind.Enqueue, [1], new byte[TableOutbox.IdBytes + 1]);
+        var withJob = new TableCommand.BatchWithJobs(new(7, 1, 0), [new([new([1], [2], TableLimits.MaxTransactionRows, 0)], [job]), new([], [], 300)]);
+        foreach (var batch in (byte[][])[Log[2].Encode(), Log[3].Encode(), withJob.Encode()])
+        {
+            for (var i = 0; i < batch.Length; i++)
+            {
+                Compare(batch[..i]);
+                for (var value = 0; value <= byte.MaxValue; value++)
+                {
+                    Compare([.. batch[..i], (byte)value, .. batch[(i + 1)..]]);
+                    Compare([.. batch[..i], (byte)value, .. batch[i..]]);
+                }
+            }
+        }
+
+        static void Compare(byte[] bytes)
+        {
+            var isValid = PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command, PostcardForm.Canonical).IsSuccess && command switch
+            {
+                TableCommand.Batch batch => IsWithinLimits(batch.Number, batch.Proposals) && !batch.HasJobs(),
+                TableCommand.BatchWithJobs batch => IsWithinLimits(batch.Number, batch.Proposals),
+                _ => false,
+            };
+            Assert.True(isValid == EncodedProposal.IsValidBatch(bytes), Convert.ToHexString(bytes));
+        }
+
+        static bool IsWithinLimits(CommandNumber number, Proposal[] proposals) => number.Session != 0
+            && proposals.All(static proposal => proposal.CountReadRows() <= TableLimits.MaxTransactionRows && proposal.Writes.All(static write => write.IsValid()));
     }
 
     [Fact]

@@ -7,7 +7,7 @@ namespace Mosaik.Caching.Driver;
 /// <content>The operations that cache handles call, and the state of pending calls.</content>
 internal sealed partial class CacheDriver
 {
-    private readonly Queue<(long Number, Completion Delivered, bool IsLarge)> _pendingWrites = [], _pendingLargeWrites = [];
+    private readonly Queue<(long Number, PendingWrite Delivered, bool IsLarge)> _pendingWrites = [], _pendingLargeWrites = [];
     private readonly Dictionary<Lookup, LookupWaiters> _waiters = [];
     private (int Count, PeerId Peer) _unconfirmedWrites;
 
@@ -37,7 +37,7 @@ internal sealed partial class CacheDriver
 
     public ValueTask WriteAsync(byte[] key, byte[]? value, Expiry expiry, CancellationToken cancellationToken)
     {
-        var completion = new Completion(_context.Scheduler);
+        var completion = new PendingWrite(_context.Scheduler);
         lock (_lock)
         {
             ThrowIfClosed();
@@ -51,7 +51,7 @@ internal sealed partial class CacheDriver
 
     public ValueTask RemoveByPrefixAsync(byte[] prefix, CancellationToken cancellationToken)
     {
-        var completion = new Completion(_context.Scheduler);
+        var completion = new PendingWrite(_context.Scheduler);
         lock (_lock)
         {
             ThrowIfClosed();
@@ -225,11 +225,11 @@ internal sealed partial class CacheDriver
             Complete(write.Number, _pendingLargeWrites.Dequeue().Delivered);
     }
 
-    private void Complete(long sequenceNumber, Completion completion)
+    private void Complete(long sequenceNumber, PendingWrite completion)
     {
         if (_core.FindPeerWithoutAck(sequenceNumber) is { } peer)
             _unconfirmedWrites = (_unconfirmedWrites.Count + 1, peer);
-        completion.TrySetResult();
+        completion.Complete();
     }
 
     /// <summary>Runs outside the lock, because loggers and meter listeners call application code.</summary>
@@ -251,13 +251,43 @@ internal sealed partial class CacheDriver
         foreach (var waiters in _waiters.Values)
             waiters.Result.TrySetException(CreateClosedException());
         while (_pendingWrites.TryDequeue(out var write) || _pendingLargeWrites.TryDequeue(out write))
-            write.Delivered.TrySetException(CreateClosedException());
+            write.Delivered.Complete(CreateClosedException());
     }
 
     private void ThrowIfClosed()
     {
         if (_isClosed)
             throw CreateClosedException();
+    }
+
+    /// <summary>The wait of one write's only caller. It takes one object and no lock, whereas a <see cref="Completion"/> takes four objects.</summary>
+    private sealed class PendingWrite(TaskScheduler scheduler) : WaitSource<bool>(scheduler)
+    {
+        private int _isCompleted;
+
+        public ValueTask WaitAsync(CancellationToken cancellationToken)
+        {
+            Token = cancellationToken;
+            RegisterCancellation();
+            return UntypedTask;
+        }
+
+        public void Complete(Exception? error = null)
+        {
+            if (Interlocked.Exchange(ref _isCompleted, 1) != 0)
+                return;
+            if (error is null)
+                Succeed(true);
+            else
+                Fail(error);
+        }
+
+        protected override void TryCancel(CancellationToken token) => Complete(new OperationCanceledException(token));
+
+        protected override void OnReleased()
+        {
+            // The object is not reused, because a canceled write stays in the queue until it is acknowledged.
+        }
     }
 
     /// <summary>The local callers that wait for one lookup.</summary>

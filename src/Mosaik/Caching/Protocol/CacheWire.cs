@@ -12,16 +12,17 @@ internal static class CacheWire
     /// <summary>The limit on the length of one list in a message. Senders stay far below it.</summary>
     private const int MaxItems = 65_536;
 
+    private const int EstimatedHeaderBytes = 128, MaxPreallocatedItems = 64;
+
     private delegate void ItemWriter<T>(ref CacheFieldWriter output, T item);
 
     private delegate T ItemReader<T>(ref CacheFieldReader input);
 
     public static void Encode(CacheMessage message, IBufferWriter<byte> writer)
     {
-        var output = new CacheFieldWriter(message.Timestamp);
+        var output = new CacheFieldWriter(message.Timestamp, writer, EstimatedHeaderBytes + message.Writes.Sum(static record => record.Bytes));
         try
         {
-            output.Reserve(message.Writes.Sum(static record => record.Bytes));
             output.WriteId(message.SenderId);
             output.WriteNumber(message.Timestamp);
             output.WriteNumber(message.ValueCount);
@@ -77,7 +78,7 @@ internal static class CacheWire
 
             if (message.SupportsExtensions)
                 WriteExtension(ref output, message);
-            writer.Write(output.WrittenSpan);
+            output.Complete();
         }
         finally
         {
@@ -179,15 +180,20 @@ internal static class CacheWire
     /// Writes the fields of a message. A timestamp is encoded as its age at the message's send time. This is compact, and rules out
     /// timestamps later than the send time.
     /// </summary>
-    private ref struct CacheFieldWriter(long sendTime) : IDisposable
+    private ref struct CacheFieldWriter(long sendTime, IBufferWriter<byte> destination, int estimatedBytes) : IDisposable
     {
-        private PostcardWriter _writer = new([]);
+        private PostcardWriter _writer = new(destination.GetSpan(estimatedBytes));
 
-        public readonly ReadOnlySpan<byte> WrittenSpan => _writer.Written;
+        /// <summary>Commits the message to the destination. The message is copied only if it has outgrown the destination's buffer.</summary>
+        public readonly void Complete()
+        {
+            if (_writer.UsesPooledBuffer)
+                destination.Write(_writer.Written);
+            else
+                destination.Advance(_writer.Position);
+        }
 
         public void Dispose() => _writer.Dispose();
-
-        public void Reserve(int bytes) => _writer.Reserve(bytes);
 
         public void WriteId(ulong id) => BinaryPrimitives.WriteUInt64LittleEndian(_writer.Take(sizeof(ulong)), id);
 
@@ -277,7 +283,9 @@ internal static class CacheWire
 
         public void ReadList<T>(List<T> items, ItemReader<T> read, int max = MaxItems)
         {
-            for (var remainingCount = ReadNumber(max); remainingCount > 0 && !HasFailed; remainingCount--)
+            var remainingCount = ReadNumber(max);
+            items.EnsureCapacity((int)Math.Min(remainingCount, MaxPreallocatedItems));
+            for (; remainingCount > 0 && !HasFailed; remainingCount--)
                 items.Add(read(ref this));
         }
 

@@ -27,7 +27,8 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     /// <inheritdoc/>
     public override byte[] PreserveUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement)
     {
-        if (!TryDecode(stored, out var storedValue))
+        // JSON without an object, such as a number or a string, has no properties.
+        if (!stored.Contains((byte)'{') || !TryDecode(stored, out var storedValue))
             return replacement;
         var roundTripJson = Serialize(storedValue);
         if (stored.SequenceEqual(roundTripJson) || CreateView(stored, roundTripJson) is not { HasUnknownProperties: true } storedView)

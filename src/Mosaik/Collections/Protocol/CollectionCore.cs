@@ -63,7 +63,7 @@ internal abstract partial class CollectionCore
     /// Returns how many bytes a command would add to a state. The result may be zero or negative. Call it on a scratch instance, because it
     /// overwrites this instance's state.
     /// </summary>
-    public long EstimateGrowth(byte[] command, CollectionState state)
+    public long EstimateGrowth(ReadOnlyMemory<byte> command, CollectionState state)
     {
         Restore(state);
         if (Count > 1)

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
@@ -19,21 +20,11 @@ internal ref struct CommandWriter : IDisposable
     /// <param name="tag">The command's tag.</param>
     /// <param name="arguments">The caller's arguments.</param>
     /// <param name="writeFields">Writes the arguments.</param>
-    [SkipLocalsInit]
-    public static byte[] Encode<T>(uint tag, T arguments, FieldWriter<T> writeFields)
-    {
-        var writer = new CommandWriter(stackalloc byte[StackBufferSize]);
-        try
-        {
-            writer._writer.WriteVariant(tag);
-            writeFields(ref writer, arguments);
-            return writer._writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
-    }
+    public static byte[] Encode<T>(uint tag, T arguments, FieldWriter<T> writeFields) => Encode([], tag, arguments, writeFields);
+
+    /// <summary>Encodes a command after the kind byte of a log entry, so that a leader can append the array without copying it.</summary>
+    public static ReadOnlyMemory<byte> EncodeInEntry<T>(uint tag, T arguments, FieldWriter<T> writeFields) =>
+        Encode([(byte)EntryKind.Command], tag, arguments, writeFields).AsMemory(1);
 
     /// <summary>Encodes a command with a list.</summary>
     /// <param name="tag">The command's tag.</param>
@@ -134,6 +125,23 @@ internal ref struct CommandWriter : IDisposable
     }
 
     public void WriteVarint(long number) => _writer.WriteUInt64((ulong)number);
+
+    [SkipLocalsInit]
+    private static byte[] Encode<T>(ReadOnlySpan<byte> prefix, uint tag, T arguments, FieldWriter<T> writeFields)
+    {
+        var writer = new CommandWriter(stackalloc byte[StackBufferSize]);
+        try
+        {
+            writer._writer.WriteRaw(prefix);
+            writer._writer.WriteVariant(tag);
+            writeFields(ref writer, arguments);
+            return writer._writer.Written.ToArray();
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
 }
 
 /// <summary>Writes fields of a command.</summary>

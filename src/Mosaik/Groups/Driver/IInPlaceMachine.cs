@@ -3,9 +3,6 @@ namespace Mosaik.Groups.Driver;
 /// <summary>
 /// A state machine that reads encoded commands directly from the log's memory, so that the group neither decodes nor copies them.
 /// </summary>
-/// <remarks>
-/// The group must not enable <c>AgreesOnTime</c> or <c>RepeatableCalls</c>, because those options add a header to each command.
-/// </remarks>
 internal interface IInPlaceMachine<TReply>
 {
     /// <summary>Applies consecutive commands. The command buffers are immutable, so the state machine may keep references to them.</summary>

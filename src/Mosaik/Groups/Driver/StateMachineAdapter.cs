@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
 using Mosaik.Groups.Backups.Protocol;
@@ -26,6 +27,9 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
     private readonly List<(int Offset, UniqueId Id)> _newCallIds = [];
+
+    // The commands of the current batch without their headers. The list is used only for an in-place state machine whose commands have headers.
+    private readonly List<ReadOnlyMemory<byte>> _payloads = [];
     private GroupContext? _context;
     private StateMachineUsage _usage;
     private TCommand[] _batch = [];
@@ -145,6 +149,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>The user's state machine. A rebuild may replace it with a new instance.</summary>
     private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
 
+    private bool HasHeaders => Time is not null || Deduplication is not null;
+
     /// <summary>
     /// Attaches the state machine to a group. If the state machine still has state from an earlier group, the loop resets that state first.
     /// </summary>
@@ -181,11 +187,14 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         var firstIndex = context.Committed.Index.Value + 1;
         DateTimeOffset? startedAt = Tracing.IsEnabled ? Tracing.Now : null;
         var first = 0;
-        for (int i = 0, end = AppliesInPlace ? 0 : commands.Length; i < end; i++)
+        for (int i = 0, end = AppliesInPlace && !HasHeaders ? 0 : commands.Length; i < end; i++)
         {
-            if (!TryDecode(commands[i].Span, out var id, out _batch[i]!)) // the value is not used on failure
+            var payload = commands[i].Span;
+            if (!TryStripHeaders(ref payload, out var id) || !(AppliesInPlace || CommandCodec.TryDecode(payload, out _batch[i]!))) // the value is not used on failure
                 throw new MosaikDecodeException(
                     $"committed command {firstIndex + (ulong)i} is not a valid {typeof(TCommand).GetDisplayName()}", 0);
+            if (AppliesInPlace)
+                _payloads.Add(commands[i][^payload.Length..]);
             if (Time is { } time && time.IsChangedBy(commands[i].Span, out var timestamp))
             {
                 // Commands that are applied together must have the same timestamp.
@@ -215,6 +224,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         }
 
         _newCallIds.Clear();
+        _payloads.Clear();
         if (startedAt is { } applyStartedAt)
             Traces?.OnApplied(LogRange.FromBounds(firstIndex, firstIndex + (ulong)commands.Length - 1), context.Term, applyStartedAt, Tracing.Now);
         OnBatchApplied(commands.Length, firstIndex, context.AwaitedRange);
@@ -346,6 +356,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         var applyContext = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LogPosition) { FeatureLevel = context.Level };
         if (Time is not null)
             applyContext = applyContext with { Time = Time.Current };
+        if (_payloads.Count > 0)
+            entries = CollectionsMarshal.AsSpan(_payloads);
         Apply(_batch.AsSpan(first, end - first), entries[first..end], first, applyContext.Advance(first));
         Watchdog?.End();
     }

@@ -24,16 +24,16 @@ internal sealed class ContentionManager(GroupsContext context)
     private readonly Dictionary<byte[], LinkedList<Waiter>> _queues = new(EncodedKeyComparer.Instance);
     private readonly List<(ReadCondition Keys, uint Conflicts, TimeSpan Until)> _starvingTransactions = [];
 
-    public void OnRejected(Proposal proposal, ReadCondition condition, TimeSpan roundTrip)
+    public void OnRejected(uint conflicts, ReadCondition condition, TimeSpan roundTrip)
     {
-        if (proposal.Conflicts < StarvationThreshold)
+        if (conflicts < StarvationThreshold)
             return;
-        var pause = Math.Min(Math.Clamp(roundTrip.Ticks, MinPause.Ticks, MaxPause.Ticks) * proposal.Conflicts, MaxPause.Ticks);
+        var pause = Math.Min(Math.Clamp(roundTrip.Ticks, MinPause.Ticks, MaxPause.Ticks) * conflicts, MaxPause.Ticks);
         lock (_lock)
         {
             if (_starvingTransactions.Count == MaxStarvingTransactions)
                 _starvingTransactions.RemoveAt(0);
-            _starvingTransactions.Add((condition, proposal.Conflicts, context.Now + new TimeSpan(pause)));
+            _starvingTransactions.Add((condition, conflicts, context.Now + new TimeSpan(pause)));
         }
     }
 

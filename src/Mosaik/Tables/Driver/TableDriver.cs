@@ -83,14 +83,14 @@ internal sealed class TableDriver
     }
 
     /// <summary>Applies committed commands. Runs on the group's event loop.</summary>
-    public void Apply(ReadOnlySpan<byte[]> commands, in ApplyContext context)
+    public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in ApplyContext context)
     {
         lock (_lock)
         {
             var (revision, previousExpiry, previousExpiredCount, hadLeases) = (_core.Revision, _core.NextExpiry, _core.ExpiredRowCount, _core.Leases.Count > 0);
             var previousTime = _core.Time;
             foreach (var command in commands)
-                _core.Apply(command, context.Term.Value, context.Time.ToUnixTimeMilliseconds());
+                _core.Apply(command.Span, context.Term.Value, context.Time.ToUnixTimeMilliseconds());
             if (_core.Time < previousTime)
             {
                 TablesLog.TimeRewound(_logger, _instance.StoreId, DateTimeOffset.FromUnixTimeMilliseconds(previousTime), context.Time);
@@ -204,7 +204,7 @@ internal sealed class TableDriver
     private TableCore CreateCore() => new(Limits)
     {
         CopiedValues = CopiedValues,
-        OnRejected = (proposal, condition) => Contention.OnRejected(proposal, condition, Writer.LastCommitLatency),
+        OnRejected = (conflicts, condition) => Contention.OnRejected(conflicts, condition, Writer.LastCommitLatency),
         OnExpirationScheduled = (revision, isRelative) => _expiration.Ttls.OnExpirationScheduled(revision, isRelative, _core.Time, _context.Now),
     };
 

@@ -15,7 +15,7 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomStateMachine, IWallClockStateMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<byte[]>
+    : ICustomStateMachine, IInPlaceMachine<bool>, IWallClockStateMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
 
@@ -65,7 +65,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
         return false;
     }
 
-    public void ApplyBatch(ReadOnlySpan<byte[]> commands, Span<bool> replies, in ApplyContext context) => driver.Apply(commands, context);
+    public void ApplyInPlace(ReadOnlySpan<ReadOnlyMemory<byte>> commands, Span<bool> replies, in ApplyContext context) => driver.Apply(commands, context);
 
     public Unit Query(Unit query) => query; // readers use the published state
 
@@ -78,7 +78,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public void OnClockRewindRequired() => driver.Writer.Wake();
 
-    public bool IsWellFormed(ReadOnlySpan<byte> command) => TableCommand.Decode(command) is not null;
+    public bool IsWellFormed(ReadOnlySpan<byte> command) => EncodedProposal.IsValidBatch(command) || TableCommand.Decode(command) is not null;
 
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
     {

@@ -116,7 +116,8 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         {
             // Unlike batches, clear commands are not deduplicated, so retry a clear only if it is known not to have been executed.
             var options = clearCall is null ? RetryUntilAppliedOptions : RetryUntilAppliedOptions with { Retry = RetryPolicy.IfNotExecuted, Timeout = clearCall.Timeout };
-            await Group.ExecuteAsync(BuildCommand(isRetry: false).Encode(), options).ConfigureAwait(false);
+            var command = BuildCommand(isRetry: false).EncodeWithTimestampPlaceholder();
+            await Group.ExecuteEncodedWhileOpenAsync(command, command, options).ConfigureAwait(false);
             var reply = clearCall is not null ? null : driver.ReadLocked(core => core.Sessions.FindReply(commandNumber)) ?? throw CreateOfflineException(OfflineOutcome.Unknown, OfflineReason.Overwritten);
             LastCommitLatency = Context.Now - startedAt;
             lock (SyncRoot)

@@ -1,6 +1,4 @@
 using Mosaik.Collections;
-using Mosaik.Groups.Protocol;
-using Mosaik.Postcard;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -15,14 +13,26 @@ internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, u
     /// <summary>An upper bound on the encoded size of a condition or a write, excluding its byte arrays.</summary>
     public const int OverheadBytes = 24;
 
-    public long CountReadRows() => Conditions.Sum(static condition => Math.Max(1L, condition.Count));
+    // These sums run several times for each transaction, so they use loops, which allocate no enumerator.
+    public long CountReadRows()
+    {
+        long rows = 0;
+        foreach (var condition in Conditions)
+            rows += Math.Max(1, condition.Count);
+        return rows;
+    }
 
-    public long CountBytes() => Conditions.Sum(static condition => condition.CountBytes()) + Writes.Sum(static write => write.CountBytes());
+    public long CountBytes()
+    {
+        long bytes = 0;
+        foreach (var condition in Conditions)
+            bytes += condition.CountBytes();
+        foreach (var write in Writes)
+            bytes += write.CountBytes();
+        return bytes;
+    }
 
     public bool HasJobs() => Array.Exists(Writes, static write => write.Kind == WriteKind.Enqueue);
-
-    public bool IsValid() =>
-        CountReadRows() <= TableLimits.MaxTransactionRows && Writes.Length <= TableLimits.MaxTransactionRows && Array.TrueForAll(Writes, static write => write.IsValid());
 }
 
 /// <summary>The condition that a key, or a range of keys, has not changed since it was read.</summary>
@@ -54,13 +64,7 @@ internal readonly record struct RowWrite(WriteKind Kind, byte[] SortKey, byte[] 
 {
     public long CountBytes() => SortKey.Length + Content.Length + Proposal.OverheadBytes;
 
-    public bool IsValid()
-    {
-        var reader = new PostcardReader(Content, PostcardForm.Canonical);
-        return SortKey.Length <= TableLimits.MaxSortKeyBytes && Milliseconds is >= 0 and <= AgreedClock.MaxTimestamp
-            && (Kind != WriteKind.Set || (reader.TryReadBytes(TableLimits.MaxKeyBytes, out _) && reader.TryReadBytes(TableLimits.MaxValueBytes, out _)))
-            && (Kind == WriteKind.Enqueue ? Content.Length is > TableOutbox.IdBytes and <= TableLimits.MaxValueBytes : reader.IsAtEnd);
-    }
+    public bool IsValid() => new EncodedWrite(this).IsValid();
 }
 
 /// <summary>The operations on a row. The numeric values are part of the wire and storage formats.</summary>

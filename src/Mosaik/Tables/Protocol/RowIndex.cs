@@ -19,7 +19,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> getRank, Func<StoredItem,
     public static RowIndex CreateKeyIndex() => new(static row => RowProbe.FromSortKey(row.KeyBytes).Rank, static row => ((TableItem)row).Size);
 
     /// <summary>Finds a row in an index that <see cref="CreateKeyIndex"/> has created.</summary>
-    public TableItem? Find(byte[] sortKey) => Tree.TryFind(RowProbe.FromSortKey(sortKey), out _, out var row) ? (TableItem?)row : null;
+    public TableItem? Find(ReadOnlySpan<byte> sortKey) => Tree.TryFind(RowProbe.FromSortKey(sortKey), out _, out var row) ? (TableItem?)row : null;
 
     public TableItem? FindFirstByRank(ulong rank) =>
         Tree.PositionOf(new RowProbe(rank, [])) is var position && position < Count && getRank(this[position]) == rank ? this[position] : null;
@@ -80,7 +80,10 @@ internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : 
 /// <summary>Queries on a tree of rows that is sorted by key.</summary>
 internal static class RowTreeExtensions
 {
-    public static TableItem? Find(this Tree<StoredItem> rows, byte[] sortKey) => rows.TryFind(RowProbe.FromSortKey(sortKey), out var row) ? (TableItem)row : null;
+    public static TableItem? Find(this Tree<StoredItem> rows, ReadOnlySpan<byte> sortKey) => rows.TryFind(RowProbe.FromSortKey(sortKey), out var row) ? (TableItem)row : null;
+
+    /// <summary>Whether a row has the given revision. A missing row has revision 0.</summary>
+    public static bool HasRevision(this Tree<StoredItem> rows, ReadOnlySpan<byte> sortKey, ulong revision) => (rows.Find(sortKey)?.Revision ?? 0) == revision;
 
     public static int FindPosition(this Tree<StoredItem> rows, byte[] sortKey) => rows.FindPosition(RowProbe.FromSortKey(sortKey), out _);
 
@@ -98,7 +101,7 @@ internal static class RowTreeExtensions
     public static bool Satisfies(this Tree<StoredItem> rows, ReadCondition condition)
     {
         if (condition.To is null)
-            return (rows.Find(condition.From)?.Revision ?? 0) == condition.Revision;
+            return rows.HasRevision(condition.From, condition.Revision);
         var (start, count) = rows.LocateRange(condition);
         if (count != condition.Count)
             return false;

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Postcard;
@@ -9,7 +10,7 @@ namespace Mosaik.Tables.Protocol;
 /// An entry of a table's log (docs/protocol/tables.md#commands). The tags and the field order are part of the wire and storage formats.
 /// </summary>
 [GenerateShape]
-[DerivedTypeShape(typeof(Batch), Tag = 0)]
+[DerivedTypeShape(typeof(Batch), Tag = BatchTag)]
 [DerivedTypeShape(typeof(Expire), Tag = 1)]
 [DerivedTypeShape(typeof(Revoke), Tag = 2)]
 [DerivedTypeShape(typeof(Release), Tag = 3)]
@@ -17,18 +18,18 @@ namespace Mosaik.Tables.Protocol;
 [DerivedTypeShape(typeof(Clear), Tag = 5)]
 [DerivedTypeShape(typeof(ExpireRows), Tag = FirstTagOfLevel2)]
 [DerivedTypeShape(typeof(CopyExpiring), Tag = 7)]
-[DerivedTypeShape(typeof(BatchWithJobs), Tag = FirstTagOfLevel3)]
+[DerivedTypeShape(typeof(BatchWithJobs), Tag = BatchWithJobsTag)]
 [DerivedTypeShape(typeof(Acknowledge), Tag = 9)]
 internal abstract partial record TableCommand
 {
     public const int FirstTagOfLevel2 = 6, FirstTagOfLevel3 = 8;
+    public const int BatchTag = 0, BatchWithJobsTag = FirstTagOfLevel3;
 
     /// <summary>Decodes a command, or returns null if it is malformed or exceeds a limit.</summary>
     public static TableCommand? Decode(ReadOnlySpan<byte> bytes) =>
         PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command, PostcardForm.Canonical).IsSuccess && command switch
         {
-            Batch batch => batch.IsValid() && !batch.HasJobs(),
-            BatchWithJobs jobs => jobs.ToBatch().IsValid(),
+            Batch or BatchWithJobs => EncodedProposal.IsValidBatch(bytes),
             Acknowledge acknowledge => acknowledge.Ack.Ids.Length <= OutboxBatch.MaxJobs,
             Copy copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Unlimited } && copy.Write.IsValid(),
             CopyExpiring copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Until } && copy.Write.IsValid(),
@@ -38,22 +39,25 @@ internal abstract partial record TableCommand
 
     public byte[] Encode() => PostcardSerializer.Default.Encode(this);
 
+    /// <summary>Encodes the command after space for the leader's timestamp, so that the group can submit the bytes without copying them.</summary>
+    public byte[] EncodeWithTimestampPlaceholder()
+    {
+        var writer = new PostcardWriter([]);
+        writer.Take(AgreedClock.TimestampLength).Clear();
+        PostcardSerializer.Default.GetConverter<TableCommand>().Write(ref writer, this);
+        return writer.ToArrayAndDispose();
+    }
+
     /// <summary>
     /// Applies several independent transactions from one process. It also renews the lease that keeps that process's ephemeral rows alive.
     /// </summary>
     internal sealed record Batch(CommandNumber Number, Proposal[] Proposals) : TableCommand
     {
-        public bool IsValid() =>
-            Number.Session != 0 && Proposals.Length <= TableLimits.MaxBatchProposals && Array.TrueForAll(Proposals, static proposal => proposal.IsValid());
-
         public bool HasJobs() => Array.Exists(Proposals, static proposal => proposal.HasJobs());
     }
 
     /// <summary>A batch whose transactions may add jobs to the outbox. The separate tag shows that the batch needs feature level 3.</summary>
-    internal sealed record BatchWithJobs(CommandNumber Number, Proposal[] Proposals) : TableCommand
-    {
-        public Batch ToBatch() => new(Number, Proposals);
-    }
+    internal sealed record BatchWithJobs(CommandNumber Number, Proposal[] Proposals) : TableCommand;
 
     /// <summary>Deletes jobs from the outbox after their queue has accepted them. The command needs feature level 3.</summary>
     internal sealed record Acknowledge(OutboxAck Ack) : TableCommand;

@@ -4,6 +4,7 @@ using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Postcard;
 using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Protocol;
@@ -15,6 +16,8 @@ namespace Mosaik.Tables.Protocol;
 /// </summary>
 internal sealed partial class TableCore(TableLimits limits)
 {
+    private const int MinSharedUpdateBytes = 512;
+
     private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
     private readonly RowIndex _byExpiry = new(static row => row.ExpiresAt == 0 ? null : (ulong)row.ExpiresAt);
     private readonly RowIndex _byOwner = new(GetOwner);
@@ -30,8 +33,8 @@ internal sealed partial class TableCore(TableLimits limits)
 
     public TableOutbox Outbox { get; private set; } = new();
 
-    /// <summary>Called for each rejected transaction, with the condition that failed.</summary>
-    public Action<Proposal, ReadCondition>? OnRejected { get; init; }
+    /// <summary>Called for each rejected transaction, with the number of its earlier conflicts and the condition that failed.</summary>
+    public Action<uint, ReadCondition>? OnRejected { get; init; }
 
     /// <summary>
     /// Called for each write that sets an expiration time. The arguments are the row's revision, and whether the lifetime is a duration
@@ -55,7 +58,7 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <summary>Maps each session that owns ephemeral rows to the sequence number of its last batch.</summary>
     public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
 
-    /// <summary>An optional list that collects the content of each row that a command writes.</summary>
+    /// <summary>An optional list that collects the contents of the written rows that the log should reference instead of keeping a copy.</summary>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
 
     private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> TombstonesBySpan => _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
@@ -77,14 +80,23 @@ internal sealed partial class TableCore(TableLimits limits)
     public void Apply(ReadOnlySpan<byte> command, ulong term, long time)
     {
         (_term, Time) = (term, time);
-        switch (TableCommand.Decode(command))
+        if (EncodedProposal.IsValidBatch(command))
+            ApplyBatch(command);
+        else
+            Apply(TableCommand.Decode(command));
+        TrimTombstones();
+        Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count && _leases.Count <= _byOwner.Count);
+    }
+
+    private static ulong? GetOwner(TableItem row) => row.Owner == 0 ? null : row.Owner;
+
+    private static TableItem CreateTombstone(TableItem row, TableChangeKind kind, ulong revision) =>
+        TableItem.Create(new(row.KeyBytes.ToArray(), TableItem.EncodeContent(row.GetPart(0), []), revision, 0, 0, kind));
+
+    private void Apply(TableCommand? command)
+    {
+        switch (command)
         {
-            case TableCommand.Batch batch when Sessions.IsNew(batch.Number):
-                Apply(batch);
-                break;
-            case TableCommand.BatchWithJobs jobs when Sessions.IsNew(jobs.Number):
-                Apply(jobs.ToBatch());
-                break;
             case TableCommand.Acknowledge acknowledge:
                 Outbox.Acknowledge(acknowledge.Ack);
                 break;
@@ -102,10 +114,10 @@ internal sealed partial class TableCore(TableLimits limits)
                 Sweep(() => _byOwner.FindFirstByRank(release.Owner), Expire);
                 break;
             case TableCommand.Copy copy:
-                Commit(new Proposal([], [copy.Write]), session: 0);
+                CopyRow(copy.Write);
                 break;
             case TableCommand.CopyExpiring expiringCopy:
-                Commit(new Proposal([], [expiringCopy.Write]), session: 0);
+                CopyRow(expiringCopy.Write);
                 break;
             case TableCommand.Clear:
                 for (; Count > 0; TrimTombstones()) // trim after each row, because a tombstone for every row might not fit in memory
@@ -114,79 +126,96 @@ internal sealed partial class TableCore(TableLimits limits)
             case null:
                 throw new InvalidDataException("A committed command of the table is malformed.");
         }
-
-        TrimTombstones();
-        Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count && _leases.Count <= _byOwner.Count);
     }
 
-    private static ulong? GetOwner(TableItem row) => row.Owner == 0 ? null : row.Owner;
-
-    private static TableItem CreateTombstone(TableItem row, TableChangeKind kind, ulong revision) =>
-        TableItem.Create(new(row.KeyBytes.ToArray(), TableItem.EncodeContent(row.GetPart(0), []), revision, 0, 0, kind));
-
-    private void Apply(TableCommand.Batch batch)
+    private void ApplyBatch(ReadOnlySpan<byte> batch)
     {
-        var session = batch.Number.Session;
-        Sweep(() => _suspendedRows.FindFirstByRank(session), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set)));
-        var reply = new byte[batch.Proposals.Length * sizeof(ulong)];
-        for (var i = 0; i < batch.Proposals.Length; i++)
-            BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (Commit(batch.Proposals[i], session) + 1) ?? 0);
-        Sessions.Record(batch.Number, reply);
+        var reader = EncodedProposal.OpenBatch(batch, out var number, out var proposalCount);
+        if (!Sessions.IsNew(number))
+            return;
+        var session = number.Session;
+        if (_suspendedRows.Count > 0)
+            Sweep(() => _suspendedRows.FindFirstByRank(session), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set)));
+        var reply = new byte[proposalCount * sizeof(ulong)];
+        for (var i = 0; i < proposalCount; i++)
+            BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (Commit(new EncodedProposal(ref reader, batch), session) + 1) ?? 0);
+        Sessions.Record(number, reply);
         if (_byOwner.FindFirstByRank(session) is not null)
-            _leases[session] = batch.Number.Number;
+            _leases[session] = number.Number;
     }
 
-    private ulong? Commit(Proposal proposal, ulong session)
+    private ulong? Commit(EncodedProposal proposal, ulong session)
     {
         if (NextExpiry <= Time)
             ExpireAccessedRows(proposal);
-        foreach (var condition in proposal.Conditions)
+        for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd;)
         {
-            if (_rows.Tree.Current.Satisfies(condition))
+            var condition = new EncodedCondition(ref reader);
+            if (condition.IsRange ? _rows.Tree.Current.Satisfies(condition.Decode()) : _rows.Tree.Current.HasRevision(condition.From, condition.Revision))
                 continue;
-            OnRejected?.Invoke(proposal, condition);
+            OnRejected?.Invoke(proposal.Conflicts, condition.Decode());
             return null;
         }
 
         ulong? revision = null;
-        foreach (var write in proposal.Writes)
+        for (var reader = new PostcardReader(proposal.Writes); !reader.IsAtEnd;)
         {
+            var write = new EncodedWrite(ref reader);
             if (write.Kind == WriteKind.Enqueue)
-            {
-                Outbox.Add(write, Time);
-                continue;
-            }
-
-            if (CreateResultingRow(write, session, revision ?? (Revision + 1)) is not { } row)
-                continue;
-            revision ??= AllocateRevision();
-            Store(row);
-            if (write.Kind == WriteKind.Set)
-                CopiedValues?.Add(row.Content);
-            if (row.ExpiresAt != 0)
-                OnExpirationScheduled?.Invoke(row.Revision, write.Lifetime == LifetimeKind.Duration);
+                Outbox.Add(write.Decode(), Time);
+            else
+                revision = WriteRow(write, session, revision);
         }
 
         return revision ?? 0;
+    }
+
+    private void CopyRow(RowWrite write)
+    {
+        if (NextExpiry <= Time)
+            ExpireOverdueRows(ReadCondition.FromKey(write.SortKey, 0));
+        WriteRow(new EncodedWrite(write), session: 0, revision: null);
+    }
+
+    /// <summary>Applies one write. Returns the transaction's revision, which is null until one of its writes has changed a row.</summary>
+    private ulong? WriteRow(EncodedWrite write, ulong session, ulong? revision)
+    {
+        if (CreateResultingRow(write, session, revision ?? (Revision + 1)) is not { } row)
+            return revision;
+        revision ??= AllocateRevision();
+        var previousCount = Count;
+        Store(row);
+
+        // An updated row is likely to be updated again. If the log referenced every version of a small row, the garbage collector would
+        // have to trace and move all those arrays instead of one array per batch.
+        if (write.Kind == WriteKind.Set && (Count > previousCount || row.Size >= MinSharedUpdateBytes))
+            CopiedValues?.Add(row.Content);
+        if (row.ExpiresAt != 0)
+            OnExpirationScheduled?.Invoke(row.Revision, write.Lifetime == LifetimeKind.Duration);
+        return revision;
     }
 
     /// <summary>
     /// Expires the overdue rows that a transaction reads or writes. The leader's periodic expiration may lag, and a transaction must never
     /// see an expired row.
     /// </summary>
-    private void ExpireAccessedRows(Proposal proposal)
+    private void ExpireAccessedRows(EncodedProposal proposal)
     {
-        foreach (var keys in proposal.Conditions.Concat(proposal.Writes.Select(static write => ReadCondition.FromKey(write.SortKey, 0))))
-            _rows.Tree.Current.GetOverdueRows(keys, Time).ToList().ForEach(Expire);
+        for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd;)
+            ExpireOverdueRows(new EncodedCondition(ref reader).Decode());
+        for (var reader = new PostcardReader(proposal.Writes); !reader.IsAtEnd;)
+            ExpireOverdueRows(ReadCondition.FromKey(new EncodedWrite(ref reader).SortKey.ToArray(), 0));
     }
 
-    private TableItem? CreateResultingRow(RowWrite write, ulong session, ulong revision)
+    private void ExpireOverdueRows(ReadCondition keys) => _rows.Tree.Current.GetOverdueRows(keys, Time).ToList().ForEach(Expire);
+
+    private TableItem? CreateResultingRow(EncodedWrite write, ulong session, ulong revision)
     {
         var oldRow = write is { Kind: WriteKind.Set, Lifetime: not LifetimeKind.Unchanged } ? null : _rows.Find(write.SortKey);
         if (write.Kind == WriteKind.Remove)
         {
             // A suspended row that is removed must not be restored when its process reconnects.
-            oldRow ??= _tombstones.GetValueOrDefault(write.SortKey) is { Owner: not 0 } suspendedRow ? suspendedRow : null;
+            oldRow ??= TombstonesBySpan.TryGetValue(write.SortKey, out var tombstone) && tombstone.Owner != 0 ? tombstone : null;
             return oldRow is null ? null : CreateTombstone(oldRow, TableChangeKind.Removed, revision);
         }
 
@@ -199,7 +228,7 @@ internal sealed partial class TableCore(TableLimits limits)
             _ => (0L, 0UL),
         };
         return write.Kind == WriteKind.Set
-            ? TableItem.Create(new(write.SortKey, write.Content, revision, expiresAt, owner, TableChangeKind.Set))
+            ? TableItem.Create(write, revision, expiresAt, owner)
             : oldRow?.WithMetadata(revision, expiresAt, owner, TableChangeKind.Set);
     }
 

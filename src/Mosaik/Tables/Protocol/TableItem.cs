@@ -40,6 +40,9 @@ internal class TableItem : StoredItem
 
     public static TableItem Create(SavedRow row) => Create(Concatenate(row.SortKey, row.Content), row.Revision, row.ExpiresAt, row.Owner, row.Kind);
 
+    public static TableItem Create(EncodedWrite write, ulong revision, long expiresAt, ulong owner) =>
+        Create(Concatenate(write.SortKey, write.Content), revision, expiresAt, owner, TableChangeKind.Set);
+
     public static byte[] EncodeContent(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         using var writer = new PostcardWriter(stackalloc byte[256]);
@@ -53,7 +56,7 @@ internal class TableItem : StoredItem
     /// <summary>Returns a row with new metadata that shares this row's key and value bytes.</summary>
     public TableItem WithMetadata(ulong revision, long expiresAt, ulong owner, TableChangeKind kind) => Create(_data, revision, expiresAt, owner, kind);
 
-    protected static byte[] Concatenate(byte[] sortKey, byte[] content)
+    protected static byte[] Concatenate(ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content)
     {
         var data = GC.AllocateUninitializedArray<byte>(sizeof(ushort) + sortKey.Length + content.Length);
         BinaryPrimitives.WriteUInt16LittleEndian(data, checked((ushort)sortKey.Length));

@@ -125,8 +125,8 @@ internal static class LevelScenarios
         world.Replicas = 1;
         var only = (await world.DeployAsync())[0];
         world.ExpectedErrors.Add(GroupFailedEvent);
-        await only.Group.ExecuteEncodedAsync("a", [1, (byte)'a'], default, CancellationToken.None);
-        var call = only.Group.ExecuteEncodedAsync("b", [1, (byte)'b', 0], default, CancellationToken.None).AsTask();
+        await only.Group.ExecuteEncodedAsync("a", (byte[])[1, (byte)'a'], default, CancellationToken.None);
+        var call = only.Group.ExecuteEncodedAsync("b", (byte[])[1, (byte)'b', 0], default, CancellationToken.None).AsTask();
         await world.EventuallyAsync(() => call.Exception is not null && only.State == "a1", "a release applies only what it supports", "the command fails");
     }
 

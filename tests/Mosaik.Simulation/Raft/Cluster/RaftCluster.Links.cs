@@ -108,8 +108,13 @@ internal sealed partial class RaftCluster
             return null;
         var sender = this[from];
         Delivered++;
-        return new ClusterEvent(new ClusterInput(InputKind.Message) { From = sender, Message = message },
-            n => n.Core.Receive(sender.Peer, message, n.Now, n.Effects));
+        return new ClusterEvent(new ClusterInput(InputKind.Message) { From = sender, Message = message }, n =>
+        {
+            // The driver reuses the buffer of a message that is not retained. Overwriting the buffer exposes any slice that the core has kept.
+            var buffer = RaftWire.IsRetained(message, retainsSyncMessages: true) ? null : message.ToArray();
+            n.Core.Receive(sender.Peer, buffer ?? message, n.Now, n.Effects);
+            buffer.AsSpan().Fill(0xff);
+        });
     }
 
     /// <summary>Reports that the first bytes of a message have arrived, while the rest is in flight.</summary>

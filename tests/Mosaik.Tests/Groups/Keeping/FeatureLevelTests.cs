@@ -159,8 +159,8 @@ public sealed class FeatureLevelTests : IDisposable
     {
         var group = (await _stored.StartAsync(1))[0].Node.Groups.Join(StoredWorld.Key, new Release(1, _usesSnapshots));
         await group.When.Online();
-        await group.ExecuteEncodedAsync("a", [1, 97], default, CancellationToken.None);
-        await Assert.ThrowsAsync<GroupTerminatedException>(async () => await group.ExecuteEncodedAsync("a", [1, 97, 0], default, CancellationToken.None));
+        await group.ExecuteEncodedAsync("a", (byte[])[1, 97], default, CancellationToken.None);
+        await Assert.ThrowsAsync<GroupTerminatedException>(async () => await group.ExecuteEncodedAsync("a", (byte[])[1, 97, 0], default, CancellationToken.None));
     });
 
     [Fact]

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
@@ -32,6 +33,27 @@ public sealed class RaftCatchUpTests
         // After the first chunk, followers are preferred to the leader as sources.
         if (batch == 20)
             Assert.Contains(seen, line => line.StartsWith("B <- D StateSync", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void Large_entries_outlive_their_message_whether_they_are_appended_or_buffered()
+    {
+        string[] commands = ["missed", new('x', 1000), new('y', 1000)];
+        foreach (var name in (string[])["A", "B", "C"])
+            _cluster.Start(name);
+        _cluster.Mesh();
+        AvailableScheduleTests.Elect(_cluster, "A");
+        _cluster.Execute("A", commands[0]);
+        _cluster.Deliver("A", "B");
+        _cluster.Deliver("B", "A");
+        _cluster.Take("A", "C");
+        _cluster.Execute("A", commands[1..]);
+        _cluster.Settle();
+        AvailableScheduleTests.AssertAll(_cluster, commands);
+
+        Assert.True(_cluster["B"].Log.TryGet(new LogIndex(3), out var entry));
+        Assert.True(MemoryMarshal.TryGetArray(entry.Bytes, out var bytes));
+        Assert.Equal(bytes.Count, bytes.Array?.Length);
     }
 
     [Fact]

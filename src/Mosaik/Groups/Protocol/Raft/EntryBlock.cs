@@ -39,6 +39,9 @@ internal readonly struct EntryBlock
     /// <summary>The encoded size of the entries, in bytes.</summary>
     public int Size => _bytes.Length;
 
+    /// <summary>Whether the frame is reused after the message has been handled, so that no slice of the frame may be kept.</summary>
+    public bool IsBorrowed { get; init; }
+
     /// <summary>Reads the count and the entries. The reader must span the whole of <paramref name="message"/>.</summary>
     public static bool TryRead(
         scoped ref PostcardReader reader, ReadOnlyMemory<byte> message, bool isTermFirst, out EntryBlock block)
@@ -65,7 +68,21 @@ internal readonly struct EntryBlock
         return true;
     }
 
+    /// <summary>Returns this block in memory that the caller may keep.</summary>
+    public EntryBlock Retain() => IsBorrowed ? new(Copy(_bytes), Count, _isTermFirst, MinTerm, MaxTerm) : this;
+
+    /// <summary>Returns one of this block's entries in memory that the caller may keep.</summary>
+    public LogEntry Retain(LogEntry entry) => IsBorrowed ? entry with { Bytes = Copy(entry.Bytes) } : entry;
+
     public Enumerator GetEnumerator() => new(this);
+
+    // Unlike ToArray, this method does not clear the new array first.
+    private static byte[] Copy(ReadOnlyMemory<byte> bytes)
+    {
+        var copy = GC.AllocateUninitializedArray<byte>(bytes.Length);
+        bytes.CopyTo(copy);
+        return copy;
+    }
 
     private static bool TryReadEntry(
         scoped ref PostcardReader reader, bool isTermFirst, out Term term, out int start, out int length)

@@ -178,7 +178,7 @@ internal sealed partial class RaftCore
                 return true;
             }
 
-            if (!_log.TryAppend(entry))
+            if (!_log.TryAppend(message.Entries.Retain(entry)))
                 return false;
         }
 

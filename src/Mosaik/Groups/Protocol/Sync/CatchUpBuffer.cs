@@ -39,7 +39,7 @@ internal sealed class CatchUpBuffer(long maxBytes)
         _lastIndex = message.EndIndex.Value;
         if (message.Entries.Count == 0)
             return;
-        _messages.Add(message);
+        _messages.Add(message with { Entries = message.Entries.Retain() });
         _bytes += message.Entries.Size;
     }
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Diagnostics.CodeAnalysis;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Postcard.Layouts;
@@ -15,8 +14,12 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// Lock order: this class's lock, then the producer's lock. The producer never calls <see cref="IConnectionFraming"/> methods while it
 /// holds its lock.
 /// </remarks>
-internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[]>, ILayoutSource
+internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<ArraySegment<byte>>, ILayoutSource
 {
+    // The upper limit is far below the size of the replay buffer. A pooled message therefore stays in that buffer until SendAsync has
+    // passed the message to the producer, which copies it synchronously.
+    private const int MinPooledBytes = 1024, MaxPooledBytes = BroadcastSenderCore.MaxReplayBytes / 16;
+
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
     private readonly IDatumCodec<T> _codec;
@@ -29,8 +32,12 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
         NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, BroadcastRouter router, BroadcastParticipants participants)
     {
         (_context, _codec, _router, _participants) = (context, codec, router, participants);
-        _core = new BroadcastSenderCore(context.Random.NextUInt64()) { JoinLimits = (participants.JoinDeadline, options.BufferSize, options.MaxBufferedBytes) };
-        var producerOptions = new ProducerOptions<byte[]>
+        _core = new BroadcastSenderCore(context.Random.NextUInt64())
+        {
+            JoinLimits = (participants.JoinDeadline, options.BufferSize, options.MaxBufferedBytes),
+            OnDiscarded = ReturnToPool,
+        };
+        var producerOptions = new ProducerOptions<ArraySegment<byte>>
         {
             StreamId = stream,
             BufferSize = options.BufferSize,
@@ -55,7 +62,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
             static self => ((BroadcastSender<T>)self!).OnJoinPeriodElapsed(), this, context.GetTimeUntil(participants.JoinDeadline) + TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan);
     }
 
-    public Producer<byte[]> Producer { get; }
+    public Producer<ArraySegment<byte>> Producer { get; }
 
     /// <inheritdoc/>
     public Type MessageType => typeof(T);
@@ -106,13 +113,21 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
     }
 
     /// <inheritdoc/>
-    public void Encode(byte[] datum, IBufferWriter<byte> writer) => writer.Write(datum);
+    public void Encode(ArraySegment<byte> datum, IBufferWriter<byte> writer) => writer.Write(datum.AsSpan());
 
     /// <inheritdoc/>
-    public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out byte[] datum)
+    public bool TryDecode(ReadOnlySpan<byte> payload, out ArraySegment<byte> datum)
     {
         datum = payload.ToArray();
         return true;
+    }
+
+    private static bool IsPooled(int length) => length is >= MinPooledBytes and <= MaxPooledBytes;
+
+    private static void ReturnToPool(ArraySegment<byte> message)
+    {
+        if (message.Array is { } array && IsPooled(message.Count))
+            ArrayPool<byte>.Shared.Return(array);
     }
 
     /// <summary>
@@ -125,10 +140,11 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
             _core.Trim(_context.Now);
     }
 
-    private byte[] EncodeMessage(T datum)
+    private ArraySegment<byte> EncodeMessage(T datum)
     {
         var frame = _context.Frames.Encode(datum, _codec, _context.Options.MaxDatumBytes - BroadcastHeader.ReplayHeaderLength);
-        var message = new byte[BroadcastHeader.MessageHeaderLength + frame.PayloadLength];
+        var length = BroadcastHeader.MessageHeaderLength + frame.PayloadLength;
+        var message = new ArraySegment<byte>(IsPooled(length) ? ArrayPool<byte>.Shared.Rent(length) : new byte[length], 0, length);
         frame.Payload.Span.CopyTo(message.AsSpan(BroadcastHeader.MessageHeaderLength));
         frame.Release();
         return message;

@@ -16,7 +16,7 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// <summary>The maximum age of a message in the replay buffer.</summary>
     public static readonly TimeSpan MaxReplayAge = TimeSpan.FromSeconds(30);
 
-    private readonly Queue<(byte[] Message, TimeSpan SentAt, PeerId[]? To)> _replayBuffer = new();
+    private readonly Queue<(ArraySegment<byte> Message, TimeSpan SentAt, PeerId[]? To)> _replayBuffer = new();
     private long _replayBytes;
     private ulong _lastSequence;
     private TimeSpan _lastTrimmedSentAt, _lastSentAt;
@@ -26,6 +26,9 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// </summary>
     public (TimeSpan Until, int MaxMessages, long MaxBytes) JoinLimits { get; init; }
 
+    /// <summary>Receives each message that has left the replay buffer.</summary>
+    public Action<ArraySegment<byte>>? OnDiscarded { get; init; }
+
     /// <summary>Returns whether a message was sent within <see cref="MaxReplayAge"/>.</summary>
     public bool HasRecentMessages(TimeSpan now) => _lastSequence > 0 && now - _lastSentAt <= MaxReplayAge;
 
@@ -33,12 +36,12 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// <param name="message">The payload, preceded by space for the header. The array is retained.</param>
     /// <param name="now">The time.</param>
     /// <param name="recipients">The peers to which the message may be replayed, or null for all peers.</param>
-    public void Append(byte[] message, TimeSpan now, PeerId[]? recipients = null)
+    public void Append(ArraySegment<byte> message, TimeSpan now, PeerId[]? recipients = null)
     {
         _lastSentAt = now;
         new BroadcastHeader(BroadcastFrameKind.Message, ++_lastSequence).Write(message);
         _replayBuffer.Enqueue((message, now, recipients));
-        _replayBytes += message.Length;
+        _replayBytes += message.Count;
         Trim(now);
     }
 
@@ -80,8 +83,9 @@ internal sealed class BroadcastSenderCore(ulong session)
             && (_replayBuffer.Count > maxMessages || _replayBytes > maxBytes || now - oldest.SentAt > MaxReplayAge))
         {
             _replayBuffer.Dequeue();
-            _replayBytes -= oldest.Message.Length;
+            _replayBytes -= oldest.Message.Count;
             _lastTrimmedSentAt = oldest.SentAt;
+            OnDiscarded?.Invoke(oldest.Message);
         }
 
         Invariant.Holds((ulong)_replayBuffer.Count <= _lastSequence && _replayBytes >= 0 && _replayBytes <= maxBytes);

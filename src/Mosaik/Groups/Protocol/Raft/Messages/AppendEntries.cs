@@ -24,6 +24,7 @@ internal readonly record struct AppendEntries(
             || !LogIndex.TryRead(ref reader, out var commit)
             || !MessageTail.TryRead(ref reader, supportsExtensions, out var tail))
             return false;
+        entries = entries with { IsBorrowed = RaftWire.CopiesEntries(message.Length, entries.Count) };
         value = new AppendEntries(term, PeerId.FromRawUnchecked(leader), previous, entries, commit, tail);
         return !term.IsZero && RaftWire.IsInRange(term) && RaftWire.IsInRange(previous) && RaftWire.IsInRange(commit)
             && previous.Term <= term && entries.MaxTerm <= term;

@@ -23,16 +23,26 @@ internal static class RaftWire
     /// </summary>
     public const ulong TermAndIndexLimit = 1UL << 62;
 
+    // The upper limit keeps very large buffers out of the shared array pool.
+    private const int MinCopiedEntryBytes = 512, MaxCopiedMessageBytes = 512 * 1024;
+
     /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
     /// <param name="message">A Raft message, without the bond tag.</param>
     /// <param name="retainsSyncMessages">The value of <see cref="Sync.ISyncScheme.RetainsMessages"/>.</param>
     public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages) => message.Length > 0 && (RaftMessageKind)message[0] switch
     {
-        RaftMessageKind.AppendEntries => HasEntries(message),
+        RaftMessageKind.AppendEntries => ReadEntryCount(message) is > 0 and var count && !CopiesEntries(message.Length, count),
         RaftMessageKind.Forward => message.Length > 1 && message[1] != (byte)ForwardMessage.Kind.CommandAck,
         RaftMessageKind.StateSync => retainsSyncMessages,
         _ => false,
     };
+
+    /// <summary>
+    /// Whether a follower copies each entry of an AppendEntries message into a separate array instead of retaining the message. A state
+    /// machine can then keep a large entry without a further copy, and without keeping the other entries alive.
+    /// </summary>
+    public static bool CopiesEntries(int messageBytes, int entryCount) =>
+        entryCount > 1 && messageBytes / entryCount >= MinCopiedEntryBytes && messageBytes <= MaxCopiedMessageBytes;
 
     public static bool IsInRange(Term term) => term.Value < TermAndIndexLimit;
 
@@ -51,12 +61,12 @@ internal static class RaftWire
         return variant <= (uint)Vote.Abstained || reader.Fail(PostcardError.InvalidVariant);
     }
 
-    // Returns false for a malformed message, because the core rejects such a message without retaining it.
-    private static bool HasEntries(ReadOnlySpan<byte> message)
+    // Returns 0 for a malformed message, because the core rejects such a message without retaining it.
+    private static int ReadEntryCount(ReadOnlySpan<byte> message)
     {
         var reader = new PostcardReader(message);
         return reader.TryReadByte(out _) && Term.TryRead(ref reader, out _) && reader.TryReadRaw(PeerId.Length, out _)
-            && LogCursor.TryRead(ref reader, out _) && reader.TryReadUInt64(out var count) && count > 0;
+            && LogCursor.TryRead(ref reader, out _) && reader.TryReadCount(1, out var count) ? count : 0;
     }
 
     /// <summary>Reads a cursor and checks its range. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.</summary>

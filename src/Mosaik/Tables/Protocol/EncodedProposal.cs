@@ -1,0 +1,129 @@
+using System.Runtime.InteropServices;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>
+/// A <see cref="Proposal"/> that is read directly from a batch's bytes. Replicas validate and apply batches in this form, so that they
+/// allocate only the rows that they store. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.
+/// </summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly ref struct EncodedProposal
+{
+    /// <summary>Reads and validates the next proposal. The reader must span the whole of <paramref name="batch"/>.</summary>
+    public EncodedProposal(scoped ref PostcardReader reader, ReadOnlySpan<byte> batch)
+    {
+        var (count, start, readRowCount) = (reader.ReadCount(TableLimits.MaxTransactionRows), reader.Position, 0L);
+        for (; count > 0 && reader.IsValid(); count--)
+            readRowCount += Math.Max(1, new EncodedCondition(ref reader).Count);
+        reader.Require(readRowCount <= TableLimits.MaxTransactionRows);
+        Conditions = batch[start..reader.Position];
+
+        for ((count, start) = (reader.ReadCount(TableLimits.MaxTransactionRows), reader.Position); count > 0 && reader.IsValid(); count--)
+        {
+            var write = new EncodedWrite(ref reader);
+            reader.Require(write.IsValid() && (write.Kind != WriteKind.Enqueue || batch[0] == TableCommand.BatchWithJobsTag));
+        }
+
+        Writes = batch[start..reader.Position];
+        Conflicts = reader.ReadUInt32();
+    }
+
+    /// <summary>The concatenated encodings of the conditions.</summary>
+    public ReadOnlySpan<byte> Conditions { get; }
+
+    /// <summary>The concatenated encodings of the writes.</summary>
+    public ReadOnlySpan<byte> Writes { get; }
+
+    public uint Conflicts { get; }
+
+    /// <summary>Reads the header of a batch, and returns a reader that is positioned at the first proposal.</summary>
+    public static PostcardReader OpenBatch(ReadOnlySpan<byte> batch, out CommandNumber number, out int proposalCount)
+    {
+        var reader = new PostcardReader(batch, PostcardForm.Canonical);
+        _ = reader.ReadByte();
+        number = new CommandNumber(reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64());
+        proposalCount = reader.ReadCount(TableLimits.MaxBatchProposals);
+        return reader;
+    }
+
+    /// <summary>Whether a command is a batch that is well-formed and within the limits.</summary>
+    public static bool IsValidBatch(ReadOnlySpan<byte> command)
+    {
+        if (command is not [TableCommand.BatchTag or TableCommand.BatchWithJobsTag, ..])
+            return false;
+        var reader = OpenBatch(command, out var number, out var count);
+        for (; count > 0 && reader.IsValid(); count--)
+            _ = new EncodedProposal(ref reader, command);
+        return reader.Require(number.Session != 0 && reader.IsAtEnd);
+    }
+}
+
+/// <summary>A <see cref="ReadCondition"/> whose keys are slices of a batch.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly ref struct EncodedCondition
+{
+    private readonly ReadOnlySpan<byte> _to;
+
+    public EncodedCondition(scoped ref PostcardReader reader)
+    {
+        From = reader.ReadBytes();
+        IsRange = reader.ReadBool();
+        _to = IsRange ? reader.ReadBytes() : default;
+        (Count, Revision) = (reader.ReadUInt32(), reader.ReadUInt64());
+    }
+
+    public ReadOnlySpan<byte> From { get; }
+
+    public bool IsRange { get; }
+
+    public uint Count { get; }
+
+    public ulong Revision { get; }
+
+    public ReadCondition Decode() => new(From.ToArray(), IsRange ? _to.ToArray() : null, Count, Revision);
+}
+
+/// <summary>A <see cref="RowWrite"/> whose key and content are slices of a batch.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly ref struct EncodedWrite
+{
+    public EncodedWrite(scoped ref PostcardReader reader)
+    {
+        Kind = (WriteKind)reader.ReadUInt32((uint)WriteKind.Enqueue);
+        SortKey = reader.ReadBytes();
+        Content = reader.ReadBytes();
+        Lifetime = (LifetimeKind)reader.ReadUInt32((uint)LifetimeKind.Unchanged);
+        Milliseconds = reader.TryReadInt64(out var milliseconds) ? milliseconds : 0;
+    }
+
+    public EncodedWrite(RowWrite write)
+    {
+        (Kind, Lifetime, Milliseconds) = (write.Kind, write.Lifetime, write.Milliseconds);
+        SortKey = write.SortKey;
+        Content = write.Content;
+    }
+
+    public WriteKind Kind { get; }
+
+    public ReadOnlySpan<byte> SortKey { get; }
+
+    public ReadOnlySpan<byte> Content { get; }
+
+    public LifetimeKind Lifetime { get; }
+
+    public long Milliseconds { get; }
+
+    public bool IsValid()
+    {
+        var reader = new PostcardReader(Content, PostcardForm.Canonical);
+        return SortKey.Length <= TableLimits.MaxSortKeyBytes && Milliseconds is >= 0 and <= AgreedClock.MaxTimestamp
+            && (Kind != WriteKind.Set || (reader.TryReadBytes(TableLimits.MaxKeyBytes, out _) && reader.TryReadBytes(TableLimits.MaxValueBytes, out _)))
+            && (Kind == WriteKind.Enqueue ? Content.Length is > TableOutbox.IdBytes and <= TableLimits.MaxValueBytes : reader.IsAtEnd);
+    }
+
+    public RowWrite Decode() => new(Kind, SortKey.ToArray(), Content.ToArray(), Lifetime, Milliseconds);
+}
