@@ -131,6 +131,19 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
         _root = parent;
     }
 
+    /// <summary>Inserts an item at the probe's position, or replaces the item there. Returns the replaced item, if any.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public T? Upsert<TProbe>(scoped in TProbe probe, T item)
+        where TProbe : struct, ITreeProbe<T>, allows ref struct
+    {
+        var isFound = TryFind(in probe, out var path, out var existingItem);
+        if (isFound)
+            Replace(path, probe.Rank, item);
+        else
+            Insert(path, probe.Rank, item);
+        return isFound ? existingItem : null;
+    }
+
     public void Replace(in TreePath path, ulong rank, T item)
     {
         _weight += getWeight?.Invoke(item) - getWeight?.Invoke(GetItem(path));

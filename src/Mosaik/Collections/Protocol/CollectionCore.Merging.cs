@@ -35,12 +35,9 @@ internal abstract partial class CollectionCore
         }
 
         var probe = new KeyProbe(key.KeyBytes);
-        var isFound = Items.TryFind(in probe, out var path, out _);
-        if (item is not null && isFound)
-            Items.Replace(path, probe.Rank, item);
-        else if (item is not null)
-            Items.Insert(path, probe.Rank, item);
-        else if (isFound)
+        if (item is not null)
+            Items.Upsert(in probe, item);
+        else if (Items.TryFind(in probe, out var path, out _))
             Items.Remove(path);
     }
 

@@ -78,16 +78,7 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         var key = command.ReadKey(KeyCodec);
         var value = command.ReadValue();
         if (command.ShouldApply)
-            Set(new KeyProbe(key), command.CreateItem(start, 2, key, value));
-    }
-
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private void Set(scoped in KeyProbe probe, StoredItem item)
-    {
-        if (Items.TryFind(in probe, out var path, out _))
-            Items.Replace(path, probe.Rank, item);
-        else
-            Items.Insert(path, probe.Rank, item);
+            Items.Upsert(new KeyProbe(key), command.CreateItem(start, 2, key, value));
     }
 
     private void CompareExchange(ref CommandReader command)
@@ -109,7 +100,7 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         }
 
         if (hasReplacement)
-            Set(in probe, command.CreateItem(CommandReader.NotContiguous, 2, key, replacement));
+            Items.Upsert(in probe, command.CreateItem(CommandReader.NotContiguous, 2, key, replacement));
         else if (isFound)
             Items.Remove(path);
     }

@@ -205,16 +205,8 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
 
     private void Set(QueueItem item)
     {
-        if (Items.TryFind(new KeyProbe(item.KeyBytes), out var path, out var existingItem))
-        {
-            RemoveFromPriorityIndex((QueueItem)existingItem!); // it was found
-            Items.Replace(path, item.KeyRank, item);
-        }
-        else
-        {
-            Items.Insert(path, item.KeyRank, item);
-        }
-
+        if (Items.Upsert(new KeyProbe(item.KeyBytes), item) is { } replacedItem)
+            RemoveFromPriorityIndex((QueueItem)replacedItem);
         AddToPriorityIndex(item);
         while ((ulong)Items.Count > capacity)
             Remove((QueueItem)_priorityIndex[0]); // evict the lowest priority

@@ -25,19 +25,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> getRank, Func<StoredItem,
         Tree.PositionOf(new RowProbe(rank, [])) is var position && position < Count && getRank(this[position]) == rank ? this[position] : null;
 
     /// <summary>Adds a row, and returns the row that it replaces.</summary>
-    public TableItem? Put(TableItem row)
-    {
-        if (getRank(row) is not { } rank)
-            return null;
-        if (!Tree.TryFind(new RowProbe(rank, row.KeyBytes), out var path, out var existingRow))
-        {
-            Tree.Insert(path, rank, row);
-            return null;
-        }
-
-        Tree.Replace(path, rank, row);
-        return (TableItem?)existingRow;
-    }
+    public TableItem? Put(TableItem row) => getRank(row) is { } rank ? (TableItem?)Tree.Upsert(new RowProbe(rank, row.KeyBytes), row) : null;
 
     /// <summary>Removes and returns the row with the same rank and key as <paramref name="row"/>.</summary>
     public TableItem? Remove(TableItem row)

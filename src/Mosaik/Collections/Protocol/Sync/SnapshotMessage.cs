@@ -56,8 +56,7 @@ internal abstract record SnapshotMessage
     public static SharedFrame CreateRequestFrame(LogCursor? lastCommitted = null, UniqueId? lineage = null, CausalHistory? history = null)
     {
         var historyBytes = history?.Encode() ?? default;
-        var frame = SharedFrame.Rent(MaxHeaderBytes + MessageTail.MaxLength + historyBytes.Length);
-        var writer = BeginFrame(frame, Kind.Request);
+        var writer = BeginFrame(Kind.Request, MaxHeaderBytes + MessageTail.MaxLength + historyBytes.Length, out var frame);
         if (lastCommitted is { } cursor)
         {
             cursor.Write(ref writer);
@@ -73,8 +72,7 @@ internal abstract record SnapshotMessage
         var votersBytes = voters?.Encode() ?? default;
         var historyBytes = history?.Encode() ?? default;
         var suffixBytes = suffix?.Encode() ?? default;
-        var frame = SharedFrame.Rent(MaxHeaderBytes + votersBytes.Length + historyBytes.Length + suffixBytes.Length);
-        var writer = BeginFrame(frame, Kind.Offer);
+        var writer = BeginFrame(Kind.Offer, MaxHeaderBytes + votersBytes.Length + historyBytes.Length + suffixBytes.Length, out var frame);
         lastIncluded.Write(ref writer);
         writer.WriteCount(count);
         WriteTlv(ref writer, VotersTlvType, votersBytes);
@@ -85,8 +83,7 @@ internal abstract record SnapshotMessage
 
     public static SharedFrame CreateFetchFrame(LogCursor lastIncluded, int start, int end)
     {
-        var frame = SharedFrame.Rent(MaxHeaderBytes);
-        var writer = BeginFrame(frame, Kind.Fetch);
+        var writer = BeginFrame(Kind.Fetch, MaxHeaderBytes, out var frame);
         lastIncluded.Write(ref writer);
         writer.WriteCount(start);
         writer.WriteCount(end);
@@ -96,8 +93,7 @@ internal abstract record SnapshotMessage
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a node sends many items before tiered compilation would optimize this
     public static SharedFrame CreateChunkFrame(LogCursor lastIncluded, int offset, ItemRange items)
     {
-        var frame = SharedFrame.Rent(checked((int)(MaxHeaderBytes + items.Bytes)));
-        var writer = BeginFrame(frame, Kind.Chunk);
+        var writer = BeginFrame(Kind.Chunk, checked((int)(MaxHeaderBytes + items.Bytes)), out var frame);
         lastIncluded.Write(ref writer);
         writer.WriteCount(offset);
         writer.WriteCount(items.Count);
@@ -108,14 +104,14 @@ internal abstract record SnapshotMessage
 
     public static SharedFrame CreateUnavailableFrame(LogCursor lastIncluded)
     {
-        var frame = SharedFrame.Rent(MaxHeaderBytes);
-        var writer = BeginFrame(frame, Kind.Unavailable);
+        var writer = BeginFrame(Kind.Unavailable, MaxHeaderBytes, out var frame);
         lastIncluded.Write(ref writer);
         return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    private static PostcardWriter BeginFrame(SharedFrame frame, Kind kind)
+    private static PostcardWriter BeginFrame(Kind kind, int maxBytes, out SharedFrame frame)
     {
+        frame = SharedFrame.Rent(maxBytes);
         var writer = RaftFrames.BeginMessage(frame, RaftMessageKind.StateSync);
         writer.WriteVariant((uint)kind);
         return writer;
