@@ -22,6 +22,7 @@ internal sealed class ClusterNode
         Settings = settings;
         Log = log ?? Log;
         Core = new RaftCore(settings, Log, Machine, random, sync);
+        RetainsMessages = sync?.RetainsMessages ?? true;
     }
 
     public string Name { get; }
@@ -41,6 +42,8 @@ internal sealed class ClusterNode
     public TimeSpan Age => Now - StartedAt;
 
     public JournalMachine Machine { get; } = new();
+
+    public bool RetainsMessages { get; }
 
     public RaftCore Core { get; }
 

@@ -111,7 +111,7 @@ internal sealed partial class RaftCluster
         return new ClusterEvent(new ClusterInput(InputKind.Message) { From = sender, Message = message }, n =>
         {
             // The driver reuses the buffer of a message that is not retained. Overwriting the buffer exposes any slice that the core has kept.
-            var buffer = RaftWire.IsRetained(message, retainsSyncMessages: true) ? null : message.ToArray();
+            var buffer = RaftWire.IsRetained(message, n.RetainsMessages) ? null : message.ToArray();
             n.Core.Receive(sender.Peer, buffer ?? message, n.Now, n.Effects);
             buffer.AsSpan().Fill(0xff);
         });

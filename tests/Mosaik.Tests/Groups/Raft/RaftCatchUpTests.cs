@@ -40,7 +40,7 @@ public sealed class RaftCatchUpTests
     {
         string[] commands = ["missed", new('x', 1000), new('y', 1000)];
         foreach (var name in (string[])["A", "B", "C"])
-            _cluster.Start(name);
+            _cluster.Start(name, sync: new BufferReusingScheme());
         _cluster.Mesh();
         AvailableScheduleTests.Elect(_cluster, "A");
         _cluster.Execute("A", commands[0]);
@@ -545,5 +545,16 @@ public sealed class RaftCatchUpTests
         AvailableScheduleTests.Elect(_cluster, "A");
         _cluster.Execute("A", commands);
         _cluster.Settle();
+    }
+
+    /// <summary>Log replay may reuse buffers in this test, because it fetches one small entry, which the log copies immediately.</summary>
+    private sealed class BufferReusingScheme : ISyncScheme
+    {
+        public bool RetainsMessages => false;
+
+        public SyncProvider CreateProvider(ISyncHost host) => new LogReplayProvider(host);
+
+        public CatchUp CreateCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first) =>
+            new LogReplayCatchUp(host, leader, first);
     }
 }

@@ -364,7 +364,7 @@ internal sealed partial class RaftCore
         return kind switch
         {
             RaftMessageKind.AppendEntries =>
-                AppendEntries.TryRead(message, bond.SupportsExtensions, out var entries) && TryHandle(bond, entries),
+                AppendEntries.TryRead(message, bond.SupportsExtensions, out var entries, _syncScheme.RetainsMessages) && TryHandle(bond, entries),
             RaftMessageKind.AppendEntriesResponse =>
                 AppendEntriesResponse.TryRead(message.Span, bond.SupportsExtensions, out var response)
                 && OnAppendEntriesResponse(bond, response),

@@ -9,7 +9,7 @@ internal interface ISyncScheme
     /// <summary>Whether the log is never compacted, so that it can be compared and replayed from its start.</summary>
     bool RetainsFullLog => SnapshotStore is null;
 
-    /// <summary>Whether slices of received messages are retained. Otherwise their buffers are reused.</summary>
+    /// <summary>Whether slices of received catch-up messages and of batches of large entries are retained. Otherwise their buffers are reused.</summary>
     bool RetainsMessages => true;
 
     /// <summary>The source of the journal's snapshots, or null if the journal stores the whole log.</summary>

@@ -12,7 +12,7 @@ internal readonly record struct AppendEntries(
     /// <summary>The index of the message's last entry. For a heartbeat, the index of <see cref="Previous"/>.</summary>
     public LogIndex EndIndex => new(Previous.Index.Value + (ulong)Entries.Count);
 
-    public static bool TryRead(ReadOnlyMemory<byte> message, bool supportsExtensions, out AppendEntries value)
+    public static bool TryRead(ReadOnlyMemory<byte> message, bool supportsExtensions, out AppendEntries value, bool retainsMessages = true)
     {
         value = default;
         var reader = new PostcardReader(message.Span);
@@ -24,7 +24,7 @@ internal readonly record struct AppendEntries(
             || !LogIndex.TryRead(ref reader, out var commit)
             || !MessageTail.TryRead(ref reader, supportsExtensions, out var tail))
             return false;
-        entries = entries with { IsBorrowed = RaftWire.CopiesEntries(message.Length, entries.Count) };
+        entries = entries with { IsBorrowed = !retainsMessages && RaftWire.CopiesEntries(message.Length, entries.Count) };
         value = new AppendEntries(term, PeerId.FromRawUnchecked(leader), previous, entries, commit, tail);
         return !term.IsZero && RaftWire.IsInRange(term) && RaftWire.IsInRange(previous) && RaftWire.IsInRange(commit)
             && previous.Term <= term && entries.MaxTerm <= term;

@@ -31,15 +31,16 @@ internal static class RaftWire
     /// <param name="retainsSyncMessages">The value of <see cref="Sync.ISyncScheme.RetainsMessages"/>.</param>
     public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages) => message.Length > 0 && (RaftMessageKind)message[0] switch
     {
-        RaftMessageKind.AppendEntries => ReadEntryCount(message) is > 0 and var count && !CopiesEntries(message.Length, count),
+        RaftMessageKind.AppendEntries => ReadEntryCount(message) is > 0 and var count && (retainsSyncMessages || !CopiesEntries(message.Length, count)),
         RaftMessageKind.Forward => message.Length > 1 && message[1] != (byte)ForwardMessage.Kind.CommandAck,
         RaftMessageKind.StateSync => retainsSyncMessages,
         _ => false,
     };
 
     /// <summary>
-    /// Whether a follower copies each entry of an AppendEntries message into a separate array instead of retaining the message. A state
-    /// machine can then keep a large entry without a further copy, and without keeping the other entries alive.
+    /// Whether a follower copies each entry of an AppendEntries message into a separate array instead of retaining the message. A collection
+    /// can then keep a large entry without a further copy, and without keeping the other entries alive. The rule applies only if
+    /// <see cref="Sync.ISyncScheme.RetainsMessages"/> is false, because other state machines decode their commands and would gain nothing.
     /// </summary>
     public static bool CopiesEntries(int messageBytes, int entryCount) =>
         entryCount > 1 && messageBytes / entryCount >= MinCopiedEntryBytes && messageBytes <= MaxCopiedMessageBytes;
