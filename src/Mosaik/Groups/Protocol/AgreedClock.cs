@@ -37,10 +37,12 @@ internal sealed class AgreedClock
     private long _lowerBound;
     private TimeSpan? _lowerBoundAt, _aheadSince, _farAheadSince;
 
-    /// <summary>An id that is hashed into the signature of every state machine whose commands have timestamps.</summary>
+    /// <summary>
+    /// An id that is hashed into the signature (configuration fingerprint) of every state machine whose commands have timestamps.
+    /// </summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/agreed-time/1");
 
-    /// <summary>The timestamp of the last applied command.</summary>
+    /// <summary>The agreed time in Unix milliseconds, or zero before the first command is applied.</summary>
     public long Time { get; private set; }
 
     /// <summary>
@@ -109,7 +111,10 @@ internal sealed class AgreedClock
 
     public bool NeedsRewind(TimeSpan now) => now - _farAheadSince >= RewindDelay;
 
-    /// <summary>Sets the clock to the timestamp of the command that is about to be applied.</summary>
+    /// <summary>
+    /// Moves the clock to the timestamp of the command that is about to be applied. An earlier timestamp is ignored unless it has the
+    /// rewind flag.
+    /// </summary>
     public void Advance(long timestamp, TimeSpan now)
     {
         if (timestamp <= Time)

@@ -9,7 +9,9 @@ namespace Mosaik.Groups.Protocol;
 /// </summary>
 internal static class CallEnvelope
 {
-    /// <summary>An id that is hashed into the signature of every state machine whose commands have this prefix.</summary>
+    /// <summary>
+    /// An id that is hashed into the signature (configuration fingerprint) of every state machine whose commands have this prefix.
+    /// </summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/repeatable-calls/1");
 
     public static void Write(UniqueId? id, IBufferWriter<byte> writer)

@@ -18,7 +18,7 @@ internal sealed class QuorumClock(long initialOffset)
     private int _quorumSize = int.MaxValue;
     private bool _isVoter, _hasSampledQuorum;
 
-    /// <summary>An offset that the clocks of a quorum do not exceed; null if too few have been sampled.</summary>
+    /// <summary>The lowest offset that the clocks of a quorum are known not to exceed; null if too few clocks have been sampled.</summary>
     public long? UpperBound { get; private set; }
 
     public static long ToOffset(long wallTime, TimeSpan now) => wallTime - (now.Ticks / TimeSpan.TicksPerMillisecond);
@@ -54,8 +54,8 @@ internal sealed class QuorumClock(long initialOffset)
         var lower = clocks.Select(static clock => clock.Earliest).OrderDescending().ElementAt(_quorumSize - 1);
         var upper = clocks.Select(static clock => clock.Latest).Order().ElementAt(_quorumSize - 1);
 
-        // The initial offset came from the local clock alone, so the first quorum of samples replaces it. If there are just enough samples
-        // for a quorum and they disagree, choose the earliest time, so that no data expires prematurely.
+        // The initial offset came from the local clock alone, so the first quorum of samples replaces it, capped at the highest offset that
+        // a quorum may have reached. With just enough samples for a quorum, that cap is the slowest clock, so no data expires prematurely.
         _offset = _hasSampledQuorum ? Math.Clamp(_offset, lower, upper) : Math.Clamp(localOffset, lower, GetLowestQuorumOffset(clocks));
         _hasSampledQuorum |= _peerSamples.Length > 0;
         UpperBound = upper;

@@ -75,7 +75,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// </summary>
     public Incarnation? StartId { get; init; }
 
-    /// <summary>The sender's voter count and zone.</summary>
+    /// <summary>The sender's name, zone, desired voter count and feature levels.</summary>
     public MemberProfile Profile { get; init; }
 
     /// <summary>The schema of the sender's serialized types, or null if it was not sent.</summary>

@@ -125,7 +125,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         return true;
     }
 
-    /// <summary>Decides how to handle an incoming HandshakeStart, without changing any state.</summary>
+    /// <summary>Decides how to handle an incoming handshake request, without changing any state.</summary>
     /// <param name="peer">The initiator.</param>
     /// <param name="incarnation">
     /// The initiator's incarnation id, which reveals a restart; null if the initiator does not support the .NET extensions.
@@ -168,7 +168,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
     }
 
     /// <summary>
-    /// Records whether a dial failed because of the peer's connection limit. Returns true if the peer has newly reached that limit.
+    /// Records whether a dial found the peer below its connection limit. Returns true if the peer has newly reached that limit.
     /// </summary>
     public bool RecordCapacity(PeerId peer, bool hasCapacity)
     {

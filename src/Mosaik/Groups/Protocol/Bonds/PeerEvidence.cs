@@ -7,7 +7,7 @@ internal sealed class PeerEvidence
 {
     public SignedPeerEntry? Entry { get; set; }
 
-    /// <summary>Whether the entry lists the group.</summary>
+    /// <summary>Whether the peer's signed entry lists the group.</summary>
     public bool IsListed { get; set; }
 
     /// <summary>Whether another member has reported the peer as a member.</summary>

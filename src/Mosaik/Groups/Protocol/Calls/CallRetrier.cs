@@ -207,8 +207,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     }
 
     /// <summary>
-    /// Returns true if an in-doubt call is provably not in the log. Otherwise, completes the call or passes it to the core to await its
-    /// commit.
+    /// Returns true if an in-doubt call is provably not in the log, and marks it as waiting. Otherwise, completes the call or passes it to
+    /// the core to await its commit.
     /// </summary>
     private bool ResolveInDoubtCall(RetriedCall call, EntrySearch? survivingEntries, RaftEffects effects)
     {

@@ -56,8 +56,8 @@ internal sealed class SessionTable(int capacity = 4096)
     }
 
     /// <summary>
-    /// Returns the reply if <paramref name="command"/> is its session's last applied command. Null after the call has returned means that
-    /// the outcome is unknown.
+    /// Returns the reply if <paramref name="command"/> is its session's last applied command, and null otherwise. If the call has already
+    /// returned, null means that its outcome is unknown.
     /// </summary>
     public byte[]? FindReply(CommandNumber command) =>
         _sessions.TryGetValue(command.Session, out var lastCommand) && lastCommand.Number == command.Number ? lastCommand.Reply : null;

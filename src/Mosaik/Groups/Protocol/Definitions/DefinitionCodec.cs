@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Encodes and decodes the definitions (safety mode, types and state) of a node's groups. The node publishes them as a ticket in its peer
-/// entry (docs/protocol/definitions.md#announcements).
+/// Encodes and decodes the definitions (safety mode, types and state) of a node's groups. The node publishes them as a ticket (an opaque
+/// attachment) in its peer entry (docs/protocol/definitions.md#announcements).
 /// </summary>
 internal static class DefinitionCodec
 {
@@ -32,7 +32,10 @@ internal static class DefinitionCodec
     /// </summary>
     public static ulong GetFamilyKey(UniqueId family) => GetFamilyKey(family.AsSpan());
 
-    /// <summary>Encodes as many records as the limits allow.</summary>
+    /// <summary>
+    /// Encodes the cluster ids and as many groups as the limits allow. <paramref name="isConfirmed"/> is false if the node has not found
+    /// its configured cluster yet.
+    /// </summary>
     public static byte[] Encode(IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? cluster = null, bool isConfirmed = true)
     {
         cluster ??= [];

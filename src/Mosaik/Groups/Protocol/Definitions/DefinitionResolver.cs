@@ -31,7 +31,10 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         return Current = new ResolvedGroup(id, safety) { Conflict = conflict, Seed = seed };
     }
 
-    /// <summary>Returns an existing group that differs only in its voter count. If there is none, returns the configured group.</summary>
+    /// <summary>
+    /// Returns an existing variant of the definition, which is a group that differs only in its voter count. If there is none, returns the
+    /// configured group.
+    /// </summary>
     private (GroupId Id, Safety Safety) ChooseGroup(IReadOnlyList<DiscoveredGroup> diskGroups, IReadOnlyList<DiscoveredGroup> peerGroups)
     {
         if (definition.Safety is not Safety.MajorityProfile)

@@ -2,10 +2,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>Evidence that a group exists on a peer or in the local data directory.</summary>
+/// <summary>Evidence that a group exists on a peer or in the local data directory. The node that has the group is called its holder.</summary>
 /// <param name="Id">The group.</param>
 /// <param name="Safety">The group's safety mode. Null for <see cref="Safety.Strict"/>, because peers do not announce its voter list.</param>
-/// <param name="Flags">The state of the group on the holder, which is the node where the group was found.</param>
+/// <param name="Flags">The state of the group on the holder.</param>
 internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFlags Flags)
 {
     /// <summary>The node that holds the group; null for the local data directory.</summary>
@@ -15,7 +15,8 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     public string Description { get; init; } = "";
 
     /// <summary>
-    /// The last position of a log that the holder stored in Available mode and offers as this group's initial state; otherwise null.
+    /// The position of the last entry of the holder's seed, or null if it has no seed. A seed is a log from Available mode that can become
+    /// this group's initial state.
     /// </summary>
     public LogCursor? Seed { get; init; }
 
@@ -41,7 +42,10 @@ internal enum GroupStateFlags
     /// <summary>The holder is still reading its data directory, so the other flags may be incomplete.</summary>
     Opening = 8,
 
-    /// <summary>The holder allows this group to coexist with groups that have the same name but different settings.</summary>
+    /// <summary>
+    /// The holder has set the AllowEmptyStart option, so it may have deliberately started this group empty although a group of the same
+    /// name with other settings exists.
+    /// </summary>
     AllowsEmptyStart = 16,
 
     /// <summary>The holder has the group's data but is not participating, so its peer entry does not list the group.</summary>
@@ -50,7 +54,10 @@ internal enum GroupStateFlags
     /// <summary>The holder's application does not have the group open. This flag is always combined with <see cref="Suspended"/>.</summary>
     Closed = 256,
 
-    /// <summary>The peer lists the group's id without announcing its settings, as earlier releases and Rust nodes do.</summary>
+    /// <summary>
+    /// The group was inferred from its id in a peer entry, because the peer announces no settings. This applies to earlier releases and
+    /// Rust nodes.
+    /// </summary>
     Inferred = 512,
 
     /// <summary>The directory was converted from the same group in Available mode.</summary>

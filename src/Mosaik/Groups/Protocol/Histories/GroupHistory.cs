@@ -43,7 +43,10 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// <summary>The histories that this history replaces: its predecessors, and conflicting histories that an operator has discarded.</summary>
     public ImmutableArray<UniqueId> SupersededIds { get; init; } = [];
 
-    /// <summary>The ranges of revisions that the latest restores and recoveries have skipped, oldest first. Both bounds are exclusive.</summary>
+    /// <summary>
+    /// The ranges of revisions that the latest restores and recoveries have skipped because lost entries may have used them, oldest first.
+    /// Both bounds are exclusive.
+    /// </summary>
     public ImmutableArray<(ulong After, ulong Before)> SkippedRanges { get; init; } = [];
 
     /// <summary>

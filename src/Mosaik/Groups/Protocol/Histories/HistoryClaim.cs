@@ -14,7 +14,9 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// The id that the history will get if the member's uncommitted bootstrap entry commits. Null if there is no such entry.
 /// </param>
 /// <param name="HasWrites">Whether the history contains, or may contain, application data.</param>
-/// <param name="HasQuorum">Whether the member can reach a quorum. Always false if <paramref name="HasWrites"/> is true.</param>
+/// <param name="HasQuorum">
+/// Whether the history has no writes and the member can reach a quorum. It is the tie-break between two histories without writes.
+/// </param>
 /// <param name="LastTerm">The term of the member's last log entry.</param>
 /// <param name="Voters">The member's last committed voter set.</param>
 internal sealed record HistoryClaim(

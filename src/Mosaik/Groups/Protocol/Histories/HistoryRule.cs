@@ -2,7 +2,9 @@ namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
 /// Decides whether two members share a history, and if not, which history wins (docs/protocol/histories.md#comparing-claims). A history is
-/// an independent log, started by a bootstrap, restore or recovery. The rules are symmetric, so both members agree on the outcome.
+/// an independent log, started by a bootstrap, restore or recovery, and a claim is a member's summary of its history. The rules are
+/// symmetric, so both members agree on the outcome. A group that was created by a release without history ids has a
+/// <see cref="GroupHistory.CreatedAt"/> of 0, and gets a random (retroactive) id after its upgrade.
 /// </summary>
 internal static class HistoryRule
 {
@@ -40,10 +42,10 @@ internal static class HistoryRule
 
     private static bool PredatesIds(HistoryClaim claim) => claim.History is null or { HasRetroactiveId: true };
 
-    // A member whose uncommitted bootstrap entry does not match the group's origin can still join in two cases. (1) It has writes and the
-    // group predates history ids. The origin is then random instead of a hash of the bootstrap entry, so the mismatch proves nothing. (2)
-    // It is one of the group's voters, and another voter's concurrent bootstrap entry was committed instead. It cannot win an election, and
-    // Raft will overwrite its entry.
+    // A provisional id is the hash of a member's uncommitted bootstrap entry, and a group's origin is the hash of its committed bootstrap
+    // entry. If they differ, the member can still join in two cases. (1) It has writes, and the group predates history ids (CreatedAt is
+    // 0). The origin is then random, so the mismatch proves nothing. (2) It is one of the group's voters, and another voter's concurrent
+    // bootstrap entry was committed instead. It cannot win an election, and Raft will overwrite its entry.
     private static bool CanJoin(HistoryClaim joining, GroupMember member, HistoryClaim group) =>
         joining.CandidateId is not { } candidate || group.History is null || candidate == group.History.Origin
         || (joining.HasWrites && group.History.CreatedAt == 0)
@@ -86,7 +88,10 @@ internal enum HistoryRelation
     /// <summary>The local member must discard its log, because the peer's history explicitly replaces the local history.</summary>
     LocalSuperseded,
 
-    /// <summary>The local member must discard its log, because the log contains no writes.</summary>
+    /// <summary>
+    /// The peer's history wins, and the local member must discard its log. That log has no writes, or its bootstrap entry is not known to
+    /// be committed.
+    /// </summary>
     LocalHasNoWrites,
 
     /// <summary>Both histories have writes. The local history is older and keeps serving.</summary>

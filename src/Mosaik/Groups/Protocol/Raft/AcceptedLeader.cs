@@ -65,7 +65,9 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
 
     public void OnResponseSent() => PendingResponse = null;
 
-    /// <summary>Returns whether the driver must send a response or may drop it.</summary>
+    /// <summary>
+    /// Classifies a response as required, or as a redundant repetition that the driver may drop. A required response is recorded as sent.
+    /// </summary>
     /// <param name="response">The response, with the index that it reports.</param>
     /// <param name="now">The current time.</param>
     /// <param name="maxSilence">The time after which a repeated response is sent anyway, so that a slow fsync does not look like a failure.</param>

@@ -60,7 +60,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// </summary>
     public TimeSpan? UnsealRequestedAt { get; set; }
 
-    /// <summary>The peer's voter count and zone.</summary>
+    /// <summary>The peer's name, zone, desired voter count and feature levels.</summary>
     public MemberProfile Profile { get; init; }
 
     /// <summary>

@@ -9,10 +9,13 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </summary>
 internal interface IRaftMachine
 {
-    /// <summary>The state machine's optional interface for reducing memory use, or null if it is not implemented.</summary>
+    /// <summary>The state machine's hooks for reducing the memory use of a large state, or null if it has none.</summary>
     ILargeState? LargeState => null;
 
-    /// <summary>The state machine's optional interface for skipping numbers after a restore, or null if it is not implemented.</summary>
+    /// <summary>
+    /// The state machine's counters (such as revisions), or null if it exposes none. A restore loses the newest entries, so the counters
+    /// must then skip the values that those entries may have used.
+    /// </summary>
     IRenumberable? Renumberable => null;
 
     bool CanReset => false;
@@ -20,7 +23,7 @@ internal interface IRaftMachine
     /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>
     LeadershipPreference Preference { get; }
 
-    /// <summary>Whether a <see cref="RaftDivergence"/> must list all rolled-back commands, however many there are.</summary>
+    /// <summary>Whether the report of a rollback (<see cref="RaftDivergence"/>) must list all lost commands, however many there are.</summary>
     bool NeedsAllLostCommands => false;
 
     /// <summary>
@@ -40,7 +43,8 @@ internal interface IRaftMachine
     }
 
     /// <summary>
-    /// Lets the leader rewrite commands before appending them, for example to insert timestamps. Each command must keep its length.
+    /// Returns the commands with the leader's timestamp filled in, or unchanged if the group uses no timestamps. The leader calls it before
+    /// appending. Each command must keep its length.
     /// </summary>
     ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => commands;
 

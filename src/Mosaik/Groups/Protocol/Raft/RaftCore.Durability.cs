@@ -79,7 +79,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Keeps a restored group offline until a majority has copied the data, by marking its voter set as reduced, that is, below its target
     /// size (docs/protocol/groups.md#reduced-rosters). Only a removal marks a set as reduced, so a placeholder voter is added and then
-    /// removed.
+    /// removed. This node then starts an election.
     /// </summary>
     public void RequireMajority(ConfigEntry recovery, TimeSpan now, RaftEffects effects)
     {

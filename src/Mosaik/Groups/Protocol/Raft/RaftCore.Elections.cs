@@ -7,7 +7,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Terms, votes and candidacy (docs/protocol/groups.md#elections).
+// Terms, votes and candidacy (docs/protocol/groups.md#elections). A bond is the connection to another member. Message handlers return false
+// on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>
@@ -41,8 +42,8 @@ internal sealed partial class RaftCore
     public void SetBootstrapPermit(BootstrapPermit permit) => _quorum.SetBootstrapPermit(permit);
 
     /// <summary>
-    /// Returns the term for a forced recovery. It is higher than any term that the lost voters can have reached, so that new entries never
-    /// have the same term as entries on those voters.
+    /// Returns the term for a forced recovery. It skips 2^20 terms to be higher than any term that the lost voters can have reached, so
+    /// that new entries never have the same term as entries on those voters.
     /// </summary>
     public static Term GetRecoveryTerm(Term current) => new(current.Value + (1 << 20));
 

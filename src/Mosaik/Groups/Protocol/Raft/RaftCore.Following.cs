@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// The follower's handling of AppendEntries (docs/protocol/groups.md#following).
+// The follower's handling of AppendEntries (docs/protocol/groups.md#following). A bond is the connection to another member. Message
+// handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     private bool OnAppendEntries(BondView bond, in AppendEntries message)

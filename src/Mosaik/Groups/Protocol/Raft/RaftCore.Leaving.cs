@@ -11,7 +11,7 @@ internal sealed partial class RaftCore
     /// <summary>Whether a leadership transfer is in progress. The driver delays new calls until this is false.</summary>
     public bool ShouldPauseCalls => _carriedCalls.Term is not null || AwaitsSuccessor;
 
-    /// <summary>Whether the voter set was ever resized, so that members of earlier versions cannot read the log.</summary>
+    /// <summary>Whether the voter set was ever resized, so that members of earlier releases cannot read the log.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
     /// <summary>The voter count, zone, name and feature levels that this node announces in a handshake.</summary>

@@ -7,7 +7,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// The operations that state sync (log replay or snapshot transfer) needs from the core.
+// The operations that state sync (log replay or snapshot transfer) needs from the core. ISyncHost and ICatchUpHost document them.
 internal sealed partial class RaftCore : ICatchUpHost
 {
     /// <inheritdoc cref="RaftLog.IsUnloaded"/>
@@ -34,8 +34,8 @@ internal sealed partial class RaftCore : ICatchUpHost
     UniqueId? ISyncHost.LineageToSend => _log.LineageToSend;
 
     /// <summary>
-    /// Limits the committed entries kept in memory to <paramref name="bytes"/>, and returns their current size. Does nothing in Available
-    /// mode, which needs those entries to merge writes after a partition.
+    /// Limits the committed entries kept in memory to <paramref name="bytes"/>, and returns their current size. Does nothing and returns 0
+    /// if the log is never compacted, or in Available mode, which needs those entries to merge writes after a partition.
     /// </summary>
     public long LimitRetainedEntries(long bytes)
     {

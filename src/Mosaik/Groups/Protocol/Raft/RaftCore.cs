@@ -112,7 +112,9 @@ internal sealed partial class RaftCore
     public RaftRole Role =>
         _leadership is not null ? RaftRole.Leader : _election is not null ? RaftRole.Candidate : RaftRole.Follower;
 
-    /// <summary>In Majority mode, whether this process has the role Voter.</summary>
+    /// <summary>
+    /// Whether this node has the role Voter instead of Learner, even if it is not in the voter set. Always true in Available mode.
+    /// </summary>
     public bool IsVoter => _quorum.IsVoter;
 
     public Term Term => _term;
@@ -255,7 +257,7 @@ internal sealed partial class RaftCore
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
     /// <param name="traits">The capabilities that the peer announced.</param>
-    /// <param name="profile">The peer's voter count and zone.</param>
+    /// <param name="profile">The peer's name, zone, desired voter count and feature levels.</param>
     public void OnBondUp(
         long number, GroupMember member, bool supportsExtensions, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None,
         MemberProfile profile = default)

@@ -47,7 +47,9 @@ internal sealed partial class RaftLog
     /// <summary>In Majority mode, the configuration entries in the log.</summary>
     public ConfigLog Configs { get; } = new();
 
-    /// <summary>The feature level in the last applied configuration entry.</summary>
+    /// <summary>
+    /// The feature level (version of the state machine's behavior) in the last applied configuration entry. The initial level is 1.
+    /// </summary>
     public int ActiveLevel => Configs.FindLastCommitted(Committed.Index.Value)?.Entry.Level ?? 1;
 
     /// <summary>The lineage (bootstrap id) to send with entries of this log; null while the log is empty.</summary>
@@ -98,7 +100,7 @@ internal sealed partial class RaftLog
         return true;
     }
 
-    /// <summary>Appends a command.</summary>
+    /// <summary>Appends an entry that needs no configuration check, such as a command.</summary>
     public void Append(LogEntry entry)
     {
         Invariant.Holds(entry.Term >= Last.Term);

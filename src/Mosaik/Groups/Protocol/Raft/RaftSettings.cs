@@ -91,7 +91,7 @@ internal sealed record RaftSettings
     /// </summary>
     public TimeSpan VoterReplacementDelay { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>The highest feature level that this node's state machine supports.</summary>
+    /// <summary>The highest feature level (version of the state machine's behavior) that this node supports.</summary>
     public int MaxLevel { get; init; } = 1;
 
     /// <summary>Whether a catch-up compares the payloads of existing entries with the leader's entries, in addition to their terms.</summary>

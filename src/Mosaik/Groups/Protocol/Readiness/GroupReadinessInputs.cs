@@ -4,7 +4,7 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Protocol.Readiness;
 
 /// <summary>The inputs of the <see cref="ReadinessRule"/> for one group.</summary>
-/// <param name="Core">The status that the group has published last.</param>
+/// <param name="Core">The Raft status that the group has published last.</param>
 /// <param name="Age">How long the group has been open on this node.</param>
 internal sealed record GroupReadinessInputs(RaftStatus Core, TimeSpan Age)
 {
@@ -14,6 +14,7 @@ internal sealed record GroupReadinessInputs(RaftStatus Core, TimeSpan Age)
     /// <summary>Whether the group is new: no known member has log entries, and this node is allowed to bootstrap it.</summary>
     public bool IsNew { get; init; }
 
+    /// <summary>Whether this node has been online with a stable membership (<see cref="RaftStatus.IsSettled"/>).</summary>
     public bool HasSettled { get; init; }
 
     /// <summary>The error that terminated the group. Null if the group is running or was closed normally.</summary>

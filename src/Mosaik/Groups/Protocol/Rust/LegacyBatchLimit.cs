@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Rust;
 
 /// <summary>
-/// Limits how many log entries are requested at a time from a legacy (Rust) peer. Such a peer returns all requested entries in one message,
-/// regardless of their size.
+/// Limits how many log entries are requested at a time from a legacy peer, which is a peer without the .NET extensions, such as a Rust
+/// node. Such a peer returns all requested entries in one message, regardless of their size.
 /// </summary>
 /// <remarks>
 /// The limit starts small, and doubles as long as the responses stay small. An oversized response closes the connection. If the connection

@@ -5,12 +5,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Rust;
 
-/// <summary>Serves entries to legacy peers, such as Rust members (docs/protocol/groups.md#plain-members).</summary>
+/// <summary>
+/// Serves log entries to legacy peers, which are peers without the .NET extensions, such as Rust nodes
+/// (docs/protocol/groups.md#plain-members).
+/// </summary>
 /// <remarks>
-/// A Rust member can hang after a partial response, so each request is deferred until its whole range is available. A Rust member also
-/// times out after about 4 s without a complete message. The server therefore advertises (offers) only as many entries as fit into one
-/// response, and offers more after each response. If the member does not request the first offered range, it presumably has those entries
-/// already, and the whole log is offered.
+/// A legacy peer can hang after a partial response, so each request is deferred until its whole range is available. It also times out after
+/// about 4 s without a complete message. The server therefore advertises (offers) only as many entries as fit into one response, and offers
+/// more after each response. If the peer does not request the first offered range, it presumably has those entries already, and the whole
+/// log is offered.
 /// </remarks>
 internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServableRange)
 {
@@ -34,7 +37,8 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
         }
     }
 
-    // If the leader is a .NET node, followers offer nothing. The leader then sees all requests, and knows which range the peer needs next.
+    // If the leader is a .NET node, followers offer nothing (index 0). The leader then sees all requests, and knows which range the peer
+    // needs next.
     private ulong LastOfferableIndex => host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { SupportsExtensions: false })
         ? getServableRange().End.Value : 0;
 

@@ -40,7 +40,7 @@ internal interface ISyncHost
     /// <summary>The time of the input that the core is currently processing.</summary>
     TimeSpan Now { get; }
 
-    /// <summary>The bootstrap id to send with entries of this log, or null if none is needed.</summary>
+    /// <summary>The lineage (id of the bootstrap that started this log) to send with entries, or null if none is needed.</summary>
     UniqueId? LineageToSend { get; }
 
     /// <summary>Sends a frame, and takes over the caller's reference to it.</summary>

@@ -2,7 +2,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-// Chooses sources and sends requests.
+// Chooses sources and sends requests. While _probeIndex is above 0, only that entry is requested, to find the prefix that the local log
+// shares with the leader's log.
 internal sealed partial class LogReplayCatchUp
 {
     private void SendRequests()

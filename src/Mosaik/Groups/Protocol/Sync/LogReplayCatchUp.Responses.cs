@@ -4,7 +4,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-// Handles the responses to fetch requests. Each request normally starts one entry early, and this overlap is checked against the local log.
+// Handles the responses to fetch requests; handlers return false on a protocol violation. Each request normally starts one entry early, and
+// this overlap is checked against the local log. A probe fetches one entry to find the common prefix, and a _probeIndex of 0 means that
+// probing is over.
 internal sealed partial class LogReplayCatchUp
 {
     private bool OnFetchResponse(BondView sender, ReplayMessage.FetchResponse response)

@@ -181,8 +181,8 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         return TryTruncate(from);
     }
 
-    // Handles a mismatch. If the leader sent the entry, the local log is wrong and the catch-up restarts. Otherwise the sender's log is
-    // wrong.
+    // If the leader sent the mismatching entry, the local log is wrong and the catch-up restarts. Otherwise the sender's log is wrong.
+    // Always returns false, so that the caller stops processing.
     private bool HandleMismatch(PeerId source)
     {
         if (source == Leader.Peer)
@@ -215,6 +215,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         return last;
     }
 
+    // Returns false only if the leader has sent an invalid entry.
     private bool TryFinish()
     {
         if (_probeIndex > 0 || _ranges.NextPosition <= TargetIndex)

@@ -36,7 +36,6 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     private long _heldBytes;
     private long _tailBytes;
 
-    /// <summary>The size of the fixed tail.</summary>
     public long Bytes => _tailBytes;
 
     /// <summary>An additional byte limit for the fixed tail, derived from the node's memory limit.</summary>

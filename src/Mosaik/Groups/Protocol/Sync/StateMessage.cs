@@ -35,7 +35,10 @@ internal abstract record StateMessage
     public static bool IsSnapshotMessage(ReadOnlySpan<byte> message) =>
         message.Length > 1 && message[1] is >= (byte)Kind.CompareRequest and <= (byte)Kind.Unavailable;
 
-    /// <summary>Decodes a message, or returns null if it is malformed. The bytes of a <see cref="Chunk"/> are a slice of the input.</summary>
+    /// <summary>
+    /// Decodes a message, or returns null if it is malformed. The bytes of a <see cref="Chunk"/> are a slice of the input.
+    /// <paramref name="voterCount"/> is 0 in Available mode.
+    /// </summary>
     public static StateMessage? Read(ReadOnlyMemory<byte> message, int voterCount)
     {
         var reader = new PostcardReader(message.Span);

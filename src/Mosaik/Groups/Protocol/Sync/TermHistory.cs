@@ -13,7 +13,7 @@ internal sealed class TermHistory
     /// <summary>The type code of the type-length-value (TLV) message field that carries a term history.</summary>
     public const ulong TlvType = 0x15;
 
-    /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
+    /// <summary>The maximum number of bytes that <see cref="Write"/> writes: the count, and two varints of up to 10 bytes per term.</summary>
     public const int MaxLength = 2 + (MaxTerms * 20);
 
     private const int MaxTerms = 256;

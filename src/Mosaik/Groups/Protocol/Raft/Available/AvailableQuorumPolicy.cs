@@ -24,7 +24,8 @@ internal sealed class AvailableQuorumPolicy(
 
     /// <inheritdoc/>
     /// <remarks>
-    /// Each node fills the low bits of its terms with a fixed random suffix, so two candidates almost never use the same term above 1.
+    /// Each node fills the low bits of its terms with a fixed random suffix, so two candidates almost never use the same term, except for
+    /// term 1.
     /// </remarks>
     public override Term GetNextTerm(Term current)
     {

@@ -93,7 +93,7 @@ internal sealed class Leadership
         object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode) =>
         _calls.Add(token, from, requestId, _log.AddTimestamps(commands), mode);
 
-    /// <summary>Answers a strong query immediately in Available mode, and after a ReadIndex round in Majority mode.</summary>
+    /// <summary>Answers a strong query (leader read) immediately in Available mode, and after a ReadIndex round in Majority mode.</summary>
     public void Submit(QueuedRead read)
     {
         if (_progress.UsesReadIndex)

@@ -27,7 +27,7 @@ internal sealed class UnsealCoordinator
 
     /// <summary>
     /// Returns whether to send an unseal request now. The first request is delayed by one interval, because a migration opens its source
-    /// group shortly before it registers as a holder of the seal.
+    /// group shortly before it reports that it needs the seal.
     /// </summary>
     public bool TryStartRequest(bool isSealed, bool hasLocalHolders, TimeSpan now)
     {

@@ -18,7 +18,6 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <summary>The deadline for electing a successor; <see cref="TimeSpan.MaxValue"/> if no handover was announced recently.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>Whether a handover was announced recently.</summary>
     public bool IsAnnounced => _latestHandover is not null;
 
     /// <summary>The term in which the carried calls were submitted, or null if no calls are being carried.</summary>

@@ -159,7 +159,6 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             MarkFinal();
     }
 
-    /// <summary>The number of voters that are present and whose departure is not final.</summary>
     private int CountRemainingVoters(VoterSet voterSet) => voterSet.Members.Count(member => GetPhase(member) < DeparturePhase.Final);
 
     private bool IsChanging(VoterSet voterSet) => voterSet != configs.Committed || voterSet.Count > settings.GetTargetSize(voterSet);
@@ -168,6 +167,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         && (IsChanging(voterSet) || ShouldPreserveQuorum || HasBond(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
             || Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null);
 
+    // Whether a staying voter could permanently lose its quorum if this node stopped without a release.
     private bool DependsOnRelease(BondView bond) => Selection.NeedsRelease(settings.Member) && bond is { IsStayingVoter: true, SupportsReduction: true };
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);

@@ -22,7 +22,10 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong SnapshotBytesType = 0x24;
     private const ulong OptionalResponseType = 0x26;
 
-    /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
+    /// <summary>
+    /// An upper bound for the bytes that <see cref="Write"/> writes: for each field, the type and length bytes plus the value, where a
+    /// varint has up to 10 bytes.
+    /// </summary>
     public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartitionSide.MaxLength + 2 + 10 + 2 + 2 + 10 + 2;
 
     /// <summary>The target of a leadership transfer.</summary>

@@ -9,7 +9,10 @@ internal sealed record PartitionSide(ulong Size, IReadOnlyList<LogCursor> TermHi
 {
     public const int MaxTerms = 8;
 
-    /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
+    /// <summary>
+    /// The maximum number of bytes that <see cref="Write"/> writes: the length prefix, the size, and two varints of up to 10 bytes per
+    /// term.
+    /// </summary>
     public const int MaxLength = 2 + 10 + (MaxTerms * 20);
 
     /// <summary>Decodes the value of the type-length-value (TLV) field. Returns null if it is malformed.</summary>

@@ -59,7 +59,7 @@ internal sealed class ElectionTimer(
     public void Restart()
     {
         // An outsider that wins an election has to step down again. It therefore backs off exponentially, until even a voter with a low
-        // leadership preference times out first.
+        // leadership preference times out first. Aborted catch-ups cause an exponential backoff too.
         var backoff = IsOutsider ? 1 << _outsiderElections : _abortedCatchUps == 0 ? 1 : 2 << _abortedCatchUps;
         Deadline = step.Now + (GetRandomTimeout() * TimeoutFactor * backoff);
         if (IsLeaving)

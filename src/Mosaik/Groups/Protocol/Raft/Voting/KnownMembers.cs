@@ -13,7 +13,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     /// <summary>How long a standby is expected to reconnect after an unannounced disconnect.</summary>
     private static readonly TimeSpan ReconnectTimeout = TimeSpan.FromSeconds(30);
 
-    // The disconnected members, in the order in which they disconnected.
+    // The disconnected members, in the order in which they disconnected. ExpectedUntil is TimeSpan.MinValue if no reconnect is expected.
     private readonly List<(VoterRecord Record, TimeSpan ExpectedUntil)> _absentMembers = [.. settings.StoredVoters.Select(static voter => (voter, TimeSpan.MinValue))];
     private (VoterSet? Source, IReadOnlyList<VoterRecord> Records) _cachedVoters = (null, []);
 

@@ -47,7 +47,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// </summary>
     public bool AbstainsForOutdatedLogs => NeverLeads && _outdatedLogCount > 1;
 
-    /// <summary>Whether this node takes part in elections as a candidate, either by preference or as a last resort.</summary>
+    /// <summary>Whether this node is willing to start elections, either by preference or as a last resort.</summary>
     public bool IsCandidate => _isLastResortCandidate || !Preference.IsObserver;
 
     protected LeadershipPreference Preference => machine.Preference;
@@ -86,7 +86,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// <inheritdoc cref="RaftCore.SetBootstrapPermit"/>
     public virtual void SetBootstrapPermit(BootstrapPermit permit)
     {
-        // Without a fixed quorum, every member may bootstrap the group.
+        // Ignored unless a policy overrides this method.
     }
 
     /// <summary>Whether a member is known to be outside the current voter set.</summary>
