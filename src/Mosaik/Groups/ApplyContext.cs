@@ -37,7 +37,7 @@ public readonly record struct ApplyContext(
 
     /// <summary>
     /// The active feature level (the state machine version that the members have agreed on) when these commands are applied. It is the same
-    /// on all members. The default is 1.
+    /// on all members. The field stores the level minus one, so that the default is 1.
     /// </summary>
     internal int FeatureLevel { get => field + 1; init => field = value - 1; }
 

@@ -34,7 +34,8 @@ public partial class Group<TCommand, TQuery, TResult>
 
     /// <summary>
     /// Executes encoded commands only if this node is still the leader in <paramref name="term"/>. This prevents a former leader from
-    /// writing after a long pause.
+    /// writing after a long pause. If the group timestamps commands, each command is prefixed with zeros that the leader replaces with the
+    /// time.
     /// </summary>
     internal ValueTask<LogRange> ExecuteAsLeaderAsync(ReadOnlyMemory<byte>[] encodedCommands, Term term, CancellationToken cancellationToken)
     {

@@ -132,8 +132,8 @@ public partial class Group<TCommand, TQuery, TResult>
     }
 
     /// <summary>
-    /// Creates a check that can veto a retry. The check is needed because, while the call waits, the handle may be disposed or a member may
-    /// be downgraded to a release that cannot decode the commands.
+    /// Creates a function that returns the reason that blocks a retry, or null. While the call waits, the handle may be disposed (reported
+    /// as NoLeader), or a member may be downgraded to a release that cannot decode the commands.
     /// </summary>
     private Func<OfflineReason?> CreateRetryVeto(TCommand[] commands) =>
         () => Volatile.Read(ref _disposed) != 0 ? OfflineReason.NoLeader : FindPendingUpgrade(commands)?.Reason;

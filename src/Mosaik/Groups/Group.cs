@@ -353,7 +353,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
 
     private protected GroupOfflineException<TCommand> CreateOfflineException(TCommand[] commands, in CommandCompletion result)
     {
-        var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost); // no failure means that only the reply is missing
+        // Failure is null if the commands were executed but this node does not have their replies.
+        var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost);
         return new(Id, commands, outcome, reason, result.AssignedRange, MissingVoters);
     }
 
@@ -413,9 +414,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     public bool IsDurable => Status.Core.IsDurable;
 
     /// <summary>
-    /// Gets a human-readable explanation of why the group has no quorum or is suspended, such as "1 of 3 voters are
-    /// reachable, 2 are needed". It is null if enough voters are reachable. With <see cref="Safety.Available"/> it is
-    /// null unless the group is suspended.
+    /// Gets a diagnostic message (not a list of members) that explains why the group has no quorum or is suspended, such as "1 of 3 voters
+    /// are reachable, 2 are needed". It is null if enough voters are reachable. With <see cref="Safety.Available"/> it is null unless the
+    /// group is suspended.
     /// </summary>
     public string? MissingVoters => MissingVotersText.Describe(Status.Core);
 

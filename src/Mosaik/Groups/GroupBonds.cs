@@ -47,7 +47,7 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
         return GroupCondition.Create(_snapshot, s => s.Version != version);
     }
 
-    /// <summary>Returns a condition that is met while the list of bonds satisfies a predicate.</summary>
+    /// <summary>Returns a condition that is met while the list of bonds as a whole satisfies a predicate.</summary>
     /// <param name="predicate">Tests the bonds, ordered by peer id. It must be fast and have no side effects.</param>
     /// <returns>The condition.</returns>
     public GroupCondition WhenAny(Func<IReadOnlyList<Bond>, bool> predicate)

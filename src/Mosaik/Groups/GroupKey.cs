@@ -102,8 +102,8 @@ public sealed class GroupKey : IEquatable<GroupKey>
     public static GroupKey Generate() => Random(RandomSource.Cryptographic);
 
     /// <summary>
-    /// Derives a key from a validator's signature, for a group that is open to all nodes that the validator accepts.
-    /// Anyone who knows the validator's configuration can derive this key, so also set
+    /// Derives a key from a validator's signature (the fingerprint of its configuration), for a group that is open to all nodes that the
+    /// validator accepts. Anyone who knows the validator's configuration can derive this key, so also set
     /// <see cref="ReplicationOptions.Tickets"/>.
     /// </summary>
     /// <param name="validator">The validator.</param>

@@ -80,9 +80,8 @@ public sealed class GroupWhen
     public GroupCondition Authorized() => CreateCondition(static s => s.IsAuthorized && s.State != GroupState.Terminated);
 
     /// <summary>
-    /// Returns a condition that is met while this node is online and all voters of the last committed voter set are
-    /// present, so that a rolling restart can stop the next process. With <see cref="Safety.Available"/> it is the same
-    /// as <see cref="Online"/>.
+    /// Returns a condition that is met while this node is online and all voters of the last committed voter set (the roster) are present,
+    /// so that a rolling restart can stop the next process. With <see cref="Safety.Available"/> it is the same as <see cref="Online"/>.
     /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition RosterComplete() => CreateConditionFailingOnDivergence(static s => s.IsVoterSetComplete);

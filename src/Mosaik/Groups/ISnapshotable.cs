@@ -6,7 +6,7 @@ namespace Mosaik.Groups;
 /// </summary>
 public interface ISnapshotable
 {
-    /// <summary>The maximum size of a snapshot chunk in bytes (4 MiB).</summary>
+    /// <summary>The maximum size of a snapshot chunk (piece) in bytes: 4 MiB.</summary>
     const int MaxPieceBytes = 4 * 1024 * 1024;
 
     /// <summary>

@@ -7,9 +7,6 @@ namespace Mosaik.Groups;
 /// </summary>
 public interface IStateSync
 {
-    /// <summary>
-    /// Gets the identity of the method and its options, which is part of the group id. It must not change after
-    /// joining.
-    /// </summary>
+    /// <summary>Gets a fingerprint of the method and its options, which is part of the group id. It must not change after joining.</summary>
     UniqueId Signature { get; }
 }

@@ -45,7 +45,6 @@ public sealed class NetworkGroups
 
     internal GroupsContext Context { get; }
 
-    /// <summary>Completes when the node joins its first group.</summary>
     internal Completion FirstJoined { get; }
 
     internal GroupDriver[] Drivers
@@ -235,8 +234,8 @@ public sealed class NetworkGroups
     /// <summary>
     /// Returns the group's family id. Groups in the same family are treated as conflicting configurations of one logical group. Collections
     /// are in the same family if they have the same name. Groups registered with the .NET host are in the same family if they have the same
-    /// key and signature. Other groups are in the same family if they differ only in the safety mode, the secret, the format or the state
-    /// machine's class name.
+    /// key and signature (the state machine's version id). Other groups are in the same family if they differ only in the safety mode, the
+    /// secret, the format or the state machine's class name.
     /// </summary>
     private static UniqueId GetFamilyId(GroupKey key, GroupId namelessId, UniqueId signature, GroupOptions options) =>
         options.Collection is not null ? GroupDefinition.GetCollectionFamily(GroupKey.FromName(key.Secret, options.Secret))
@@ -394,7 +393,7 @@ public sealed class NetworkGroups
             RequiresPeerExtensions = machine.RequiresExtendedPeers,
             Label = GetLabel(adapter, options),
 
-            // The identity is used to detect that a changed key would leave existing data behind. A stateless group has no data to lose.
+            // This id detects that a changed key would leave existing data behind. A stateless group has no data to lose.
             Identity = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
         };
         context.Layouts = LayoutGuard.Create(context, options.Layouts ?? GroupLayouts.Create(adapter.CommandCodec, adapter.QueryCodec, adapter.ResultCodec));

@@ -100,7 +100,10 @@ public abstract record Safety
     {
     }
 
-    /// <summary>Hashes the parameters that all members must agree on.</summary>
+    /// <summary>
+    /// Hashes the parameters that all members must agree on. The mode tag is 1 for Majority and 2 for Strict, and the pre-vote flag is a
+    /// fixed value for each mode.
+    /// </summary>
     private static UniqueId ComputeDigest(byte modeTag, int size, byte preVote, IEnumerable<PeerId> voters)
     {
         var bytes = new List<byte>(DigestLabel) { modeTag };
@@ -108,7 +111,7 @@ public abstract record Safety
         BinaryPrimitives.WriteUInt32LittleEndian(count, (uint)size);
         bytes.AddRange(count);
         bytes.Add(preVote);
-        bytes.Add(0); // leases are not implemented
+        bytes.Add(0); // the lease flag, always 0 because leases are not implemented
         foreach (var voter in voters)
             bytes.AddRange(voter.AsSpan());
         return UniqueId.Hash(bytes.ToArray());

@@ -40,7 +40,7 @@ public sealed record SnapshotSync : IStateSync
     /// <inheritdoc/>
     public UniqueId Signature => BaseSignature.Derive(MachineName);
 
-    /// <summary>The name of the state machine in the signature.</summary>
+    /// <summary>The state machine's name, which is hashed into the configuration fingerprint (<see cref="Signature"/>).</summary>
     internal string MachineName { get; init; }
 
     /// <summary>Validates the options.</summary>

@@ -43,7 +43,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public bool IsSuspended { get; set; }
 
     /// <summary>
-    /// For a group registered with the .NET host, an id derived from the group's name and state machine signature; otherwise null.
+    /// For a group registered with the .NET host, an id derived from the group's name and state machine signature (its version id);
+    /// otherwise null. The id detects that a changed group key would leave existing data behind.
     /// </summary>
     public UniqueId? Identity { get; init; }
 
@@ -99,6 +100,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public bool RequiresPeerExtensions { get; init; }
 
+    /// <summary>Whether the catch-up protocol keeps slices of received messages, so that their buffers cannot be pooled.</summary>
     public bool RetainsSyncMessages { get; set; } = true;
 
     /// <summary>Whether the safety mode requires a quorum of voters, so that peers must announce their role and incarnation.</summary>

@@ -8,8 +8,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver;
 
 // Handles the histories of a quorum-based group (docs/protocol/histories.md). A history is one Raft log: each bootstrap, restore or
-// recovery starts a new history, and histories are never merged. The HistoryGate isolates members with different histories. This file
-// drives the gate and executes the operator commands that recover a group or choose a history.
+// recovery starts a new history, and histories are never merged. Members announce their history in a claim, and the HistoryGate isolates
+// members with different histories. This file drives the gate and executes the operator commands that recover a group or choose a history.
+// Each command returns null on success, or the reason for a refusal.
 internal sealed partial class GroupDriver
 {
     private HistoryGate? Gate => _membership.Gate;

@@ -11,7 +11,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver;
 
 // The lifecycle of the group's event loop. The loop starts a member (a Raft core together with its storage directory), runs steps (loop
-// iterations) until the member stops, and then persists the pending writes. In rare cases GroupMembership requests a new member, and the
+// iterations) until the member stops, and then persists the pending writes. In rare cases LocalMemberManager requests a new member, and the
 // cycle repeats.
 internal sealed partial class GroupDriver
 {
@@ -107,7 +107,7 @@ internal sealed partial class GroupDriver
             else
                 _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _batches.Current);
             _membership.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History) : null;
-            Gate?.SkipDiscardedNumbers(_context.Now, _batches.Current);
+            Gate?.SkipDiscardedNumbers(_context.Now, _batches.Current); // after a restore, avoids reusing log indexes and revisions
             Gate?.RefreshClaim(_context.Now, _batches.Current);
 
             // A node does not participate until its own tickets (credentials) have been validated.
@@ -130,8 +130,8 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>
-    /// Suspends or retires the member if necessary. Runs before the step's messages are sent, because a suspended or retired member must
-    /// not send them.
+    /// Suspends the member if necessary, and retires its Raft core if a restart is pending. Runs before the step's messages are sent,
+    /// because a suspended or retired member must not send them.
     /// </summary>
     private void EndMemberStep()
     {

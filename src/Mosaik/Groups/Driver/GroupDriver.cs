@@ -94,7 +94,6 @@ internal sealed partial class GroupDriver : IBondObserver
 
     public ObservedValue<GroupStatus> Status => _publisher.Status;
 
-    /// <summary>Publishes the entries that were rolled back.</summary>
     public DivergenceHub<RaftDivergence> Divergences => _publisher.Divergences;
 
     /// <summary>The bonds as the application sees them.</summary>

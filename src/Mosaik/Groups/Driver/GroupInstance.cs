@@ -24,8 +24,7 @@ internal abstract class GroupInstance(GroupDriver driver, OpenGroupRegistration 
     /// <summary>The number of open handles. Guarded by the lock in <see cref="NetworkGroups"/>.</summary>
     public int HandleCount { get; set; }
 
-    /// <summary>The group's readiness check. It is set before the instance is published.</summary>
-    public GroupReadiness Readiness { get; set; } = null!; // see the summary
+    public GroupReadiness Readiness { get; set; } = null!; // set before the instance is published
 }
 
 /// <summary>Adds the typed state machine adapter, and starts the re-execution of rolled-back commands if that is enabled.</summary>

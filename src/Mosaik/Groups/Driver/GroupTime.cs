@@ -4,8 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Combines a group's replicated clock (<see cref="AgreedClock"/>) with samples of the voters' wall clocks. Only the group's event loop
-/// updates it, but any thread may read it.
+/// Combines a group's replicated clock (<see cref="AgreedClock"/>) with samples of the voters' wall clocks. Clocks are compared as offsets:
+/// the wall time minus this node's monotonic time, in milliseconds. Only the group's event loop updates this class, but any thread may read
+/// it.
 /// </summary>
 internal sealed class GroupTime(GroupsContext node, bool followsWallClock)
 {

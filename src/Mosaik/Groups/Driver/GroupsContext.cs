@@ -48,8 +48,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.ClusterId"/>
     public Guid? ClusterId { get; init; }
 
-    /// <summary>Tracks and enforces the node's cluster id. Set before a group can be joined.</summary>
-    public ClusterDriver Cluster { get; set; } = null!; // see the summary
+    public ClusterDriver Cluster { get; set; } = null!; // set before a group can be joined
 
     /// <summary>How long a leaving voter waits for a standby member to replace it.</summary>
     public TimeSpan VoteHandoverTimeout { get; init; }
@@ -57,11 +56,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 
-    /// <summary>The peer connections that all groups share. Set before a group can be joined.</summary>
-    public SharedConnections Connections { get; set; } = null!; // see the summary
+    public SharedConnections Connections { get; set; } = null!; // set before a group can be joined
 
-    /// <summary>The heartbeats of shared connections. Set before a group can be joined.</summary>
-    public SharedHeartbeatScheduler SharedHeartbeats { get; set; } = null!; // see the summary
+    public SharedHeartbeatScheduler SharedHeartbeats { get; set; } = null!; // set before a group can be joined
 
     /// <summary>The open groups, and the groups that peers announce.</summary>
     public DefinitionRegistry Definitions { get; } = new(discovery, discovery.Driver.TimeProvider);

@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Driver;
 /// </summary>
 internal sealed class LeaderClockMonitor(GroupsContext context, NetworkGroups groups)
 {
-    // Limits how often leadership rotates if all clocks differ.
+    // Limits how often leadership rotates if all clocks differ. The LogLimiter serves as a general rate limiter here.
     private readonly LogLimiter _rateLimiter = new(context.TimeProvider, TimeSpan.FromSeconds(30));
 
     /// <summary>

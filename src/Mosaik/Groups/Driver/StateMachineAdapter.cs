@@ -133,7 +133,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public Type MachineType => Machine.GetType();
 
-    /// <summary>Distinguishes state machines of the same type.</summary>
+    /// <summary>The state machine's version id, which is part of the group id and distinguishes state machines of the same type.</summary>
     public UniqueId Signature => Machine.Signature;
 
     /// <summary>Records replies so that retried local calls can look them up later. Null if no call has needed this.</summary>

@@ -47,7 +47,7 @@ internal sealed partial class TransferStore(
             adapter.GroupId);
     }
 
-    /// <summary>The signature of the catch-up mechanism, which is part of the group id.</summary>
+    /// <summary>Returns the signature (configuration fingerprint) of the catch-up mechanism, which is part of the group id.</summary>
     /// <exception cref="MosaikConfigurationException">
     /// The state machine implements <see cref="IStateTransfer"/>, but does not use snapshots.
     /// </exception>

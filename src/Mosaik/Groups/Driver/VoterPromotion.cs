@@ -22,7 +22,7 @@ internal sealed class VoterPromotion
     /// <summary>Returns whether new calls must wait. Otherwise they would fail while the node is briefly offline during the promotion.</summary>
     public bool ShouldPauseCalls(TimeSpan now) => ReconnectDeadline > now;
 
-    /// <summary>Returns whether the node should be promoted now.</summary>
+    /// <summary>Updates <see cref="ReconnectDeadline"/>, and returns whether the node should be promoted now.</summary>
     public bool IsDue(RaftCore core, TimeSpan now)
     {
         if (core.IsVoter)

@@ -23,7 +23,9 @@ public abstract class GroupOfflineException : MosaikException
         MissingVoters = missingVoters;
     }
 
-    /// <summary>The description of the missing voters, for exceptions that wrap this one.</summary>
+    /// <summary>
+    /// The detail in the message, such as which voters are missing, for exceptions that wrap this exception. Null if there is no detail.
+    /// </summary>
     internal string? MissingVoters { get; }
 
     /// <inheritdoc/>

@@ -9,8 +9,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Available;
 
 /// <summary>
-/// Re-executes the commands that were rolled back on this node, in their original order. Several members may re-execute the same command.
-/// This is safe because all members derive the same deduplication id for the command, so the group applies it only once.
+/// Re-executes, in their original order, the commands that this node rolled back because they conflicted with the leader's log (a
+/// divergence). Several members may re-execute the same command. This is safe because all members derive the same deduplication id for the
+/// command, so the group applies it only once.
 /// </summary>
 internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, StateMachineAdapter<TCommand, TQuery, TResult> machine, RaftDivergence divergence)
     : BatchSubmitter

@@ -97,7 +97,10 @@ internal sealed partial class BondConnection
     /// <summary>Whether both ends support the .NET protocol extensions.</summary>
     public bool SupportsExtensions => Extension is not null;
 
-    /// <summary>The peer's id and incarnation. Together they identify the peer in the Raft voter set.</summary>
+    /// <summary>
+    /// The peer's id and incarnation, which changes when the peer restarts without its state. Together they identify the peer in the Raft
+    /// voter set.
+    /// </summary>
     public GroupMember Member => new(PeerId, Extension?.Incarnation ?? Incarnation.None);
 
     /// <summary>The latest known peer entry.</summary>
@@ -109,7 +112,7 @@ internal sealed partial class BondConnection
 
     public TimeSpan? Rtt => _link.Rtt;
 
-    /// <summary>Whether the peer has sent a Departure message.</summary>
+    /// <summary>Whether the peer has announced that it is leaving the group.</summary>
     public bool HasDeparted { get; private set; }
 
     public bool HasMissedHeartbeat => _heartbeat.HasMissedHeartbeat;

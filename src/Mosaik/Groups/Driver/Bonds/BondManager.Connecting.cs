@@ -196,7 +196,7 @@ internal sealed partial class BondManager
         Register(new BondConnection(_context, this, link, number, entry!, response.Extension), response.Entries); // isAccepted implies an entry
     }
 
-    /// <param name="Link">The link of a handshake that succeeded.</param>
+    /// <param name="Link">The link, or null if the attempt failed.</param>
     /// <param name="Response">The peer's handshake response.</param>
     /// <param name="Code">The close code of a failed attempt, if any.</param>
     /// <param name="FailureReason">A description of the failure, for the log.</param>

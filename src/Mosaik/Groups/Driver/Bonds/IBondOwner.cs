@@ -8,7 +8,10 @@ internal interface IBondOwner
     /// </summary>
     void OnMessage();
 
-    /// <summary>Delivers an unverified peer entry. The callee may keep the bytes, and must not block.</summary>
+    /// <summary>
+    /// Delivers an unverified peer entry. <paramref name="isUpdate"/> is true for a new version of the sender's own entry, and false for
+    /// the entry of a member that the sender has connected to. The callee may keep the bytes, and must not block.
+    /// </summary>
     void OnPeerEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate);
 
     /// <summary>

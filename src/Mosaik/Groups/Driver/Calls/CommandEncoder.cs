@@ -36,7 +36,7 @@ internal static class CommandEncoder
         var (firstInBlock, totalBytes) = (0, 0L);
         for (var i = 0; i < commands.Length; i++)
         {
-            writer.Write([(byte)EntryKind.Command]); // this prefix lets the leader use the buffer as a log entry without copying
+            writer.Write([(byte)EntryKind.Command]); // this one-byte prefix lets the leader use the buffer as a log entry without copying
             var start = writer.WrittenCount;
             if (options.AgreesOnTime)
                 writer.Write(TimestampPlaceholder);

@@ -30,7 +30,6 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         return _applied.Contains(id);
     }
 
-    /// <summary>Returns the call with this id, if a caller on this node awaits it.</summary>
     public DeduplicatedCall? FindAwaitedCall(UniqueId id)
     {
         lock (_lock)

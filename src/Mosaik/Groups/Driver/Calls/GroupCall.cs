@@ -26,7 +26,7 @@ internal abstract class GroupCall
     public virtual void FailWithTimeout() => throw new NotSupportedException(
         "Only local queries wait for the node to come online.");
 
-    /// <summary>A call that is retried until its caller cancels it.</summary>
+    /// <summary>The retry state of a call. Retries stop when the caller cancels the call.</summary>
     protected class CancelableRetry(GroupCall call, ReadOnlyMemory<byte>[] payload, TimeSpan now, RetrySettings settings, CancellationToken cancellationToken)
         : RetriedCall(call, payload, now, settings)
     {
@@ -35,8 +35,8 @@ internal abstract class GroupCall
 }
 
 /// <summary>
-/// A call that submits commands. Depending on the mode, the call completes when the commands are applied or as soon as they are appended to
-/// the log.
+/// A call that submits commands. The call completes when the commands are applied or, with <see cref="SubmitMode.Feed"/>, as soon as they
+/// are appended to the log.
 /// </summary>
 internal class CommandCall(
     ReadOnlyMemory<byte>[] commands, long bytes, SubmitMode mode, TaskScheduler scheduler) : GroupCall

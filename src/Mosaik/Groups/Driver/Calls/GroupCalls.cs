@@ -10,7 +10,11 @@ namespace Mosaik.Groups.Driver.Calls;
 /// Tracks a group's calls from the queue to their completion. This includes retries, and weak queries (local reads) that arrive before the
 /// node is online.
 /// </summary>
-/// <remarks>Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop.</remarks>
+/// <remarks>
+/// Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop. A feed is a call that
+/// completes before its commands are committed. A <c>ReplyCall&lt;bool&gt;</c> is treated as a conditional write, whose reply
+/// <see cref="RecentReplies"/> can recover after a leader change.
+/// </remarks>
 internal sealed class GroupCalls
 {
     // Large enough to fill a replication batch. Starting a call is cheap, whereas every additional step costs a network message.
@@ -198,7 +202,7 @@ internal sealed class GroupCalls
         _redirectedCalls.Clear();
     }
 
-    /// <returns>The call, if its commands are no longer in flight.</returns>
+    /// <returns>The call if its queue capacity can be released, or null if its commands are still in flight or were released already.</returns>
     private CommandCall? Complete(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
     {
         var call = (CommandCall)completion.Token; // Submit passes the call as the token

@@ -3,9 +3,7 @@ namespace Mosaik.Groups.Driver.Calls;
 /// <summary>The parts of exception messages that explain why a call failed and what the caller can do.</summary>
 internal static class OfflineMessages
 {
-    /// <summary>
-    /// Describes the cause of a failure. If the group has no leader because voters are missing, also describes the missing voters.
-    /// </summary>
+    /// <summary>Describes the cause of a failure, followed by an optional detail such as which voters are missing.</summary>
     public static string Describe(OfflineReason reason, string? missingVoters) =>
         missingVoters is null ? Describe(reason) : $"{Describe(reason)} ({missingVoters})";
 

@@ -10,7 +10,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Clocks;
 
-/// <summary>Samples the wall clocks of a group's voters, passes the samples to <see cref="GroupTime"/>, and reports clock skew.</summary>
+/// <summary>
+/// Samples the wall clocks of a group's voters, passes the samples to <see cref="GroupTime"/>, and reports clock skew. Clocks are compared
+/// as offsets: the wall time minus this node's monotonic time, in milliseconds.
+/// </summary>
 internal sealed partial class ClockSampler(GroupContext context, IWallClockStateMachine? wallClockMachine)
 {
     private const long SkewWarningThresholdMs = 5000;

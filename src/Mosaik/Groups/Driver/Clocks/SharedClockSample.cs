@@ -5,7 +5,8 @@ namespace Mosaik.Groups.Driver.Clocks;
 
 /// <summary>
 /// The latest sample of a peer's wall clock, shared by all groups on one connection. While the clocks agree, one group per interval probes
-/// the peer. Otherwise every group takes its own samples. Thread-safe.
+/// the peer. Otherwise every group takes its own samples. The local offset is this node's wall time minus its monotonic time, in
+/// milliseconds. Thread-safe.
 /// </summary>
 internal sealed class SharedClockSample
 {

@@ -17,15 +17,15 @@ internal sealed class BootstrapGuard(GroupContext context)
     private static readonly TimeSpan SyncRetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(30);
 
-    // After a disaster, the surviving nodes of other services still gossip the entries of the destroyed replicas for minutes. A running
-    // node renews its entry twice within this time.
+    // Before a restore, a peer is ignored if it has not renewed its peer entry for this long; a running node renews it twice in that time.
+    // After a disaster, the surviving nodes of other services still gossip the entries of the destroyed replicas for minutes.
     private static readonly TimeSpan SilenceTimeout = TimeSpan.FromSeconds(30);
 
     private readonly TimeSpan _startedAt = context.Now;
 
     // The anchor group (DefinitionRegistry.Anchor) is an existing group whose quorum this node must reach before it bootstraps a new group.
-    // This maps each voter of the anchor group to the time at which to retry the peer catalog exchange, or to null once the exchange has
-    // succeeded.
+    // This maps each voter of the anchor group to the time at which to retry the peer catalog exchange. The value is MaxValue while an
+    // exchange is running, and null once it has succeeded.
     private readonly Dictionary<PeerId, TimeSpan?> _syncRetryTimes = [];
     private TimeSpan? _waitingSince;
     private bool _hasWarnedOfSilence;

@@ -8,7 +8,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Drives the node's <see cref="ClusterCore"/>: announces and stores the cluster id, and enforces the configured id. Thread-safe.
+/// Drives the node's <see cref="ClusterCore"/>: announces and stores the cluster id, and enforces the configured id. The id identifies a
+/// deployment's data, so that a replica that cannot reach its cluster never starts empty. A cluster can have several ids. Thread-safe.
 /// </summary>
 internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
 {

@@ -29,7 +29,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
     public GroupSuspension? Conflict { get => _clusterMismatch ?? field; private set; }
 
-    /// <summary>Whether this voter may bootstrap the group. Null once the log contains a voter set.</summary>
+    /// <summary>
+    /// The decision on whether this node may bootstrap the group, or null if no decision is needed, for example once the log contains a
+    /// voter set.
+    /// </summary>
     public BootstrapDecision? Bootstrap { get; private set; }
 
     /// <summary>When <see cref="Advance"/> has to be called again.</summary>
@@ -73,7 +76,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
         Bootstrap = (_bootstrapGuard ??= new BootstrapGuard(context)).Evaluate(Resolution, _peerGroups, Scan?.SeedMembers ?? [], bonds, restore?.GetDecision());
         if (progress == LocalProgress.HasEntries)
-            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the old data, and this node is receiving it
+            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the seed (data stored under Safety.Available), and this node is receiving it
     }
 
     /// <summary>Updates the local peer entry after a loop iteration, if the member's state has changed.</summary>

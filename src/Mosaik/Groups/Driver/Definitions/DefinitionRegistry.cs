@@ -10,7 +10,10 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// Tracks the groups that are open on this node, and announces their ids and definitions (name and configuration) in the node's peer entry.
 /// Groups with the same name form a family. Thread-safe.
 /// </summary>
-/// <remarks>The group ids and the definitions in the peer entry are updated atomically, so peers always see a consistent pair.</remarks>
+/// <remarks>
+/// The definitions are published as a ticket (a data attachment of the peer entry). The ticket and the group ids are updated atomically, so
+/// peers always see a consistent pair.
+/// </remarks>
 internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvider time)
 {
     /// <summary>The maximum number of closed groups (stored on disk but not open) that the peer entry announces.</summary>

@@ -22,7 +22,8 @@ internal sealed class LayoutGuard
     private GroupId _group;
     private string? _lastLoggedConflict;
 
-    // The peer process whose exit will resolve the conflict. Null if there is no conflict or the conflict is permanent.
+    // The peer process (peer id and start time) whose exit will resolve the conflict. Null if there is no conflict or the conflict is
+    // permanent.
     private (PeerId Peer, long Start)? _conflictingProcess;
 
     private LayoutGuard(GroupContext context, GroupLayouts local) => (_context, _localLayouts, _group, Record) = (context, local, context.GroupId, new(local.Data));

@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Reporting;
 
-/// <summary>Delivers the reports of rollbacks or merges to all subscribers. A slow subscriber misses the oldest reports.</summary>
+/// <summary>
+/// Delivers reports of divergences (rollbacks of committed entries, or the resulting merges) to all subscribers. A slow subscriber misses
+/// the oldest reports.
+/// </summary>
 internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
 {
     private const int MaxQueuedReports = 16;

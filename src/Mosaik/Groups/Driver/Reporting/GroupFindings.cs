@@ -7,7 +7,10 @@ internal static class GroupFindings
 {
     private static readonly TimeSpan CommitStallThreshold = TimeSpan.FromSeconds(10);
 
-    /// <summary>Returns the most specific problem, or null. Stopped and suspended members are reported elsewhere.</summary>
+    /// <summary>
+    /// Returns the most specific problem as a finding (an item of the node's health report), or null. Stopped and suspended members are
+    /// reported elsewhere.
+    /// </summary>
     public static Finding? Diagnose(GroupDriver group)
     {
         var (status, name) = (group.Status.Current, group.Statistics.SharedName);

@@ -118,6 +118,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     public void OnFailed(Exception cause)
     {
         Failure = cause;
+        // Storage problems are numbered from 1, because 0 means an unclassified error.
         var errorCode = cause is StorageException storage ? 1 + (int)storage.Problem : cause.GetBaseException() is OutOfMemoryException ? NodeEvent.OutOfMemory : 0;
         RecordEvent(new NodeEvent(NodeEventKind.GroupEnded) { Number = errorCode });
     }

@@ -37,7 +37,6 @@ internal sealed class StatusPublisher
 
     public ObservedValue<GroupStatus> Status { get; }
 
-    /// <summary>Publishes the entries that were rolled back.</summary>
     public DivergenceHub<RaftDivergence> Divergences { get; }
 
     /// <summary>Canceled when this node loses leadership. It is already canceled if the node is not the leader.</summary>

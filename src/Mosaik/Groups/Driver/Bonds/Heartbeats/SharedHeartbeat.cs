@@ -45,7 +45,10 @@ internal sealed class SharedHeartbeat(GroupsContext node, SharedConnection conne
         }
     }
 
-    /// <summary>Handles a shared heartbeat, which is encoded as a Pong on any of the bonds. Ordinary Pongs are ignored.</summary>
+    /// <summary>
+    /// Handles a shared heartbeat, which is encoded as a Pong on any of the bonds. The variant without an acknowledgement means that the
+    /// peer has recently received nothing from this node. Ordinary Pongs are ignored.
+    /// </summary>
     public void OnPong(ReadOnlySpan<byte> message)
     {
         var now = node.Now.Ticks;
