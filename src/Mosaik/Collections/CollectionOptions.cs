@@ -99,7 +99,7 @@ public sealed record CollectionOptions : ReplicationOptions
     /// <summary>The options for the <see cref="Migration"/>'s source collection, from the .NET host's configuration.</summary>
     internal CollectionOptions? MigrationSourceOptions { get; init; }
 
-    /// <summary>Whether an integration reads the data from the local disk before the collection is online, regardless of the node's policy.</summary>
+    /// <summary>Whether local reads are allowed before the collection has come online, even if the node's policy rejects such reads.</summary>
     internal bool AllowsEarlyReads { get; init; }
 
     /// <summary>Lets the simulation observe all changes that this member applies.</summary>

@@ -64,7 +64,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.IsAwaitingReplicas"/>
     internal bool IsAwaitingReplicas => Instance.Group.IsAwaitingReplicas;
 
-    /// <summary>The instance that all handles of the collection on this node share.</summary>
+    /// <summary>The local replica, which all handles of the collection share. Exposes <see cref="Instance"/> to other classes.</summary>
     internal CollectionInstance SharedInstance => _handle.Instance;
 
     private protected CollectionInstance Instance => _handle.Instance;
@@ -150,7 +150,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, codec, arguments), arguments, cancellationToken);
 
-    /// <summary>Submits a conditional write and returns whether it took effect.</summary>
+    /// <summary>
+    /// Submits a conditional write and returns whether it took effect. <paramref name="rebuild"/>, if set, supplies the commands for a
+    /// retry.
+    /// </summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
         GetOutcomeAsync(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));

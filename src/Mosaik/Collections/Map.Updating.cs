@@ -144,7 +144,7 @@ public sealed partial class Map<TKey, TValue>
         }
     }
 
-    /// <summary>Returns the stored bytes, because decoding and re-encoding a value may produce different bytes.</summary>
+    /// <summary>Returns the stored bytes of the value (part 1 of the item), because re-encoding a value may produce different bytes.</summary>
     private byte[]? FindEncodedValue(TKey key) => StoredItemReader.TryFind(Instance.State.Items, key, out var item) ? item.GetPart(1).ToArray() : null;
 
     private ValueTask<bool> CompareExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? isWithdrawn)

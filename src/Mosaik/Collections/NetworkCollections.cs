@@ -71,7 +71,8 @@ public sealed partial class NetworkCollections
         return core.Count;
     };
 
-    // Callers pass either createCore (ordinary collections) or createMachine (data types with a custom state machine).
+    // Callers pass either createCore (ordinary collections) or createMachine (data types with a custom state machine). A signature is a
+    // configuration fingerprint that goes into the group id. Safety.Digest is null for a collection without a quorum.
     private CollectionHandleContext Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types, ValueCodec? valueCodec,
         (string Role, LayoutUse Use, PostcardConverter Converter)[] keyRoles, MigrationPlan plan, Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)

@@ -68,7 +68,7 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
             throw new ArgumentNullException(nameof(key));
         var state = await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false);
         return StoredItemReader.TryFind(state.Items, key, out var item)
-            ? new Optional<PriorityEntry<TPriority, TKey, TValue>>(new(DecodePriority(item), key, Codec.Decode(item.GetPart(2), key)))
+            ? new Optional<PriorityEntry<TPriority, TKey, TValue>>(new(DecodePriority(item), key, Codec.Decode(item.GetPart(2), key))) // part 2 is the value
             : default;
     }
 

@@ -16,7 +16,8 @@ internal sealed class DecodedValueCache(long maxBytes)
     private readonly Lock _lock = new();
     private readonly Queue<(DecodedSlots Item, bool IsKey, ColdEntry Cold)> _probationQueue = [];
 
-    // The references are weak, so that a replaced item can be garbage-collected together with its decoded value.
+    // The references are weak, so that a replaced item and its decoded value can be garbage-collected. AddHot sweeps out the dead
+    // references.
     private Queue<(WeakReference<DecodedSlots> Item, bool IsKey, int Bytes)> _hotQueue = [];
     private ColdEntry _evictionMarker = new(null, 0, 0);
     private long _maxBytes = maxBytes, _hotBytes, _probationBytes, _missedBytes, _sweepThresholdBytes = MinSweepBytes;

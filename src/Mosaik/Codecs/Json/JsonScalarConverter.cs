@@ -42,7 +42,10 @@ internal abstract class JsonScalarConverter(bool isJsonString)
 
     public bool IsJsonString => isJsonString;
 
-    /// <summary>Returns the converter for a layout node, or null if the node is not a scalar that this version knows.</summary>
+    /// <summary>
+    /// Returns the converter for a type in a layout (schema), or null if the type is not a known scalar. For a scalar, the node's
+    /// <c>Size</c> selects a variant of the type.
+    /// </summary>
     public static JsonScalarConverter? Find(LayoutNode node) => node.Kind != NodeKind.Scalar ? null : (node.Name, node.Size) switch
     {
         ("char", BuiltInLayouts.Utf16Char) => new ValidatedStringConverter<char>(),

@@ -68,7 +68,7 @@ internal abstract class JsonTranscoder
             try
             {
                 var bytes = Encoding.UTF8.GetBytes(JsonText.Write(writer => new SchemaNormalizer(schema, writer).Write(json, schema.Roles[0].Type, "value")));
-                JsonDocument.Parse(bytes, new JsonDocumentOptions { MaxDepth = schema.Nodes[0].Size }).Dispose();
+                JsonDocument.Parse(bytes, new JsonDocumentOptions { MaxDepth = schema.Nodes[0].Size }).Dispose(); // the root's Size is the depth limit
                 return bytes;
             }
             catch (Exception error) when (error is JsonException or InvalidOperationException)

@@ -8,7 +8,7 @@ namespace Mosaik.Codecs.Json;
 /// <summary>
 /// Converts one postcard value to JSON, using a layout (schema) instead of a .NET type. The bytes and the layout are untrusted.
 /// </summary>
-/// <param name="layout">The layout.</param>
+/// <param name="layout">The layout. A type index is a position in its list of nodes.</param>
 /// <param name="json">The destination.</param>
 internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
 {

@@ -8,7 +8,7 @@ namespace Mosaik.Codecs.Json;
 /// <summary>
 /// Converts JSON to one postcard value, using a layout (schema) instead of a .NET type. It is the inverse of <see cref="LayoutDecoder"/>.
 /// </summary>
-/// <param name="layout">The layout, which is untrusted.</param>
+/// <param name="layout">The layout, which is untrusted. A type index is a position in its list of nodes.</param>
 /// <param name="allowsRemovedMembers">Whether to accept enum members and union cases that only other application releases can read.</param>
 internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = false)
 {

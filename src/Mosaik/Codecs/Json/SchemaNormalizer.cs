@@ -10,7 +10,10 @@ namespace Mosaik.Codecs.Json;
 /// Validates JSON against the schema of a value type, and normalizes its names and scalars to the form that the application's deserializer
 /// expects.
 /// </summary>
-/// <param name="schema">An untrusted schema in the format of <see cref="JsonLayout"/>.</param>
+/// <param name="schema">
+/// An untrusted schema. <see cref="JsonLayout"/> defines its format, in which a node's <c>Size</c> and a property's <c>Tag</c> hold
+/// serializer settings.
+/// </param>
 /// <param name="writer">Receives the result.</param>
 internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
 {

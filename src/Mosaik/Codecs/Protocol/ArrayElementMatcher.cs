@@ -6,7 +6,7 @@ namespace Mosaik.Codecs.Protocol;
 /// </summary>
 internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] updatedElements)
 {
-    // Limits the pairwise comparison of edited elements that have no ids.
+    // Limits the pairwise comparison of edited elements without ids. In this class, i is a stored index and j is an updated index.
     private const long MaxPairs = 1 << 20;
 
     private readonly JsonView?[] _origins = new JsonView?[updatedElements.Length];

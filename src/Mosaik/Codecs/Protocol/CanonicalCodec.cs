@@ -18,8 +18,8 @@ internal abstract class CanonicalCodec(int bitWidth)
     private const byte ContinuationBit = 0x80;
 
     /// <summary>
-    /// A fast check for integers and byte arrays. If it returns false, call <see cref="TryCanonicalize"/>. It is non-generic so that it
-    /// runs as optimized code immediately after process start.
+    /// A fast check for integers and byte arrays. False is inconclusive: call <see cref="TryCanonicalize"/> then. The method is non-generic
+    /// so that it runs as optimized code immediately after process start.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public bool IsCanonical(ReadOnlySpan<byte> bytes)

@@ -28,7 +28,7 @@ internal abstract class ValueCodec(DatumFormat format)
     /// <summary>The postcard converter of the values; null for any other format.</summary>
     public virtual PostcardConverter? Converter => null;
 
-    /// <summary>Returns the layout (schema) of the key and value types, or null if the types need none.</summary>
+    /// <summary>Returns the layout (schema) of the key and value types, or null if they are all built-in types.</summary>
     public virtual Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) =>
         Layout.CreateForCompositeTypes(Converter is { } converter ? [.. keys, ("value", LayoutUse.Value, converter)] : keys);
 

@@ -17,7 +17,7 @@ namespace Mosaik.Collections.Driver;
 internal sealed class CollectionInstance(ServiceDefinition definition, CollectionOptions options) : ServiceInstance(definition)
 {
     // Counts the open writer handles that allow this node to lead, keyed by LeadershipPreference.Factor. A lower factor means more willing
-    // to lead.
+    // to lead. _lowestFactor is the first key, or 0 if there are no such handles.
     private readonly SortedDictionary<int, int> _writerCountsByFactor = [];
     private CollectionState _state = CollectionState.Empty;
     private int _lowestFactor;
@@ -61,7 +61,8 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     /// <summary>
     /// The node's leadership preference, taken from the writer handle that is most willing to lead. Without such a handle, the node leads
-    /// only if no writer can. A group with a quorum needs every voter, so it always uses the normal preference.
+    /// only if no writer can. A group with a quorum (<c>Safety.Digest</c> is not null) needs every voter, so it always uses the normal
+    /// preference.
     /// </summary>
     public LeadershipPreference Preference => options.Safety.Digest is not null ? LeadershipPreference.Normal
         : Volatile.Read(ref _lowestFactor) is > 0 and var factor ? LeadershipPreference.Reluctant(factor)

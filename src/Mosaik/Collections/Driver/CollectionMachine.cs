@@ -9,8 +9,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Adapts a collection's <see cref="Replica"/> to the state machine interface of a group. The reply to a command is whether its
-/// condition held, as for a compare-and-swap.
+/// Adapts a collection's <see cref="Replica"/> to the state machine interface of a group. The reply to a command is whether its condition
+/// held, as for a compare-and-swap. The signature is a fingerprint of the collection's definition, and extended peers are nodes with the
+/// .NET protocol extensions.
 /// </summary>
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
@@ -56,6 +57,7 @@ internal sealed class CollectionMachine(
     public void Reset() => replica.Install(default, LogCursor.Zero, new PendingSnapshotInstall(default, []));
 
     /// <inheritdoc/>
+    /// <remarks>A restore skips the revisions of the writes that it discards, so the state is republished with the new revision.</remarks>
     public void SkipNumbers(NumberSkip skip) => replica.Publish?.Invoke(replica.Core.Freeze(skip.Target.Index.Value));
 
     /// <inheritdoc/>

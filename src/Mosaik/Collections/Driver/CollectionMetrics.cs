@@ -26,7 +26,7 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
         (_logger, _group) = (logger, group);
         _labels = new TagList { { "network", network.ToString("S", null) }, { "group", group.ToString("S", null) }, { "name", name ?? "" } };
         _size = meter.CreateGauge<long>(
-            $"mosaik.collections.{(kind == "depq" ? "priority_queue" : kind)}.size", null, "Number of items in the collection.");
+            $"mosaik.collections.{(kind == "depq" ? "priority_queue" : kind)}.size", null, "Number of items in the collection."); // depq: double-ended priority queue
         _offeredSnapshots = meter.CreateCounter<long>("mosaik.collections.syncs.started", null, "Snapshots offered to other members.");
         _syncSessions = meter.CreateCounter<long>(
             "mosaik.collections.sync.sessions", null, "Times this node fell behind and requested a snapshot.");

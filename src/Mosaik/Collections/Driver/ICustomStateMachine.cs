@@ -10,6 +10,7 @@ internal interface ICustomStateMachine : IStateMachine<byte[], Unit, Unit, bool>
     /// <summary>A task that completes when the group has stopped and the state machine's background loops have exited.</summary>
     Task Completion { get; }
 
+    /// <summary>Whether a table's transactional outbox has jobs that are yet to be forwarded to a work queue.</summary>
     bool HasOutboxJobs { get; }
 
     /// <summary>Starts the background loops. Called after the group has been created.</summary>

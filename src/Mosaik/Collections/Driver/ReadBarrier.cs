@@ -12,8 +12,8 @@ namespace Mosaik.Collections.Driver;
 /// index with a strong query, and waits until that index is applied here.
 /// </summary>
 /// <remarks>
-/// Only one query is in flight at a time, and callers that arrive during that query share the next query. They cannot use the query in
-/// flight, because its result may predate a write that was acknowledged before their call.
+/// Only one query (a round) is in flight at a time, and callers that arrive during that query share the next query. They cannot use the
+/// query in flight, because its result may predate a write that was acknowledged before their call.
 /// </remarks>
 /// <param name="instance">The collection.</param>
 /// <param name="context">The node's clock and scheduler.</param>
@@ -46,7 +46,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         }
         catch (OperationCanceledException) when (deadline.IsExpired && group.Loop.TimeoutsStartAt > startedAt)
         {
-            await WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+            await WaitAsync(timeout, cancellationToken).ConfigureAwait(false); // a delayed bootstrap has restarted the timeout
         }
         catch (Exception error) when (error is GroupQueryOfflineException<Unit> || (error is OperationCanceledException && deadline.IsExpired))
         {

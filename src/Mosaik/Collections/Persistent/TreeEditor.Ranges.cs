@@ -2,7 +2,8 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Collections.Persistent;
 
-// Removes a range by splitting and concatenating trees, in O(log n). If Weight is tracked, updating it also visits each removed item.
+// Removes a range by splitting and concatenating trees, in O(log n). If the items' total size (Weight) is tracked, updating it also visits
+// each removed item.
 internal sealed partial class TreeEditor<T>
 {
     public void RemoveRange(int start, int length)

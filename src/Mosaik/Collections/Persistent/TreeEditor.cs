@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Persistent;
 /// </summary>
 /// <remarks>
 /// <para>Every node is at least half full, except on the left and right edges. This exception lets appends and prepends fill their leaves
-/// completely.</para> <para>The editor is not thread-safe. Frozen versions are.</para>
+/// completely. An item's rank is its 64-bit sort key.</para> <para>The editor is not thread-safe. Frozen versions are.</para>
 /// </remarks>
 /// <typeparam name="T">The items.</typeparam>
 /// <param name="getWeight">Returns the weight of an item, such as its size in bytes. It may be null if <see cref="Weight"/> is not needed.</param>
@@ -40,7 +40,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
 
     public T this[int index] => Current[index];
 
-    /// <summary>Returns an immutable version that later changes do not affect.</summary>
+    /// <summary>Returns an immutable version. The editor takes a new owner token, so that later changes copy the existing nodes.</summary>
     public Tree<T> Freeze()
     {
         var root = FlushCounts();

@@ -44,7 +44,7 @@ internal abstract partial class CollectionCore
             Items.Remove(path);
     }
 
-    public virtual bool CanReplace(StoredItem? item) => true;
+    public virtual bool CanReplace(StoredItem? item) => true; // false for a write-once value that is already set
 
     /// <summary>
     /// Encodes a command that replaces one item with another. The command is a compare-and-swap if the collection supports that. At most

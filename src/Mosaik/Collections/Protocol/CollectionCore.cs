@@ -28,7 +28,7 @@ internal abstract partial class CollectionCore
     /// <inheritdoc cref="CommandReader.CopiedValues"/>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; set; }
 
-    public abstract uint SnapshotCommandTag { get; }
+    public abstract uint SnapshotCommandTag { get; } // the highest valid command tag
 
     /// <summary>The encoding of the keys, or null if the items have no keys and are ordered by position.</summary>
     public virtual CanonicalCodec? KeyCodec => null;
@@ -115,7 +115,7 @@ internal abstract partial class CollectionCore
         return reader.IsValid ? reader.CreateItem(start, 1, value) : null;
     }
 
-    /// <summary>Parses and applies the command with the tag <paramref name="tag"/>.</summary>
+    /// <summary>Parses the command with the tag <paramref name="tag"/>, and applies it unless the reader only validates.</summary>
     /// <returns>False if the tag is unknown.</returns>
     protected abstract bool Execute(uint tag, ref CommandReader command);
 

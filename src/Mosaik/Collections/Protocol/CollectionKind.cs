@@ -7,8 +7,8 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Describes a kind of collection, such as a map or a set. It hashes a collection's name and types into the two signatures from which the
-/// collection's group id is derived.
+/// Describes a kind of collection, such as a map or a set. It computes the two signatures (fingerprints) from which a collection's group id
+/// is derived: one of its name and types, and one of its snapshot settings.
 /// </summary>
 /// <param name="Name">The name in metrics.</param>
 /// <param name="SignaturePrefix">The string that is hashed first into the state machine's signature.</param>
@@ -83,7 +83,7 @@ internal record CollectionKind(string Name, string SignaturePrefix, string State
         }
     }
 
-    /// <summary>Returns the <see cref="ExportedItem.ExpiresAt"/> of an item, or null if exports omit it.</summary>
+    /// <summary>Returns the <see cref="ExportedItem.ExpiresAt"/> of an item: 0 if it never expires, or null if exports omit it.</summary>
     protected virtual long? GetExpiry(StoredItem item) => 0;
 
     private static CollectionKind Create(string title, string name, string stateMachineName, params string[] roles) =>

@@ -79,7 +79,7 @@ internal sealed class ItemRange
         (Count, Bytes) = (0, 0);
     }
 
-    /// <summary>Appends the parts that fit, and returns whether all of them did.</summary>
+    /// <summary>Appends the segments that fit, and returns whether all of them did.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private bool TryAdd(ReadOnlySpan<StoredItem> segments, long maxBytes)
     {

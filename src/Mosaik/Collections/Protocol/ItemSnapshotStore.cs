@@ -47,7 +47,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 
         private readonly ArrayBufferWriter<byte> _chunk = new();
         private readonly ItemRange _range = new();
-        private int _nextIndex = -1;
+        private int _nextIndex = -1; // -1 until the history chunk has been read
 
         public SnapshotReadResult ReadNext(out ReadOnlyMemory<byte> chunk)
         {

@@ -4,7 +4,8 @@ using Mosaik.Codecs.Protocol;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// The deterministic state machine of a replicated map. It validates and applies set, remove, clear and compare-and-swap commands.
+/// The deterministic state machine of a replicated map. It validates and applies set, remove, clear and compare-and-swap commands. A stored
+/// item has two parts: the key (0) and the value (1).
 /// </summary>
 internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer) : KeyedCore(keyCodec)
 {

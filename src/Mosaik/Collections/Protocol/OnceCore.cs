@@ -31,7 +31,7 @@ internal sealed class OnceCore : CollectionCore
     {
         var item = ReadItem(ref command, out _);
         if (item is not null && command.ShouldApply && Items.Count == 0)
-            Items.Add(0, item);
+            Items.Add(0, item); // a single value needs no sort key
         else
             command.FailCondition();
         return true; // the base class handles the only other command

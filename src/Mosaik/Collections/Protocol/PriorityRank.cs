@@ -18,7 +18,7 @@ internal static class PriorityRank
 
     private const ulong MinExactSignedPriority = (1UL << 63) - (ExactRangeSize / 2);
 
-    /// <summary>The rank of an entry.</summary>
+    /// <summary>Computes the rank. Its top two bits select one of four priority ranges; the two large ranges omit the key hash.</summary>
     /// <param name="priority">The priority's complete order-preserving encoding.</param>
     /// <param name="keyHash">The hash of the entry's key.</param>
     public static ulong Compute(ulong priority, ulong keyHash) => priority switch

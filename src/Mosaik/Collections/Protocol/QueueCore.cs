@@ -5,7 +5,7 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// The deterministic state machine of a priority queue. It indexes entries by key and by priority, and evicts the lowest entry when the
-/// capacity is exceeded.
+/// capacity is exceeded. A stored item has three parts: the priority (0), the key (1) and the value (2).
 /// </summary>
 internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer, ulong capacity) : CollectionCore
 {

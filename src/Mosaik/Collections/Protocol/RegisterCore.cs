@@ -68,6 +68,6 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
             return;
         Items.Clear();
         if (item is not null)
-            Items.Add(0, item);
+            Items.Add(0, item); // a single value needs no sort key
     }
 }

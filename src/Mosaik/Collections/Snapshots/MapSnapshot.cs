@@ -20,7 +20,7 @@ namespace Mosaik.Collections;
 public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue>
     where TKey : notnull
 {
-    private readonly CollectionState _state;
+    private readonly CollectionState _state; // each item has two parts: key (0) and value (1)
     private readonly ValueCodec<TValue> _codec;
 
     internal MapSnapshot(CollectionState state, ValueCodec<TValue> codec) => (_state, _codec) = (state, codec);

@@ -21,7 +21,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     where TPriority : notnull
     where TKey : notnull
 {
-    private readonly CollectionState _state;
+    private readonly CollectionState _state; // each item has three parts: priority (0), key (1) and value (2)
     private readonly ValueCodec<TValue> _codec;
 
     internal PriorityQueueSnapshot(CollectionState state, ValueCodec<TValue> codec) => (_state, _codec) = (state, codec);

@@ -46,7 +46,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         }
         catch (MosaikException)
         {
-            // The group has stopped, so no further report follows.
+            // The wait above exits only by throwing when the group stops. No further report follows.
             Reports.Complete();
         }
     }

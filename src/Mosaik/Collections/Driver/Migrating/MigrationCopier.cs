@@ -7,7 +7,8 @@ namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
 /// Converts the items of a migration's source collection and writes them to the target collection. Only the target's leader writes.
-/// Progress is stored as a <see cref="MigrationRecord"/> in a replicated register (docs/protocol/migrations.md#copying).
+/// Progress is stored as a <see cref="MigrationRecord"/> in a replicated register (docs/protocol/migrations.md#copying). Each command adds
+/// one item, so an interrupted copy resumes at the target's item count if the digest of the commands is unchanged.
 /// </summary>
 internal sealed class MigrationCopier(CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<Func<byte[], int>> createScratchReplica)
 {

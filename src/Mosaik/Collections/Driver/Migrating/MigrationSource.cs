@@ -5,7 +5,10 @@ using Mosaik.Groups.Protocol.Definitions;
 
 namespace Mosaik.Collections.Driver.Migrating;
 
-/// <summary>Keeps a migration's source collection sealed (read-only) on behalf of this node, and checks whether the source exists.</summary>
+/// <summary>
+/// Keeps a migration's source collection sealed (read-only) on behalf of this node, and checks whether the source exists. Only a collection
+/// with a quorum (<c>Safety.Digest</c> is not null) can be sealed.
+/// </summary>
 internal sealed class MigrationSource(CollectionReader source, GroupsContext context)
 {
     private List<(Primitives.GroupId Id, string? Name)>? _similarStoredGroups;
@@ -31,13 +34,13 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     private bool IsUnwritten => source.SharedInstance.State.Items.Count == 0
         && (source.SharedInstance.Group.IsOnline ? !WasWritten(source.SharedInstance) : IsAbsent);
 
-    public static bool WasWritten(CollectionInstance collection) => collection.Group.When.Status.Current.Core.History?.FirstWriteAt < AgreedClock.MaxTimestamp;
+    public static bool WasWritten(CollectionInstance collection) => collection.Group.When.Status.Current.Core.History?.FirstWriteAt < AgreedClock.MaxTimestamp; // the maximum means no write
 
     public static bool CanBeSealed(CollectionReader source) => source.SharedInstance.Options.Safety.Digest is not null;
 
     /// <summary>
-    /// Asks the source's leader to seal the source, and returns what blocks sealing, if known. A table has to forward its jobs first,
-    /// because a sealed table cannot delete jobs from its outbox.
+    /// Asks the source's leader to seal the source, and returns what blocks sealing, if known. A table must first forward the jobs in its
+    /// transactional outbox to their work queue, because a sealed table cannot delete them.
     /// </summary>
     public async ValueTask<string?> RequestSealAsync() => source.SharedInstance.CustomStateMachine is { HasOutboxJobs: true }
         ? "its outbox still has jobs; open their work queue in this release and make sure that the queue has free space, or call DiscardOutboxJobsAsync"

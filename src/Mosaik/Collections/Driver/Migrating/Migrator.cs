@@ -10,8 +10,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// Runs the migration of one collection on this node. It polls the source, the target and the progress register, lets
-/// <see cref="MigrationRule"/> choose the next step, and executes that step.
+/// Runs the migration of one collection on this node. It polls the old collection (source), the new collection (target) and the register
+/// that records progress, lets <see cref="MigrationRule"/> choose the next step, and executes that step. A <see cref="MigrationGate"/>
+/// blocks calls to the target meanwhile. Late writes are writes to the source after it was copied.
 /// </summary>
 internal sealed class Migrator : IAsyncDisposable
 {

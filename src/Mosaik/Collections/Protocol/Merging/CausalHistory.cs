@@ -7,7 +7,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// Summarizes which log entries a collection's state reflects: the entries of its own log, and the entries that were merged from other logs
-/// after network partitions. It is sent and stored with each snapshot.
+/// after network partitions. It is sent and stored with each snapshot. A lineage id distinguishes logs that were bootstrapped separately.
 /// </summary>
 internal sealed class CausalHistory(TermHistory terms)
 {
@@ -22,7 +22,7 @@ internal sealed class CausalHistory(TermHistory terms)
     /// <summary>The entries of other logs that a member has started to merge.</summary>
     public VersionVector ClaimedEntries { get; private set; } = new();
 
-    /// <summary>The index of the last <see cref="MergeMarker"/> in the log, or 0 if there is none.</summary>
+    /// <summary>The index of the last <see cref="MergeMarker"/> (an entry that coordinates a merge), or 0 if there is none.</summary>
     public ulong LastMarkerIndex { get; private set; }
 
     /// <summary>Creates a history that starts at <paramref name="first"/> and has no information about earlier entries.</summary>

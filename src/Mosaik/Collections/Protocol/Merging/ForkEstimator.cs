@@ -8,8 +8,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// Estimates the fork point: the last entry that two logs shared before a network partition. Comparing the logs' term histories normally
-/// gives the exact point, but Rust members send no term history, and two Rust leaders can use the same term. The estimate is the last local
-/// entry that could have been replicated to the other side.
+/// gives the exact point, but Rust members (legacy peers) send no term history, and two Rust leaders can use the same term. The estimate is
+/// the last local entry that could have been replicated to the other side.
 /// </summary>
 internal sealed class ForkEstimator
 {
@@ -60,8 +60,9 @@ internal sealed class ForkEstimator
         !host.HasHadLegacyPeer || localHistory.Terms.TermEnds.All(end => end.Index < fromIndex || end.Term.IsZero || IsUniqueTerm(end.Term));
 
     /// <summary>
-    /// Estimates the fork point as the earliest of three bounds: the result of comparing the term histories (<paramref name="forkFromTerms"/>), the
-    /// leader's upper <paramref name="upperBound"/>, and the last entry that this node could have replicated.
+    /// Estimates the fork point as the earliest of three bounds: the result of comparing the term histories
+    /// (<paramref name="forkFromTerms"/>), the leader's <paramref name="upperBound"/>, and the last entry that this node could have
+    /// replicated.
     /// </summary>
     public (LogCursor? Fork, bool IsExact) Estimate(ISyncHost host, CausalHistory localHistory, CausalHistory? remoteHistory, LogCursor? forkFromTerms, LogCursor? upperBound)
     {
@@ -95,8 +96,8 @@ internal sealed class ForkEstimator
     }
 
     /// <summary>
-    /// Learns from a snapshot offer which other terms had a .NET leader. A term had a .NET leader if it contains a command with a merge
-    /// tag, because Rust leaders strip those tags. The same is true if a merge has claimed entries of the term.
+    /// Learns from a snapshot offer which other terms had a .NET leader. A term had a .NET leader if it contains a command with a merge tag
+    /// (a trailing byte that Rust leaders strip), or if a merge has claimed entries of the term.
     /// </summary>
     public void OnSnapshotFetched(SnapshotOffer offer, CausalHistory localHistory, CollectionCore core)
     {

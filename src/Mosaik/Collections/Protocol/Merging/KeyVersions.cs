@@ -18,7 +18,7 @@ internal sealed class KeyVersions
     // they keep these versions instead of counting as new writes.
     private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announcedVersions = [];
 
-    /// <summary>The keys in the order in which they were added.</summary>
+    /// <summary>The states by key hash, in the order in which they were added.</summary>
     public IEnumerable<KeyValuePair<ulong, KeyState>> All => _keys;
 
     public KeyState this[ulong key] => CollectionsMarshal.GetValueRefOrAddDefault(_keys, key, out _) ??= new KeyState();

@@ -11,8 +11,9 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// </summary>
 /// <remarks>
 /// <c>Core</c> holds the <i>preview</i>: the committed state plus the pending changes, which the merge has yet to commit. Local readers see
-/// the preview, so their writes never disappear during a merge. A key is passed as any item that has that key. Iterators of <c>int</c>
-/// yield the cost of each step, so that the work can run in slices.
+/// the preview, so their writes never disappear during a merge. The <i>fork</i> is the last entry that both logs share. The <i>base</i> is
+/// the fork, or the last local entry that is already merged. A key is passed as any item that has that key. Iterators of <c>int</c> yield
+/// the cost of each step, so that the work can run in slices.
 /// </remarks>
 internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
 {
@@ -29,7 +30,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     // Values that the application has overwritten during the merge.
     private readonly HashSet<UInt128> _overwrittenValues = [];
 
-    // The marker that starts the most recent batch, while that batch is waiting to be submitted.
+    // The MergeMarker (a coordination entry) that starts the most recent batch, while that batch is waiting to be submitted.
     private byte[]? _queuedMarker;
 
     public override bool HasPendingChanges => _pendingKeys.Count + _inFlightKeys.Count > 0;

@@ -46,7 +46,7 @@ internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entrie
     public LogSuffix? SliceAfter(ulong index) => index < ForkIndex ? null : new(index, [.. Entries.Where((_, i) => ForkIndex + (ulong)i >= index)]);
 
     /// <summary>
-    /// Returns a copy that includes the <see cref="UndoCommands"/> commands. The state at index 0 is empty and needs no commands. Returns null if
+    /// Returns a copy that includes the <see cref="UndoCommands"/>. The state at index 0 is empty and needs no commands. Returns null if
     /// the commands are too large, or would have to roll back a <c>Once</c>, which cannot be cleared.
     /// </summary>
     public LogSuffix? WithUndo(CollectionCore core, Tree<StoredItem> snapshot, Tree<StoredItem> itemsAtFork)

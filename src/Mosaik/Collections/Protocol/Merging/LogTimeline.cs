@@ -33,7 +33,8 @@ internal sealed class LogTimeline
     }
 
     /// <summary>
-    /// Estimates the last entry that a member had when its last message arrived. Returns null if that time precedes all samples.
+    /// Estimates the last entry that a member had when its last message arrived. If that time precedes all samples, returns the oldest
+    /// sample if the list is full, and otherwise null.
     /// </summary>
     public LogCursor? EstimateLastReplicatedEntry(PeerId member, TimeSpan lastReceivedAt)
     {

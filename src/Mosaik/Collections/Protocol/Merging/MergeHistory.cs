@@ -12,7 +12,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// Keeps the information that a collection needs to merge changes after a network partition under <c>Safety.Available</c>. When a partition
 /// heals, one side's log wins and replaces the other side's log. If the local log loses, this class finds the fork point (the last entry
 /// that both logs share), and creates a <see cref="Merge"/> that proposes the rolled-back changes again. It also holds back new writes that
-/// could overtake those changes (docs/protocol/collections.md#merging).
+/// could overtake those changes (docs/protocol/collections.md#merging). A legacy peer is a Rust member.
 /// </summary>
 internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId localPeer, SnapshotSyncOptions options, Action<Merge> startMerge)
 {
@@ -27,8 +27,8 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     private Merge? _merge;
     private Term _lastSubmitTerm;
 
-    // The overwritten values that the last ValueMerge found. A member that diverged from the rolled-back log earlier may still hold them.
-    // If that member's log wins a later merge, they must be recognized as outdated.
+    // The overwritten values that the last ValueMerge found, and its snapshot's index (Anchor). A member that diverged from the rolled-back
+    // log earlier may still hold them. If that member's log wins a later merge, they must be recognized as outdated.
     private (HashSet<UInt128> Superseded, LogIndex Anchor) _lastValueMerge = ([], default);
 
     public CausalHistory CausalHistory { get; private set; } = CausalHistory.FromFirstEntry(LogCursor.Zero);
@@ -118,6 +118,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
 
     /// <summary>
     /// Returns the last entry that the local log shares with another member's log, or null if their term histories do not determine it.
+    /// Logs with different lineage ids were bootstrapped separately, and share no entry.
     /// </summary>
     public LogCursor? FindForkPoint(ISyncHost host, CausalHistory? remoteHistory, UniqueId? lineage) =>
         host.LineageToSend is { } localLineage && lineage is not null && localLineage != lineage ? LogCursor.Zero

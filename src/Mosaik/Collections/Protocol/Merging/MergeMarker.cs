@@ -7,7 +7,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <summary>
 /// A log entry that coordinates the merge after a network partition. With a marker, a member starts or completes a merge, or announces key
 /// versions (docs/protocol/collections.md#markers). A marker is encoded as an expired snapshot request, because that is the only no-op
-/// command that all collections have. Members that do not support merging therefore ignore it.
+/// command that all collections have. Members that do not support merging therefore ignore it. The request's timestamp, in Unix seconds,
+/// holds the kind. <c>Entries</c> lists the rolled-back log entries that the merge covers.
 /// </summary>
 internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionVector Entries)
 {

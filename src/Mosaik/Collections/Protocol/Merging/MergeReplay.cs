@@ -20,8 +20,8 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
     public Tree<StoredItem> ForkItems => _forkState?.Items ?? default;
 
     /// <summary>
-    /// The state at the merge base. If that state is no longer retained, this is the first retained state after it. With a later state, the
-    /// merge may miss changes, but never makes incorrect changes.
+    /// The state at the merge base (the fork point, or the last local entry that is already merged). If that state is no longer retained,
+    /// this is the first retained state after it. The merge may then miss changes, but never makes incorrect changes.
     /// </summary>
     public Tree<StoredItem> BaseItems => _baseState?.Items ?? default;
 

@@ -6,7 +6,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// Determines which log entries must be merged after a network partition, and whether other merges cover some of the same entries. It
-/// compares the causal histories of the rolled-back local log and the winning remote log.
+/// compares the causal histories of the rolled-back local log and the winning remote log. A member claims the entries that it starts to
+/// merge by appending a <see cref="MergeMarker"/>. A lineage id distinguishes logs that were bootstrapped separately.
 /// </summary>
 internal sealed class MergeScope
 {

@@ -7,7 +7,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// Merges a <c>Vec</c> after a network partition, by appending the elements from the rolled-back local log to the winning log. Appends are
-/// not idempotent, so only one member at a time may act as the proposer, which submits the appends.
+/// not idempotent, so only one member at a time may act as the proposer, which submits the appends. Members claim that role with
+/// <see cref="MergeMarker"/> log entries. Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.
 /// </summary>
 internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
 {

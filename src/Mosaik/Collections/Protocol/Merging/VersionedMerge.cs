@@ -6,7 +6,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// The exact merge after a network partition. It uses <see cref="KeyVersions"/> to determine whether a key's value is newer in the
 /// rolled-back local log or in the winning remote log. An overwritten value never reappears, and a write is discarded only in favor of a
 /// concurrent write. If the required log entries are no longer retained, the values are treated as concurrent, and the merge is reported as
-/// incomplete.
+/// incomplete. A version's origin is the write that produced the value. Members announce versions to each other in
+/// <see cref="MergeMarker"/> log entries. Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.
 /// </summary>
 internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : KeyedMerge(core, localPeer, scope, replay)
 {

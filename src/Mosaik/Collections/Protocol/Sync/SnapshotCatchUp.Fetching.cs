@@ -6,7 +6,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-// Fetches a snapshot in chunks from its sources (the members that have offered it), and assembles the chunks in order.
+// Fetches a snapshot in chunks from its sources (the members that have offered it), and assembles the chunks in order. TryHandleChunk
+// returns false only for invalid data; an ignored chunk returns true.
 internal sealed partial class SnapshotCatchUp
 {
     private const int MaxRanges = 32;

@@ -17,6 +17,7 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <remarks>
 /// The item order is verified, so that chunks of different snapshots are not combined. If the entry buffer overflows, a second catch-up
 /// fetches the entries that follow the snapshot from the leader. Only .NET members support the protocol extensions; Rust members do not.
+/// The <c>Try</c> methods return false only for invalid data, and true if a message is ignored or work remains.
 /// </remarks>
 internal sealed partial class SnapshotCatchUp : CatchUp
 {
@@ -200,7 +201,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         RestartFetching();
     }
 
-    /// <summary>Switches to the best remaining offer, or schedules a new request.</summary>
+    /// <summary>Switches to the best remaining offer, or schedules a new request after about half the retry delay, with jitter.</summary>
     private void SelectNextOffer()
     {
         _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsSnapshotUsable(o.LastIncluded)); // an empty offer is installed on arrival

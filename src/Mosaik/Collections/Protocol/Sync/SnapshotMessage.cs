@@ -163,7 +163,10 @@ internal abstract record SnapshotMessage
         return offer with { VoterSet = voters, CausalHistory = history, Suffix = suffix };
     }
 
-    /// <summary>Requests a snapshot, or only the log entries after the requester's last committed entry.</summary>
+    /// <summary>
+    /// Requests a snapshot, or only the log entries after the requester's last committed entry. <c>Lineage</c> identifies the bootstrap
+    /// that started the requester's log.
+    /// </summary>
     internal sealed record Request(LogCursor? LastCommitted, UniqueId? Lineage, CausalHistory? CausalHistory = null) : SnapshotMessage;
 
     /// <summary>Announces that the sender has a snapshot ready to be fetched.</summary>
@@ -175,6 +178,9 @@ internal abstract record SnapshotMessage
     /// <summary>The response to a fetch: <c>Count</c> encoded items, starting at item index <c>Offset</c>.</summary>
     internal sealed record Chunk(LogCursor LastIncluded, ulong Offset, int Count, ReadOnlyMemory<byte> Items) : SnapshotMessage;
 
-    /// <summary>Reports that the sender does not have the requested snapshot.</summary>
+    /// <summary>
+    /// Reports that the sender does not have the requested snapshot. In reply to a <see cref="Request"/> from a diverged log,
+    /// <c>LastIncluded</c> is instead the last entry that both logs may share.
+    /// </summary>
     internal sealed record Unavailable(LogCursor LastIncluded) : SnapshotMessage;
 }

@@ -19,7 +19,7 @@ internal sealed class SnapshotOffer(LogCursor lastIncluded, int count, SnapshotV
 
     public SnapshotVoters? VoterSet => voters;
 
-    /// <summary>The snapshot's causal history, or null if no member has sent it.</summary>
+    /// <summary>The summary of the log entries that the snapshot reflects, for merging; null if no member has sent it.</summary>
     public CausalHistory? CausalHistory { get; set; }
 
     /// <summary>The log entries up to the snapshot that this member lacks, or null if the leader has not sent them.</summary>

@@ -4,7 +4,7 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>Builds the tree of a snapshot from its items.</summary>
+/// <summary>Builds the B+tree of a snapshot from its items. An item's rank is its 64-bit sort key.</summary>
 internal abstract class SnapshotTreeBuilder
 {
     public abstract int Count { get; }
