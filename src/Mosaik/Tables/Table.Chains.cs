@@ -46,7 +46,8 @@ public sealed partial class Table<TKey, TValue>
         ContentionManager.Waiter[] callers = [headWaiter, .. followers];
         chain.IsWithdrawn = () => Array.Exists(callers, static caller => caller.IsCanceled);
 
-        // The queue must not advance before the outcome is known, even if the first caller cancels. A follower could otherwise commit twice.
+        // The queue must not advance before the outcome is known, even if the first caller cancels. A chained transaction could otherwise
+        // commit twice.
         _driver.Contention.Retain(headWaiter);
         var outcome = new Completion<ulong?>(_context.Scheduler);
         _ = CommitChainAsync(); // reports every exception to the callers
@@ -82,7 +83,8 @@ public sealed partial class Table<TKey, TValue>
                 if (revision is not null)
                     _driver.Outbox.OnCommitted(combinedProposal);
 
-                // If only a follower's reads were stale, the first transaction has no conflict and must not wait or fail with that follower.
+                // If only a chained transaction's reads were stale, the first transaction has no conflict and must not wait or fail with
+                // it.
                 if (revision is not null || FindStaleKey(proposal) is not null)
                     return revision;
             }

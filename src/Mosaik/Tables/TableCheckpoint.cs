@@ -11,7 +11,7 @@ namespace Mosaik.Collections;
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct TableCheckpoint
 {
-    // An extended checkpoint packs ScanStart and RemainingCount into the high bits of the two revisions
+    // An extended checkpoint packs RemainingCount and the scan lag (TableRevision minus ScanStart) into the high bits of the two revisions
     // (docs/protocol/tables.md#change-feed). Older Mosaik versions do not understand those bits, and reset the feed.
     private const int RevisionBits = 44, RemainingBits = 14, LowLagBits = 19;
     private const ulong ExtendedFlag = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;

@@ -11,7 +11,7 @@ internal sealed partial class JobDriver
     // All callers that wait for one id share an entry, so the number of ids in the queue bounds this dictionary.
     private readonly SortedDictionary<string, Completion<JobStatus?>> _waiters = new(StringComparer.Ordinal);
 
-    /// <summary>Executes an administrative request, after activating feature level 2 if necessary.</summary>
+    /// <summary>Executes an administrative request, after activating feature level 2 (the newer command format) if necessary.</summary>
     public ValueTask<int> ExecuteControlAsync(JobControl control, CancellationToken cancellationToken) => control.IsValid()
         ? SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Control = control }, cancellationToken)
         : throw new InvalidDataException($"The request {control.Verb} for the work queue \"{Name}\" is malformed or exceeds a limit, and was not sent.");

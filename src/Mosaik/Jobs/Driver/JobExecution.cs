@@ -89,7 +89,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         try
         {
-            // This wait precedes the timeout and the retry policy, so that an unavailable table does not use up the job's attempts.
+            // A job from a table's outbox waits for the local replica of that table. The wait precedes the timeout and the retry policy, so
+            // that an unavailable table does not use up the job's attempts.
             await OutboxOrigin.CatchUpAsync(worker.Services, Job.Body, _cancellation.Token).ConfigureAwait(false);
             _cancellation.Token.ThrowIfCancellationRequested();
             (_policy, var handler) = worker.Prepare(this);

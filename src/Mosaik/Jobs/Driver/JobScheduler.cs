@@ -12,7 +12,7 @@ internal sealed class JobScheduler(JobDriver driver)
     // Planning visits every schedule, so it runs at these intervals instead of after every command.
     private const long MinIntervalMs = 20, MaxIntervalMs = 1000;
 
-    // This operation matches no dead letter. It brings the local replica up to date without activating feature level 2 for a mistyped name.
+    // A no-op (job -1 never exists) that brings the local replica up to date without activating feature level 2 for a mistyped name.
     private static readonly QueueOperation Barrier = new(Verb.Remove, "", -1, "");
 
     private readonly Lock _lock = new();

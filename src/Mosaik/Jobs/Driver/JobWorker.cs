@@ -31,5 +31,5 @@ internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, Prepar
 /// <summary>The handler and the retry policy for one type of job.</summary>
 internal sealed record JobRoute<T>(WorkerOptions Policy, Func<Job<T>, CancellationToken, Task> RunAsync);
 
-/// <summary>A route that is bound to one deserialized job.</summary>
+/// <summary>A handler that is bound to one deserialized job, and its retry policy.</summary>
 internal readonly record struct PreparedHandler(WorkerOptions Policy, Func<CancellationToken, Task> RunAsync);

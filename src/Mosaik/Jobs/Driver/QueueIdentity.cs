@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>
-/// Identifies a work queue. With the Postcard serialization format, <c>Type</c> is the wire name of the payload type. With any other
-/// format, <c>Type</c> is the wire name of the format.
+/// Identifies a work queue. <c>Type</c> is the wire name of the payload type with Postcard serialization, and otherwise of the format.
+/// <c>Signature</c> is the fingerprint of the state machine and <c>Type</c>, on which all members must agree.
 /// </summary>
 internal sealed record QueueIdentity(string Name, string Type)
 {

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The fields that feature level 2 adds to a command (docs/protocol/jobs.md#feature-level-2).</summary>
+/// <summary>The fields that feature level 2, the newer command format, adds (docs/protocol/jobs.md#feature-level-2).</summary>
 /// <param name="Origin">The origin of all jobs of the command.</param>
 /// <param name="Details">One item for each job of the command.</param>
 /// <param name="Controls">The administrative requests.</param>

@@ -3,7 +3,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>The state of one consumer group: its settings, the jobs that are not assigned to a worker, and the ordering keys in use.</summary>
 /// <remarks>
 /// Jobs with the same ordering key run one at a time. When a job becomes due, it acquires its key, or is blocked if another job owns the
-/// key. A job keeps its key across retries.
+/// key. A job keeps its key across retries, so a pending job with a <c>History</c> of attempts already owns its key.
 /// </remarks>
 internal sealed class ConsumerGroupState(ConsumerGroupCounters totals)
 {
@@ -155,7 +155,6 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters totals)
         _ownedKeys.Clear();
     }
 
-    /// <summary>Adds a job that was loaded from a snapshot.</summary>
     public void Restore(JobListKind list, StoredJob job)
     {
         if (IsKeyOwner(list, job))

@@ -5,8 +5,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// A view of a job's immutable headers and payload, which are stored in a single byte array to save memory. An empty header means that the
-/// header is not set.
+/// A view of a job's immutable headers (id, ordering key, trace context and custom headers) and payload, which share one byte array to save
+/// memory. An empty header is not set. Headers are UTF-8, with up to three bytes per character.
 /// </summary>
 internal readonly ref struct JobBody
 {

@@ -3,7 +3,7 @@ using Mosaik.Jobs.Protocol.Schedules;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>An administrative request of feature level 2. The verb determines which fields are used.</summary>
+/// <summary>An administrative request of feature level 2 (the newer command format). The verb determines which fields are used.</summary>
 internal sealed record JobControl(ControlVerb Verb)
 {
     public static JobControl Barrier { get; } = new(ControlVerb.Barrier);

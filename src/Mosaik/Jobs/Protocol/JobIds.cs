@@ -2,7 +2,7 @@ namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
 /// Tracks job ids for deduplication and status queries. An id is retained while the job remains in any consumer group, and then for the
-/// duration of the deduplication window.
+/// duration of the deduplication window. Sizes count two bytes per character.
 /// </summary>
 internal sealed class JobIds
 {
@@ -34,7 +34,10 @@ internal sealed class JobIds
             FinishedEntries.Add(entry);
     }
 
-    /// <summary>Assigns an id to a new job. Replaced jobs that are still running remain included in the id's copy count.</summary>
+    /// <summary>
+    /// Assigns an id to a new job. Replaced jobs that still run stay in the copy count. The outcome starts as Completed, and
+    /// <see cref="Release"/> can only worsen it.
+    /// </summary>
     public void Assign(string id, long number, int copyCount, long windowMs, long now)
     {
         var entry = new IdEntry(id, copyCount + (Find(id)?.CopyCount ?? 0), windowMs, number, copyCount > 0 ? JobState.Completed : JobState.Canceled);

@@ -34,7 +34,8 @@ internal static class JobLimits
 
     /// <summary>
     /// Returns the size up to which an origin may fill a queue or a consumer group. A handler frees the space of its own job only after it
-    /// has enqueued its follow-up jobs, so a full queue could not drain without a reserve for handlers.
+    /// has enqueued its follow-up jobs, so a full queue could not drain without a reserve for handlers. The numeric value of
+    /// <paramref name="origin"/> (0 to 2) is the number of reserves that it may use.
     /// </summary>
     public static long GetLimitWithReserve(long maxBytes, JobOrigin origin, long jobBytes) =>
         maxBytes + Math.Min(long.MaxValue - maxBytes, (int)origin * Math.Clamp(jobBytes, maxBytes / 8, maxBytes));

@@ -51,8 +51,8 @@ internal sealed partial class JobSessionCore
 
     private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsAccepted: not true };
 
-    // Returns the capacity that each worker offers to the queue. A handler that keeps running after its job was revoked or settled still
-    // occupies a slot.
+    // Returns the capacity that each worker offers to the queue. A lingering handler, which keeps running after its job was revoked or
+    // settled, still occupies a slot.
     private IEnumerable<WorkerOffer> GetOffers() => _workers.Where(static worker => !worker.IsStopping).Select(worker =>
         worker.Offer with { Slots = _isIdle || IsSuspended ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering) });
 
@@ -142,7 +142,7 @@ internal sealed partial class JobSessionCore
         }
     }
 
-    // A job must not wait on this process for a slot that a lingering handler occupies, because another worker may be idle.
+    // Whether all slots are taken and no handler is about to return. A job must not wait here then, because another worker may be idle.
     private bool IsOverbooked(LocalWorker worker) =>
         worker.RunningHandlerCount >= worker.Offer.Slots && !_attempts.Exists(attempt => attempt.Worker == worker && attempt is { IsAssigned: false, IsLingering: false });
 

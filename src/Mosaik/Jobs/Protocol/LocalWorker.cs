@@ -39,7 +39,7 @@ internal sealed class LocalAttempt(Assignment assignment)
 
     public bool IsLeaseLost { get; set; }
 
-    /// <summary>Whether the application or an operator has canceled the job.</summary>
+    /// <summary>Whether the application or an operator has canceled the job itself, and not just this attempt's handler.</summary>
     public bool IsWithdrawn { get; set; }
 
     /// <summary>The time at which the queue stopped assigning the job to this process, if the handler was still running.</summary>

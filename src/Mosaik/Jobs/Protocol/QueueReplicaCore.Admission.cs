@@ -1,6 +1,7 @@
 namespace Mosaik.Jobs.Protocol;
 
-// Admits new jobs, and accounts for the size of the queue.
+// Admits new jobs, and accounts for the size of the queue. Each subscribing consumer group stores its own copy of a job. Until the first
+// group exists, a placeholder group with an empty name stores the only copy. Error texts count as two bytes per character (UTF-16).
 internal sealed partial class QueueReplicaCore
 {
     private const int ShortErrorLength = 100;
@@ -13,7 +14,6 @@ internal sealed partial class QueueReplicaCore
     /// <summary>The types of the jobs that had no subscriber. Snapshots omit this diagnostic value, so replicas may disagree on it.</summary>
     public List<string> DroppedTypes { get; } = [];
 
-    /// <summary>Returns the number of bytes that a new job would add to the queue's size.</summary>
     public long GetRequiredBytes(NewJob job, string? type = null) =>
         ((long)CountSubscribers(type) * (JobLimits.OverheadBytes + job.Body.Length)) + JobIds.GetSize(JobBody.DecodeHeader(new JobBody(job.Body).Id));
 
@@ -125,7 +125,8 @@ internal sealed partial class QueueReplicaCore
 
     private bool IsActive(IdEntry entry) => entry.CopyCount > _groups.Count(group => group.DeadLetters.ContainsKey(entry.Number));
 
-    // A shared ordering key already prevents the two jobs from overlapping, and also keeps the successor's position among the key's jobs.
+    // Whether a new job (the successor) must wait for the running job with the same id that it replaces. It need not if both jobs have the
+    // same ordering key, which already prevents an overlap and also keeps the new job's position among that key's jobs.
     private bool MustAwaitPredecessor(ConsumerGroupState group, StoredJob job, string id) => FindRunning(id).Exists(attempt =>
         attempt.Group == group.Name && (new JobBody(job.Body).Key.IsEmpty || !JobBody.OrderingKeyComparer.Equals(attempt.Job.Body, job.Body)));
 

@@ -149,8 +149,7 @@ internal sealed partial class QueueReplicaCore
 
     private void Assign(WorkerProcess process, WorkerOffer offer, StoredJob job)
     {
-        // Fencing tokens are based on the clock, so that they keep increasing even if the queue is restored from a backup or bootstrapped
-        // again.
+        // Fencing tokens follow the clock in microseconds, so that they keep increasing after a restore or a new bootstrap.
         _lastFencingToken = Math.Max(_lastFencingToken + 1, Time * 1000);
         process.RunningJobs.Add(_lastFencingToken, new Assignment(_lastFencingToken, process.Session, offer.Group, job, Time, offer.MaxCrashes));
     }

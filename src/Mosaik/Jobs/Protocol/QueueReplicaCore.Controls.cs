@@ -3,7 +3,7 @@ using Mosaik.Jobs.Protocol.Outbox;
 
 namespace Mosaik.Jobs.Protocol;
 
-// The administrative requests and subscriptions of feature level 2 (docs/protocol/jobs.md#feature-level-2).
+// The administrative requests and subscriptions of feature level 2 (docs/protocol/jobs.md#feature-level-2). Job number 0 selects all jobs.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>

@@ -3,7 +3,8 @@ using Mosaik.Jobs.Protocol.Schedules;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Stores the schedules of feature level 2 (docs/protocol/schedules.md). The nodes evaluate the expressions, and propose the results.
+// Stores the schedules of feature level 2 (docs/protocol/schedules.md). The nodes evaluate the cron expressions and propose changes. A
+// declared schedule is defined in application code, and has no stored Job. RunAt is 0 if a change enqueues no job.
 internal sealed partial class QueueReplicaCore
 {
     private ImmutableSortedDictionary<string, StoredSchedule> _storedSchedules = ImmutableSortedDictionary.Create<string, StoredSchedule>(StringComparer.Ordinal);

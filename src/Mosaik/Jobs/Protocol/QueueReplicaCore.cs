@@ -5,7 +5,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The replicated state of a work queue (docs/protocol/jobs.md). Applying a command also assigns ready jobs to workers.</summary>
+/// <summary>
+/// The replicated state of a work queue (docs/protocol/jobs.md). Applying a command also assigns ready jobs to workers. Jobs that precede
+/// all consumer groups wait in a placeholder group with an empty name, which the first group takes over.
+/// </summary>
 /// <param name="promotionLimit">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
 internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.MaxBatchItems)
 {
@@ -20,7 +23,7 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
     /// <summary>The leader's timestamp on the last applied command, in Unix milliseconds.</summary>
     public long Time { get; private set; }
 
-    /// <summary>The feature level. The first level 2 command raises it, so an offline replica can derive the level from the log alone.</summary>
+    /// <summary>The command format version. The first level 2 command raises it, so an offline replica can derive it from the log.</summary>
     public int Level { get; private set; } = 1;
 
     public JobIds Ids => _ids;

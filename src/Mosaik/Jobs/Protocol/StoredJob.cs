@@ -15,10 +15,10 @@ internal sealed record StoredJob(long Number, long DueAt, byte[] Body, JobHistor
 
     public string? ReadId() => JobBody.DecodeHeader(new JobBody(Body).Id);
 
-    /// <summary>Returns the number of attempts that failed or were interrupted by a crash.</summary>
+    /// <summary>Includes the attempts that a crash has interrupted.</summary>
     public int CountAttempts() => History is null ? 0 : History.FailureCount + History.CrashCount;
 
-    /// <summary>Returns the job's size, as counted against the queue's size limit.</summary>
+    /// <summary>Returns the job's size as counted against the queue's limit, with two bytes per character of the error.</summary>
     public long CountBytes() => JobLimits.OverheadBytes + Body.Length + (2L * (History?.Error.Length ?? 0));
 }
 

@@ -29,9 +29,7 @@ internal record DataType(string Name, params string[] Roles)
     /// <summary>The state machine's snapshot settings. They include the state machine name, which is part of the group id.</summary>
     public SnapshotSync Sync { get; init; } = new(typeof(Unit)) { MachineName = Name };
 
-    /// <summary>
-    /// Returns the state machine signature for an instance. <paramref name="types"/> contains the wire names of the type arguments.
-    /// </summary>
+    /// <summary>Returns a fingerprint on which all members must agree. <paramref name="types"/> are the type arguments' wire names.</summary>
     public virtual UniqueId ComputeSignature(StoreId store, string[] types) => types.Aggregate(UniqueId.From(Name), static (id, type) => id.Derive(type));
 
     public virtual UniqueId ComputeSyncSignature(string[] types) => Sync.Signature;

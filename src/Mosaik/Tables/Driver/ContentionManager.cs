@@ -10,9 +10,9 @@ namespace Mosaik.Tables.Driver;
 /// results.
 /// </summary>
 /// <remarks>
-/// On one node, transactions that have conflicted on a key wait in a per-key queue and retry together as a chain. Across nodes, the leader would
-/// always win, because it sees each commit first. Every node therefore watches the log for rejected transactions, and pauses its own
-/// transactions in favor of a transaction that has had more conflicts.
+/// On one node, transactions that have conflicted on a key wait in a per-key queue and retry together in one batch (a chain). Across nodes,
+/// the leader would always win, because it sees each commit first. Every node therefore watches the log for rejected transactions, and
+/// pauses its own transactions in favor of a transaction that has had more conflicts.
 /// </remarks>
 internal sealed class ContentionManager(GroupsContext context)
 {

@@ -13,8 +13,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Tables.Driver;
 
 /// <summary>
-/// Owns a table's replica on this node and publishes its states. It also tracks the lease that keeps this process's ephemeral rows alive.
-/// On the leader, it expires rows.
+/// Owns a table's replica on this node and publishes its states. On the leader, it expires rows. It also tracks the lease of this process's
+/// ephemeral rows, which are suspended (hidden until the process reconnects) if the lease expires.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The CancellationTokenSource has no timer, and calls may use its token after shutdown.")]
 internal sealed class TableDriver

@@ -11,7 +11,7 @@ namespace Mosaik.Tables.Driver;
 
 /// <summary>
 /// Adapts a table to the state machine interface of a Raft group. The command replies are unused, because callers read their results from
-/// the replicated client sessions (<see cref="TableCore.Sessions"/>).
+/// the replicated client sessions (<see cref="TableCore.Sessions"/>). The signature is a fingerprint of the table's definition.
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)

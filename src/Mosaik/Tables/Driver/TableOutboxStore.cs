@@ -12,7 +12,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Tables.Driver;
 
 /// <summary>
-/// Gives a forwarder access to a table's outbox. The forwarder starts with the first job, so a table without jobs runs no polling timer.
+/// Gives a forwarder access to a table's outbox, which holds committed jobs until their work queues accept them. The forwarder starts with
+/// the first job, so a table without jobs runs no polling timer.
 /// </summary>
 internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance instance, ServiceRegistry services, ILogger logger) : IOutboxStore
 {

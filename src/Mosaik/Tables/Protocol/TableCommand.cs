@@ -6,7 +6,8 @@ using PolyType;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// An entry of a table's log (docs/protocol/tables.md#commands). The tags and the field order are part of the wire and storage formats.
+/// An entry of a table's log (docs/protocol/tables.md#commands). The tags and the field order are part of the wire and storage formats. A
+/// feature level is a version of the command set.
 /// </summary>
 [GenerateShape]
 [DerivedTypeShape(typeof(Batch), Tag = 0)]

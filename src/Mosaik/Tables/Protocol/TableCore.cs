@@ -62,7 +62,7 @@ internal sealed partial class TableCore(TableLimits limits)
 
     /// <summary>
     /// Reads one transaction's result from a batch reply: null if the transaction was rejected, 0 if it changed nothing, and otherwise its
-    /// revision.
+    /// revision. The reply stores 0 for a rejection, and otherwise the result plus 1.
     /// </summary>
     public static ulong? ReadOutcome(byte[] reply, int proposal) =>
         BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong))) is > 0 and var outcome ? outcome - 1 : null;

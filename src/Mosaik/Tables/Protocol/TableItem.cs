@@ -16,7 +16,6 @@ internal class TableItem : StoredItem
 
     protected TableItem(byte[] data, ulong revision) => (_data, Revision) = (data, revision);
 
-    /// <summary>A copy of the fields, for a snapshot.</summary>
     public SavedRow SnapshotRow => new(KeyBytes.ToArray(), Bytes.ToArray(), Revision, ExpiresAt, Owner, Kind);
 
     public ulong Revision { get; }

@@ -52,7 +52,7 @@ internal sealed class TableKeyEncoder
         return EncoderCache<T>.Instance = new(layout, layout.Roles[0].Type, builder.Converters);
     }
 
-    /// <summary>Creates the key order for the first type that a layout describes.</summary>
+    /// <summary>Creates the encoder for the first type that a layout describes.</summary>
     public static TableKeyEncoder Create(Layout layout) => new(layout, layout.Roles[0].Type);
 
     /// <exception cref="ArgumentException">The bytes are not a key of the type.</exception>
@@ -76,7 +76,7 @@ internal sealed class TableKeyEncoder
         }
     }
 
-    /// <summary>Returns the range of sort keys that start with a prefix.</summary>
+    /// <summary>Returns the range of sort keys that start with a prefix. A string prefix omits its two-byte terminator.</summary>
     public (KeyBound From, KeyBound To) GetPrefixRange<TPrefix>(TPrefix prefix)
     {
         if (prefix is null)

@@ -43,7 +43,7 @@ internal sealed class TableOutbox
 
     public void Add(RowWrite write, long time)
     {
-        // A state machine cannot generate random numbers, so the cursor reuses the first row's random id as its source id.
+        // A state machine cannot generate random numbers, so the cursor reuses the first row's random id as its outbox id.
         var id = BinaryPrimitives.ReadUInt128LittleEndian(write.Content);
         Append(GetQueueAddress(write), new OutboxCursor(id, 0), [new OutboxRow(id, time, write.Content[IdBytes..])]);
     }

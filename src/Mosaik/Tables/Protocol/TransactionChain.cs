@@ -53,7 +53,7 @@ internal sealed class TransactionChain
         ReadCondition[] reads = [.. proposal.Conditions.Where(read => read.To is not null || !read.Covers(_hotKey)).Select(ToCommittedCondition)];
         var link = proposal with { Conditions = reads, Writes = [.. proposal.Writes] };
 
-        // Each link also needs two conditions and one removal.
+        // Each link (a transaction in the chain) also needs two conditions and one removal.
         var (bytes, rows) = (link.CountBytes() + (3 * _conditions[0].CountBytes()), link.CountReadRows() + link.Writes.Length + 3);
         if (_links.Count == MaxTransactions || bytes > _remainingBytes || rows > _remainingRows || !CanAppend(link))
             return false;

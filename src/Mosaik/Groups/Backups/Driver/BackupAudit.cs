@@ -18,7 +18,6 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     /// <summary>The commit time of the sampled write that is missing from the store, or null if none is missing. Thread-safe.</summary>
     public TimeSpan? BehindSince => _overdueSample?.CommittedAt;
 
-    /// <summary>Whether <see cref="ScheduleCheck"/> should be called for the next write.</summary>
     public bool NeedsSample => _nextSample is null;
 
     /// <summary>The last probe's error, or null once the store has been read successfully. Thread-safe.</summary>

@@ -18,7 +18,7 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(15), ReadTimeout = TimeSpan.FromMinutes(2), ListingTimeout = TimeSpan.FromHours(1);
     private static readonly TimeSpan FirstRetryDelay = TimeSpan.FromMilliseconds(50), MaxRetryDelay = TimeSpan.FromSeconds(2);
 
-    /// <summary>Decides whether to retry a request that has failed three times or more. If null, the third failure is thrown.</summary>
+    /// <summary>Decides whether to retry a request after its third or a later failure. If null, the third failure is thrown.</summary>
     public Func<BackupException, bool>? ShouldRetry { get; init; }
 
     public BackupClient UnencryptedClient => this with { Codec = ObjectCodec.Plaintext };

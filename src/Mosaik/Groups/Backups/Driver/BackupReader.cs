@@ -3,7 +3,10 @@ using Mosaik.Groups.Backups.Protocol;
 
 namespace Mosaik.Groups.Backups.Driver;
 
-/// <summary>Finds and reads restore points (docs/protocol/continuous-backup.md#restoring). The reader never writes to the store. Thread-safe.</summary>
+/// <summary>
+/// Finds and reads restore points (docs/protocol/continuous-backup.md#restoring). The reader never writes to the store. Thread-safe. A
+/// group's backup consists of epochs, each written by one history (the Raft log since a bootstrap, restore or recovery).
+/// </summary>
 internal sealed partial class BackupReader(BackupClient client)
 {
     private const int MaxParallelReads = 4;
@@ -44,7 +47,6 @@ internal sealed partial class BackupReader(BackupClient client)
         return logs;
     }
 
-    /// <summary>Returns the latest snapshot of an epoch and the log after it, or null if the epoch has no snapshot.</summary>
     public async Task<(SnapshotName Snapshot, LogChain Chain)?> FindEpochEndAsync(BackupIndex index, EpochName epoch, CancellationToken cancellationToken) =>
         index.FindLatestSnapshot(epoch) is { } snapshot
             ? (snapshot, new LogChain(snapshot, await ListLogsAsync(epoch, snapshot.Index, cancellationToken).ConfigureAwait(false)))
@@ -130,7 +132,9 @@ internal sealed partial class BackupReader(BackupClient client)
         return Math.Max(newestLogs is [var log] ? log.LastTime : 0, index.FindLatestSnapshot(epoch.Name)?.Time ?? 0);
     }
 
-    /// <summary>Reads a group's index. A damaged epoch record is an error only if the restore point at <paramref name="maxTime"/> needs it.</summary>
+    /// <summary>
+    /// Reads a group's index. A damaged epoch record is an error only if a restore to <paramref name="maxTime"/> (-1 for none) needs it.
+    /// </summary>
     private async Task<BackupIndex> ReadIndexAsync(string folder, long maxTime, CancellationToken cancellationToken)
     {
         var index = new BackupIndex(folder, await client.ListAsync(BackupNames.GetIndexPrefix(folder), cancellationToken).ConfigureAwait(false));

@@ -32,7 +32,6 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             BackupProblem.Conflict, "the destination holds another history of this group; resolve the split brain, or set Mosaik:Backup to an empty destination"));
     }
 
-    /// <summary>Deletes the objects that no restore point within the retention period needs.</summary>
     public async Task ApplyRetentionAsync(BackupIndex index, CancellationToken stopToken)
     {
         var oldestRequiredSnapshot = index.FindBaseSnapshot(group.Node.UnixTimeMs - (long)group.Node.Settings.Retention.TotalMilliseconds);

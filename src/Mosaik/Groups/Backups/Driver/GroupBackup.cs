@@ -43,7 +43,7 @@ internal sealed class GroupBackup : IAsyncDisposable
 
     public RaftCore? Raft { get; private set; }
 
-    /// <summary>The history that is backed up. Null until the group has something to back up.</summary>
+    /// <summary>The history (the Raft log since the last bootstrap, restore or recovery) to back up, or null if there is none yet.</summary>
     public GroupHistory? History { get; private set; }
 
     public bool HasLeader { get; private set; }

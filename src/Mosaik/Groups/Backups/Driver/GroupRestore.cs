@@ -35,7 +35,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
     /// <summary>Discards the result of the lookup, because the backup may have changed since the previous member started.</summary>
     public void Reset() => (_decision, _nextLookupAt) = (PendingDecision, TimeSpan.Zero);
 
-    /// <summary>Returns whether the group must be restored or must wait, or null if the group may bootstrap empty.</summary>
+    /// <summary>Starts a lookup if one is due, and returns the latest result: restore, wait, or null to bootstrap empty.</summary>
     public BackupLookupResult? GetDecision()
     {
         if (group.Context.Now >= _nextLookupAt)

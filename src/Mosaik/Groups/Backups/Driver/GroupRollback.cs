@@ -90,8 +90,8 @@ internal sealed partial class GroupRollback(GroupBackup group)
         (_request, _awaitsQuorum, UndoTime) = (null, true, 0);
         request.Result.TrySetResult(null);
 
-        // The new log starts at the index StartedAt, converted to microseconds. That index must exceed the current one, which an earlier
-        // restore on a node with a faster clock may have advanced.
+        // The new log starts at index StartedAt * 1000 (milliseconds to microseconds). Keep that index a second's worth above the current
+        // index, which an earlier restore on a node with a faster clock may have advanced.
         return restoredHistory with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restoredHistory.StartedAt, (long)(request.LastLogPosition.Index.Value / 1000) + 1000) };
     }
 

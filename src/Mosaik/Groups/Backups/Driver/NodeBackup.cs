@@ -44,7 +44,7 @@ internal sealed class NodeBackup : IDisposable
     /// <summary>Adjusts the size of the entries that await their upload, and returns the new total.</summary>
     public long AddBufferedBytes(long bytes) => Interlocked.Add(ref _bufferedBytes, bytes);
 
-    /// <summary>Whether this node has opened the group that a folder of the backup belongs to.</summary>
+    /// <summary>Whether this node has opened the group that a directory of the backup belongs to.</summary>
     public bool IsOpen(string folder) => Array.Exists(_groups.Drivers, driver => driver.Backup?.Folder == folder);
 
     /// <summary>Describes the groups in which this node can vote. The other groups are backed up by the services that own them.</summary>
@@ -52,7 +52,7 @@ internal sealed class NodeBackup : IDisposable
         Settings.Backup?.ToString(), Settings.Retention, Settings.Codec.IsEncrypting,
         [.. drivers.Where(driver => Destination is not null && driver.Status.Current.Core.CanVote).Select(GetGroupStatus).OrderBy(static group => group.Name, StringComparer.Ordinal)]);
 
-    /// <summary>Reports findings, and records the lag of each group, until the node stops.</summary>
+    /// <summary>Reports findings (problems for the status report), and records the lag of each group, until the node stops.</summary>
     public async Task MonitorAsync(FindingSources findings, CancellationToken stopToken)
     {
         using var registration = findings.Register(GetFindings);

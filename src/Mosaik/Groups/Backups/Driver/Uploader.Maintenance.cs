@@ -73,7 +73,7 @@ internal sealed partial class Uploader
     /// Compares the last entry in the store with the local log. A cluster that runs on copied or rolled-back volumes has the original's
     /// history id, but other entries at the same indexes.
     /// </summary>
-    /// <returns>False if the object with that entry is missing or damaged.</returns>
+    /// <returns>False if the object with that entry is missing or damaged. A mismatch throws instead.</returns>
     /// <exception cref="BackupException">The store has an entry that this leader has not committed.</exception>
     private async Task<bool> TryMatchLastEntryAsync(BackupClient client, SnapshotName snapshot, LogChain chain, CancellationToken stopToken)
     {

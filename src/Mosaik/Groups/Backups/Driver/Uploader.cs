@@ -9,7 +9,8 @@ namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
 /// Drives the <see cref="UploadCore"/> for one term of leadership. The group's event loop only copies entries into the core, and never
-/// waits for the store. When the term ends, the uploader sends its remaining writes and exits.
+/// waits for the store. When the term ends, the uploader sends its remaining writes and exits. The entries are "linked" if they continue
+/// the stored backup without a gap; otherwise a snapshot is needed.
 /// </summary>
 internal sealed partial class Uploader
 {

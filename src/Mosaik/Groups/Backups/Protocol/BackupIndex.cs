@@ -2,7 +2,10 @@ using Mosaik.Groups.Protocol.Histories;
 
 namespace Mosaik.Groups.Backups.Protocol;
 
-/// <summary>The epochs and snapshots in the backup of one group, and the rules for choosing among them (docs/protocol/continuous-backup.md#epochs).</summary>
+/// <summary>
+/// The epochs and snapshots in the backup of one group, and the rules for choosing among them (docs/protocol/continuous-backup.md#epochs).
+/// An epoch is the part that one history (the Raft log since a bootstrap, restore or recovery) has written.
+/// </summary>
 internal sealed class BackupIndex
 {
     private readonly List<SnapshotName> _snapshots = [];

@@ -11,10 +11,10 @@ internal static class BackupNames
     /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const ulong MaxTime = 253_402_300_799_999;
 
-    /// <summary>Returns the folder of a group. The base id excludes the voter count, so a cluster of any size finds the backup.</summary>
+    /// <summary>Returns a group's directory. The base id excludes the voter count, so a cluster of any size finds the backup.</summary>
     public static string GetFolder(GroupId baseId) => Convert.ToHexStringLower(((UniqueId)baseId).AsSpan()[..16]);
 
-    /// <summary>Returns the prefix that lists the folders of all groups with one name.</summary>
+    /// <summary>Returns the prefix that lists the directories of a family, which is all groups with one name.</summary>
     public static string GetNamePrefix(UniqueId family) => $"names/{Abbreviate(family)}/";
 
     public static string GetIndexPrefix(string folder) => $"{Index}{folder}/";
@@ -43,7 +43,7 @@ internal static class BackupNames
 }
 
 /// <summary>Names an epoch: the part of a group's backup that one history has written. A restore or recovery starts the next epoch.</summary>
-/// <param name="Folder">The group's folder.</param>
+/// <param name="Folder">The group's directory in the store.</param>
 /// <param name="Number">The position among the group's epochs, from 1.</param>
 /// <param name="ShortHistoryId">The abbreviated history id, which keeps object names distinct even if two histories claim the same number.</param>
 internal sealed record EpochName(string Folder, ulong Number, string ShortHistoryId)

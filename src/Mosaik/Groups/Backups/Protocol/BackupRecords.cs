@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <summary>The cluster that wrote to a destination first. No other cluster may write there.</summary>
 /// <param name="Id">A random id, with which a node recognizes one backup under two URLs.</param>
 /// <param name="Network">The cluster's network.</param>
-/// <param name="CreatedAt">When the backup was started.</param>
+/// <param name="CreatedAt">When the backup was started, in Unix milliseconds.</param>
 /// <param name="ClusterIds">The ids of the cluster.</param>
 internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt, IReadOnlyList<Guid> ClusterIds)
 {
@@ -41,9 +41,9 @@ internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt
     }
 }
 
-/// <summary>Records which history of a group owns an epoch.</summary>
-/// <param name="History">The history.</param>
-/// <param name="CreatedAt">When the epoch was claimed.</param>
+/// <summary>Records which history of a group owns an epoch (a numbered section of the group's backup).</summary>
+/// <param name="History">The history, which identifies the Raft log since a bootstrap, restore or recovery.</param>
+/// <param name="CreatedAt">When the epoch was claimed, in Unix milliseconds.</param>
 /// <param name="Name">The group's name.</param>
 /// <param name="Label">The group's kind and types.</param>
 /// <param name="AppliedRestoreDigest">The <see cref="BackupLocation.Digest"/> of the writer's <c>RestoreFrom</c> setting, or zero.</param>
@@ -72,7 +72,7 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
 /// <summary>Describes a snapshot. The manifest is written after all chunks, so a snapshot without a manifest does not exist.</summary>
 /// <param name="Term">The term of the last entry that the snapshot includes.</param>
 /// <param name="FeatureLevel">The active feature level.</param>
-/// <param name="IsSealed">Whether a migration has sealed the group.</param>
+/// <param name="IsSealed">Whether a migration has made the group read-only.</param>
 /// <param name="ContainsLogEntries">Whether the chunks hold the whole log, because the state machine has no snapshots.</param>
 /// <param name="Layout">The schema of the serialized types in Base64, or an empty string.</param>
 /// <param name="PreviousEndIndex">The last index that was restorable without this snapshot. A log that ends earlier is damaged.</param>

@@ -13,7 +13,6 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
 
     public DateTimeOffset? LastUploadAt { get; init; }
 
-    /// <summary>Why uploads fail, or null.</summary>
     public string? Error { get; init; }
 
     /// <summary>Why the leader repeatedly fails to check the destination or to delete expired objects, or why a follower cannot read it.</summary>
@@ -25,12 +24,11 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
     /// <summary>Whether <see cref="Error"/> means that another cluster or history uses the destination.</summary>
     public bool IsConflict { get; init; }
 
-    /// <summary>Why the group is not backed up at all, or null.</summary>
     public string? ExclusionReason { get; init; }
 }
 
 /// <summary>The restore points that a store holds for one group.</summary>
-/// <param name="Folder">The group's folder in the store.</param>
+/// <param name="Folder">The group's directory in the store.</param>
 /// <param name="Name">The group's name.</param>
 /// <param name="Label">The group's kind and types.</param>
 internal sealed record BackedUpGroup(string Folder, string Name, string Label)

@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>The objects that restore one group to a point in time.</summary>
-/// <param name="Index">The group's backup.</param>
-/// <param name="Epoch">The epoch that contains the point.</param>
+/// <param name="Index">The listing of the group's epochs and snapshots.</param>
+/// <param name="Epoch">The section of the backup that contains the point. Each history (independent Raft log) writes its own epoch.</param>
 /// <param name="Time">The point in Unix milliseconds. It precedes the requested time if the backup has no write in between.</param>
 internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long Time)
 {

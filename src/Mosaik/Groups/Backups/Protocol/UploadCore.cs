@@ -51,12 +51,11 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         : _batches is [var singleBatch] && (singleBatch.FirstWriteAt is not null || singleBatch.Body.Length >= limits.ReservedBytesPerGroup / 2) ? _nextUploadAt
         : TimeSpan.MaxValue;
 
-    /// <summary>Whether losing an entry would lose application data, a feature level or a seal.</summary>
+    /// <summary>Whether an entry is an application write, activates a feature level, or seals the group (makes it read-only).</summary>
     public static bool IsWrite(IRaftMachine machine, ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.Command, .. var command]
         ? !machine.IsKeepAlive(command)
         : ConfigEntry.ReadLevel(entry) > 1 && ConfigEntry.TryRead(entry, 0, out var config) && config?.Change is ConfigChangeKind.Activate or ConfigChangeKind.Seal;
 
-    /// <summary>Copies entries that are being committed.</summary>
     public void Capture(ILogStore log, ulong firstIndex, ulong lastIndex, TimeSpan now, long unixTimeMs)
     {
         (_lastCommitTime, _lastCapturedIndex) = (Math.Max(_lastCommitTime, unixTimeMs), lastIndex);

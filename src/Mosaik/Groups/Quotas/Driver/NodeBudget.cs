@@ -38,9 +38,7 @@ internal sealed class NodeBudget
     /// </summary>
     public Action? RequestCheck { get; set; }
 
-    /// <summary>
-    /// A callback that sets the size limit for the deserialized values that collections cache, and returns their current size.
-    /// </summary>
+    /// <summary>A callback that limits the size of the collections' cached deserialized values, and returns their current size.</summary>
     public Func<long, long>? LimitDecodedValues { get; set; }
 
     /// <summary>The size of the groups' state, plus the size of logs that are never compacted.</summary>

@@ -2,7 +2,7 @@ using Mosaik.Jobs.Protocol.Outbox;
 
 namespace Mosaik.Jobs.Driver.Outbox;
 
-/// <summary>The storage of an outbox: a table or a SQL database. Calls for different queues run concurrently.</summary>
+/// <summary>The table or SQL database that holds a transactional outbox. Calls for different queues run concurrently.</summary>
 internal interface IOutboxStore
 {
     /// <summary>Names the storage in messages, for example <c>the table orders</c>.</summary>
@@ -14,7 +14,7 @@ internal interface IOutboxStore
     /// <summary>How often a forwarder looks for rows that another process has left behind, and retries after a failure.</summary>
     TimeSpan PollInterval { get; }
 
-    /// <summary>Returns whether the rows with an address were written for a queue.</summary>
+    /// <summary>Returns whether an address, which each row stores to name its destination, refers to a queue.</summary>
     bool IsAddressedTo(string address, JobDriver queue);
 
     /// <summary>Explains why an address matches no open queue, and what the operator should do with its rows.</summary>
@@ -23,11 +23,9 @@ internal interface IOutboxStore
     /// <summary>Maps the address of each queue that has rows to the creation time of its oldest row.</summary>
     ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken);
 
-    /// <summary>Reads the cursor and the oldest committed rows. Returns null if there are no rows, or if the cursor has moved meanwhile.</summary>
+    /// <summary>Reads the oldest rows and the cursor (the last acknowledged batch). Null if there are no rows or the cursor has moved.</summary>
     ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken);
 
-    /// <summary>
-    /// Applies an acknowledgement. Returns true if it took effect and revealed a restore (<see cref="OutboxAck.IndicatesRestore"/>).
-    /// </summary>
+    /// <summary>Deletes the forwarded rows. Returns true if that took effect and <see cref="OutboxAck.IndicatesRestore"/> holds.</summary>
     ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken);
 }

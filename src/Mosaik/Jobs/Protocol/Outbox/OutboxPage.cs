@@ -17,13 +17,14 @@ internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[]
         return sizes.Take(OutboxBatch.MaxJobs).TakeWhile((size, index) => (bytes += size) <= OutboxBatch.MaxBytes || index == 0).Count();
     }
 
+    // The token is made odd, because 0 means that no batch has been accepted yet.
     public OutboxBatch CreateBatch(ulong random, long wallTime) => new(Cursor.OutboxId, Cursor.Token, random | 1,
     [
         .. Rows.Take(CountJobsThatFit(Rows.Select(static row => row.Job.Length)))
             .Select(row => new OutboxJob(row.Id, row.Job, Math.Clamp(wallTime - row.CreatedAt, 0, JobLimits.MaxDelayMs))),
     ]);
 
-    /// <summary>Returns the acknowledgement to apply to the outbox, or null if the queue had no space for the batch.</summary>
+    /// <summary>Returns the acknowledgement for the queue's receipt (its last accepted batch), or null if the queue had no space.</summary>
     public OutboxAck? CreateAck(OutboxReceipt? receipt) =>
         (receipt?.Token ?? 0) == Cursor.Token ? null : new(Queue, Cursor, receipt?.Ids ?? [], receipt?.Token ?? 0, receipt?.PreviousToken == Cursor.Token);
 }

@@ -19,7 +19,8 @@ internal sealed class OutboxReceipts
             return;
         UInt128[] acceptedIds = [.. batch.Jobs.TakeWhile(tryEnqueue).Select(static job => job.Id)];
 
-        // The token depends on the count, because a restored queue can receive the same batch again and accept more of its jobs.
+        // The token depends on the count, because a restored queue can receive the same batch again and accept more of its jobs. The shift
+        // keeps the token odd, and thus never 0.
         var token = batch.Token ^ ((ulong)acceptedIds.Length << 1);
         if (acceptedIds.Length > 0)
             Add(new OutboxReceipt(batch.OutboxId, batch.ExpectedToken, token, acceptedIds));

@@ -19,7 +19,7 @@ internal static class LevelOneSchedules
 
     public static string FormatDefinition(ScheduleRule rule) => JobText.Truncate($"{rule.TimeZoneId} {rule.Cron}", JobLimits.MaxTextLength);
 
-    /// <summary>Returns the occurrence record and the declaration records of one schedule.</summary>
+    /// <summary>Returns a schedule's occurrence record (its last run) and declaration records (its definitions).</summary>
     public static ScheduleOccurrence[] FindRecords(IEnumerable<ScheduleOccurrence> records, string name)
     {
         var prefix = GetPrefix(name);

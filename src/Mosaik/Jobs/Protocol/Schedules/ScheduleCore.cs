@@ -4,8 +4,9 @@ namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>
 /// Decides which changes one node proposes to a queue's schedules (docs/protocol/schedules.md). The node enqueues the occurrences that are
-/// due, and reconciles the stored schedules with the schedules that its release declares. Every change is a compare-and-swap, so any
-/// number of nodes can propose the same change.
+/// due, and reconciles the stored schedules with the schedules that its release declares. Every change is a compare-and-swap, so any number
+/// of nodes can propose the same change. The declarer is the node that stored a rule. A schedule that is no longer declared is retired
+/// (<c>RetiredAt</c> is not 0).
 /// </summary>
 /// <param name="localNodeHash">The hash of this node's id.</param>
 /// <param name="startWallTime">
@@ -24,8 +25,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     // Followers give the leader this much time to run a schedule that any node can run, so that each payload is usually sent only once.
     private const long FollowerDelayMs = 2000;
 
-    // If the last occurrence stays more than MaxWaitMs in the future for RestartDelay, the schedule restarts from the corrected time. After
-    // a smaller or briefer backward clock jump, the schedule waits instead, so that no occurrence runs twice.
+    // If the last occurrence stays more than MaxClockRewindMs in the future for RestartDelay, the schedule restarts from the corrected
+    // time. After a smaller or briefer backward clock jump, the schedule waits instead, so that no occurrence runs twice.
     private const long MaxWaitMs = 50_000;
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(20);
 
@@ -180,7 +181,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
             return null;
         }
 
-        // Two live nodes that cannot reach each other would replace each other's rule forever, so repeated takeovers back off.
+        // Two live nodes that cannot reach each other would replace each other's rule forever, so the delay doubles after eight takeovers.
         if (timers.PendingTakeover is not { } takeover || takeover.Declarer != schedule.DeclarerHash)
             timers.PendingTakeover = takeover = (schedule.DeclarerHash, input.Now, TakeoverDelay * (1 << Math.Clamp(timers.TakeoverCount - 8, 0, 12)), false);
         if (input.Now - takeover.Since < takeover.Delay)

@@ -8,7 +8,6 @@ internal sealed record ScheduleDeclaration(string Name, ScheduleRule Rule, CronS
     /// <summary>Creates the job for an occurrence. The delegate runs application code, so only the driver calls it.</summary>
     public Func<DateTimeOffset, PreparedJob>? CreateJob { get; init; }
 
-    /// <summary>Validates the application's arguments.</summary>
     public static ScheduleDeclaration Create(string name, string cron, TimeZoneInfo? timeZone = null, ScheduleOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(name);

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>An immutable copy of a queue's schedules, which is cheap to take and can be read without the driver's lock.</summary>
-/// <param name="levelTwoSchedules">The schedules that have been written at feature level 2.</param>
-/// <param name="levelOneRecords">The records of feature level 1.</param>
+/// <param name="levelTwoSchedules">The schedules written at feature level 2, the newer command format.</param>
+/// <param name="levelOneRecords">The schedule records in the format of level 1, which older library versions can read.</param>
 /// <param name="level">The queue's feature level.</param>
 internal sealed class ScheduleSet(ImmutableSortedDictionary<string, StoredSchedule> levelTwoSchedules, ScheduleOccurrence[] levelOneRecords, int level)
 {

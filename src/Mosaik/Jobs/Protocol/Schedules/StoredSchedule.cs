@@ -7,7 +7,7 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
 {
     public ScheduleVersion Version { get; init; }
 
-    /// <summary>The job to enqueue. Null for a declared schedule, whose payloads the declaring nodes create.</summary>
+    /// <summary>The job to enqueue. Null for a schedule that is declared in code, whose payloads the declaring nodes create.</summary>
     public PreparedJob? Job { get; init; }
 
     /// <summary>A hash of the name of the application that declares the schedule, or zero if that application is unknown.</summary>
@@ -82,7 +82,7 @@ internal sealed record ScheduleChange(string Name, ScheduleVersion ExpectedVersi
     /// <summary>The job of a declared schedule's run.</summary>
     public PreparedJob? Job { get; init; }
 
-    /// <summary>Returns this change with a new version for its value.</summary>
+    /// <summary>Returns this change with a new version token, which is odd and thus never 0.</summary>
     public ScheduleChange WithToken(ulong random) => Value is null ? this : this with { Value = Value with { Version = new(random | 1, 0, 0) } };
 
     public bool IsValid() => Name.Length <= JobLimits.MaxNameLength && Job?.IsValid() != false
