@@ -12,8 +12,8 @@ public interface ITicketValidator
     TicketClass Class { get; }
 
     /// <summary>
-    /// A value that identifies both the validator's type and its configuration. It is part of the id of every group
-    /// that uses the validator.
+    /// A fingerprint of the validator's type and configuration, not a cryptographic signature. It is part of the id of every group that
+    /// uses the validator.
     /// </summary>
     UniqueId Signature { get; }
 

@@ -236,14 +236,12 @@ public sealed class NetworkDiscovery
         }
     }
 
-    /// <summary>Adds streams this node produces.</summary>
     internal bool AddStreams(params ReadOnlySpan<StreamId> streams)
     {
         var copy = streams.ToArray();
         return UpdateLocalEntry((entry, now) => entry.AddStreams(now, copy));
     }
 
-    /// <summary>Removes streams that this node has stopped producing.</summary>
     internal bool RemoveStreams(params ReadOnlySpan<StreamId> streams)
     {
         var copy = streams.ToArray();
@@ -251,8 +249,8 @@ public sealed class NetworkDiscovery
     }
 
     /// <summary>
-    /// Atomically updates this node's peer entry: removes the group <paramref name="oldGroup"/>, adds the group <paramref name="newGroup"/>, and
-    /// replaces the ticket that describes this node's groups.
+    /// Atomically updates this node's peer entry: removes <paramref name="oldGroup"/> and adds <paramref name="newGroup"/>, each unless
+    /// null, and replaces the ticket that describes this node's groups. A null <paramref name="definitions"/> removes that ticket.
     /// </summary>
     internal bool ReplaceGroup(GroupId? oldGroup, GroupId? newGroup, Ticket? definitions) => UpdateLocalEntry((entry, now) =>
     {

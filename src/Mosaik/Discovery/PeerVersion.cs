@@ -63,7 +63,6 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     /// </summary>
     internal static PeerVersion ObserverVersion => new(1, 1);
 
-    /// <summary>The first version of a process.</summary>
     internal static PeerVersion CreateInitial(long nowMs) => new(nowMs, nowMs);
 
     /// <summary>Returns the next version, which is greater than this one even if the clock has moved back.</summary>

@@ -52,7 +52,7 @@ public sealed class Ticket : IEquatable<Ticket>
     /// <inheritdoc/>
     public override int GetHashCode() => Id.GetHashCode();
 
-    /// <summary>Returns the class, the size and the first bytes of the ticket, but never its whole content.</summary>
+    /// <summary>Returns the class, the size and at most the first 8 bytes of the ticket.</summary>
     /// <returns>The string.</returns>
     public override string ToString()
     {

@@ -12,7 +12,7 @@ internal interface ITicketWarningSource
 }
 
 /// <summary>
-/// Logs each validator's warning when a node first uses the validator. Validators have no logger, so they cannot do this themselves.
+/// Logs each validator's warning once, when the validator is first used. Validators have no logger, so they cannot do this themselves.
 /// </summary>
 internal static partial class TicketWarnings
 {

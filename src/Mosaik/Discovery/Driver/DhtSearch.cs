@@ -10,8 +10,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// The base class of the two DHT discovery schemes. It runs the loop that finds bootstrap peers in the Mainline DHT and publishes this
-/// node.
+/// The base class of the two DHT discovery schemes (<see cref="DhtScheme"/>). It runs the loop that finds bootstrap peers in the Mainline
+/// DHT and publishes this node's address.
 /// </summary>
 internal abstract class DhtSearch : ISubsystem
 {

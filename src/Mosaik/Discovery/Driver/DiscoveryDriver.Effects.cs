@@ -6,7 +6,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// This part of the driver performs the actions (effects) that DiscoveryCore requests, and publishes this node's peer entry.
+// This part of the driver performs the actions (effects) that DiscoveryCore, the I/O-free state machine, requests, and publishes this
+// node's peer entry.
 internal sealed partial class DiscoveryDriver
 {
     private void ApplyEffects(DiscoveryTime now)

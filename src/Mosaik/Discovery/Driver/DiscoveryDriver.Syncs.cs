@@ -107,6 +107,7 @@ internal sealed partial class DiscoveryDriver
         Node.Faults.Report(new ContactFault(ContactFaultKind.NoAnswer, $"{peer:S}@{string.Join(',', attemptedAddresses)}".TrimEnd('@')) { Peer = peer });
     }
 
+    /// <summary>Returns false if the per-peer sync limit is reached, in which case the caller is queued for the next sync.</summary>
     private bool JoinOrStartSync(PeerId peer, SyncWaiter waiter)
     {
         if (_core.RequestSync(peer) is not { } start)

@@ -119,7 +119,6 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>The components that determine whether the node is ready.</summary>
     public ReadinessRegistry Readiness { get; }
 
-    /// <summary>Detects and reports clock skew.</summary>
     public ClockSkewDetector ClockSkew { get; }
 
     /// <summary>Polls other nodes' catalogs if this node is an observer (a read-only node that does not gossip). Otherwise null.</summary>
@@ -157,6 +156,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Node.ConnectionLost = peer => Post(new DiscoveryInput.Command(now => _core.OnConnectionLost(peer, now)));
         Local.Change(e => e.WithAddress(Node.Address, TimeProvider.GetUtcNow())); // may have changed since construction
         Node.Links.RttObserver = RecordRttSample;
+        // Bootstrap peers may not have started yet, so they get extra (hedged) connection attempts.
         Node.HedgeDelays = peer => _options.BootstrapPeers.Any(p => p.Id == peer) ? BootstrapRedials.CreateSchedule(Random) : [];
         Node.UpdateAddresses((book, now) =>
         {

@@ -9,8 +9,8 @@ namespace Mosaik.Discovery.Driver;
 /// Distributes catalog changes to event subscriptions, catalog watchers and stream consumers, without waiting for any of them.
 /// </summary>
 /// <remarks>
-/// Posting and subscribing use the same lock, so a subscriber sees exactly the changes made after it subscribed. Abandoned event
-/// subscriptions are removed lazily.
+/// Posting and subscribing use the same lock, so a subscriber sees exactly the changes made after it subscribed. Event subscriptions are
+/// referenced weakly, so that abandoned ones are collected, and strongly only while a reader awaits them.
 /// </remarks>
 internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
 {

@@ -50,7 +50,7 @@ internal sealed partial class DnsPeerSearch(
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await _tasks.WhenEmptyAsync().ConfigureAwait(false);
 
-    /// <summary>Returns the id of the node at an address, or a description of the failure.</summary>
+    /// <summary>Returns the id of the node at an address and an empty string, or null and a description of the failure.</summary>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public static async Task<(PeerId? Peer, string Problem)> IdentifyAsync(LocalNode node, IPEndPoint endPoint, TimeSpan timeout, CancellationToken cancellationToken)
     {

@@ -15,9 +15,9 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     private readonly long _startTimestamp = time.GetTimestamp();
     private readonly Dictionary<PeerId, TimeSpan> _peerDeadlines = [];
     private TimeSpan _searchDeadline;
-    private TimeSpan _firstSyncDeadline;
+    private TimeSpan _firstSyncDeadline; // zero if no peer was ever expected; MaxValue to wait indefinitely
     private TimeSpan? _firstSyncAt;
-    private bool _hasWaiter;
+    private bool _hasWaiter; // GetRemainingTime has reported a wait since Changed was last called
     private volatile bool _hasListedPeer;
 
     /// <summary>Called when the waiting period may end sooner than <see cref="GetRemainingTime"/> last reported. Must not block or throw.</summary>

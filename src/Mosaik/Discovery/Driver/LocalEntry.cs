@@ -18,7 +18,10 @@ internal sealed class LocalEntry
 {
     public const int MaxTickets = 16;
 
-    /// <summary>The maximum total size of all tickets, in bytes.</summary>
+    /// <summary>
+    /// The maximum total size of the tickets (credentials), in bytes. The ticket limits exclude the library's own metadata tickets: group
+    /// definitions and quota usage.
+    /// </summary>
     public const int MaxTicketBytes = 64 * 1024;
 
     /// <summary>

@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>Responds to pings with this node's peer entry, signed with a new version. The response is reused for up to 50 ms.</summary>
+/// <summary>
+/// Responds to pings with this node's peer entry, signed with a new version. The response is reused for up to 50 ms. A ping from this
+/// node's own id is a probe for another process with the same identity key, which <see cref="DuplicateDetector"/> answers.
+/// </summary>
 internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
 {
     private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(50);

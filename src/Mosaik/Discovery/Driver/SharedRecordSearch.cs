@@ -39,6 +39,7 @@ internal sealed class SharedRecordSearch : DhtSearch
     /// <inheritdoc/>
     protected override async Task SearchAsync(DhtNode dht)
     {
+        // publishedAt is MinValue until the first attempt to publish.
         var (pollAt, publishAt, publishedAt) = (Node.Now, Node.Now + (MaxInitialDelay * Options.Random.NextDouble()), TimeSpan.MinValue);
         var publishedAddresses = ImmutableArray<TransportAddress>.Empty;
         var wasIsolated = true;
@@ -72,7 +73,7 @@ internal sealed class SharedRecordSearch : DhtSearch
         }
     }
 
-    /// <summary>Reads the record and contacts the nodes in it.</summary>
+    /// <summary>Reads the record and contacts the nodes in it. Returns the entries, and whether any peer is new or has a new address.</summary>
     private async ValueTask<(IReadOnlyList<RecordEntry> Entries, bool HasFound)> PollAsync(DhtNode dht)
     {
         var item = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), ShutdownToken).ConfigureAwait(false);

@@ -12,10 +12,8 @@ namespace Mosaik.Discovery.Gossip;
 /// </remarks>
 internal sealed class VerifiedPayloadCache
 {
-    /// <summary>The maximum number of payloads per generation.</summary>
     public const int MaxCount = 8192;
 
-    /// <summary>The maximum total size per generation.</summary>
     public const int MaxBytes = 4 * 1024 * 1024;
 
     private readonly Lock _lock = new();

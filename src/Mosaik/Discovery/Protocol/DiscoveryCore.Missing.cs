@@ -28,7 +28,10 @@ internal sealed partial class DiscoveryCore
     /// <summary>Whether to scan for missing peers. Scanning requires gossip, which delivers the keep-alives.</summary>
     private bool DetectsMissingPeers => _announceCore is not null && _isOnline && !_hasLeft;
 
-    /// <summary>Marks peers as missing if their keep-alives are overdue, and gives up on peers that have been missing for too long.</summary>
+    /// <summary>
+    /// Marks peers as missing if their keep-alives are overdue, and gives up on peers that have been missing for too long. The same timer
+    /// also drives <see cref="RustPeerPings"/>.
+    /// </summary>
     private void ScanForMissingPeers(DiscoveryTime now)
     {
         if (!DetectsMissingPeers || now.Monotonic < _nextScanAt)
@@ -45,8 +48,8 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>
-    /// Starts reconnecting to a peer that has disappeared. Ignores peers that are known only because the application supplied their
-    /// entries.
+    /// Starts reconnecting to a peer that has disappeared. In a large network, only about 32 randomly selected nodes do so. Ignores peers
+    /// that are known only because the application supplied their entries.
     /// </summary>
     private void MarkMissing(PeerEntry entry, DiscoveryTime now)
     {

@@ -143,14 +143,12 @@ internal sealed partial class DiscoveryCore
         return _catalog.InsertUnsigned(entry, now.WallMs);
     }
 
-    /// <summary>Removes an unsigned entry; false when there is none.</summary>
     public bool RemoveUnsigned(PeerId id, DiscoveryTime now)
     {
         using var input = BeginInput(now);
         return _catalog.RemoveUnsigned(id);
     }
 
-    /// <summary>Removes all unsigned entries; false when there are none.</summary>
     public bool ClearUnsigned(DiscoveryTime now)
     {
         using var input = BeginInput(now);
@@ -245,7 +243,6 @@ internal sealed partial class DiscoveryCore
         _announceCore?.OnDialRequested(remotePeers);
     }
 
-    /// <summary>Makes a peer a candidate for a sync.</summary>
     public void AddSyncCandidate(PeerId id, SyncReason reason, DiscoveryTime now)
     {
         if (id == _catalog.State.LocalId)

@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol;
 
 /// <summary>
-/// Limits logging to one message per interval for each peer, and counts the suppressed messages. The table is cleared when it is full, so
-/// forged peer ids cannot exhaust memory. Not thread-safe.
+/// Limits an action, usually a log message, to once per interval for each peer, and counts the suppressed attempts. The table is cleared
+/// when it is full, so forged peer ids cannot exhaust memory. Not thread-safe.
 /// </summary>
 internal sealed class PeerLogLimiter(TimeSpan interval, int capacity)
 {

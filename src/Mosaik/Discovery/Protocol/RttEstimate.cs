@@ -13,7 +13,7 @@ internal readonly record struct RttEstimate(long SmoothedNs, long VarianceNs)
 {
     public TimeSpan Smoothed => TimeSpan.FromTicks(SmoothedNs / TimeSpan.NanosecondsPerTick);
 
-    /// <summary>The estimate after the first sample.</summary>
+    /// <summary>The estimate after the first sample. The deviation starts at half the sample.</summary>
     public static RttEstimate FromFirstSample(long sampleNs) => new(sampleNs, sampleNs / 2);
 
     /// <summary>Returns the estimate after another sample. The sample's deviation is measured against the previous average.</summary>

@@ -47,7 +47,10 @@ internal sealed class ReadinessRegistry(SeedTracker seeds)
     /// Describes a component that cannot serve calls, or returns null if background work can use all components. Unlike the readiness
     /// probe, this check also waits for a component that a rolling update has not yet brought online.
     /// </summary>
-    /// <remarks>Every work queue calls this method before it starts jobs, so the result is reused briefly unless a component was added.</remarks>
+    /// <remarks>
+    /// Every work queue calls this method before it starts jobs, so the result is reused briefly unless a component was added. Two unusable
+    /// components are cached, because the caller may exclude one.
+    /// </remarks>
     public string? DescribeUnusableComponent(TimeSpan now, IReadinessComponent? excludedComponent)
     {
         var (evaluation, version) = (_cachedEvaluation, _version);

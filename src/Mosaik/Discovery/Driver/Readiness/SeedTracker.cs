@@ -11,9 +11,9 @@ namespace Mosaik.Discovery.Driver.Readiness;
 /// from "other nodes may be running but are unreachable". Thread-safe.
 /// </summary>
 /// <remarks>
-/// An address that times out may still have a running node, because firewalls drop packets silently. An address whose port is reported as
-/// closed is assumed to have no node. A firewall can also report a port as closed, and the <c>ClusterId</c> option protects against that
-/// case.
+/// An address that times out is "unresponsive": it may still have a running node, because firewalls drop packets silently. An address whose
+/// port is reported as closed is assumed to have no node. A firewall can also report a port as closed, and the <c>ClusterId</c> option
+/// protects against that case.
 /// </remarks>
 internal sealed class SeedTracker(DiscoveryDriver discovery)
 {

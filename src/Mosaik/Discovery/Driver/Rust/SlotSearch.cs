@@ -56,7 +56,8 @@ internal sealed class SlotSearch : DhtSearch
 
     /// <summary>Reads all slots and pings the nodes in them.</summary>
     /// <returns>
-    /// The slots that this node may overwrite, whether a slot already has this node's current address, and whether any peer responded.
+    /// The slots that this node may overwrite, whether a slot already has this node's current address, and whether a live peer was found.
+    /// The last value is always false if a slot lists this node.
     /// </returns>
     private async ValueTask<(List<SlotState> Claimable, bool IsPublished, bool HasFound)> ScanAsync(DhtNode dht)
     {
@@ -137,7 +138,7 @@ internal sealed class SlotSearch : DhtSearch
         };
     }
 
-    /// <summary>The contents of a slot.</summary>
+    /// <summary>The contents of a slot: the stored DHT item, or null if the slot is empty, and the address decoded from that item.</summary>
     private sealed record SlotState(SlotRecord Slot, MutableItem? Item, EndpointAddress? Node);
 
     /// <summary>This node's last successful write.</summary>

@@ -132,6 +132,7 @@ internal sealed partial class GossipConnection
 
     /// <summary>
     /// Counts the consecutive messages that can be sent in one write. A batch has a single topic, and ends after a Disconnect message.
+    /// Returns 0 if the first item is a finish marker, which asks to close all outbound streams.
     /// </summary>
     private static int CountBatch(List<GossipSendQueue.Item> items, int start)
     {

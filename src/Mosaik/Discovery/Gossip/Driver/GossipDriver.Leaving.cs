@@ -40,7 +40,10 @@ internal sealed partial class GossipDriver
         await _inbox.PostAsync(Lane.Lifecycle, CloseAll, CancellationToken.None).ConfigureAwait(false);
     }
 
-    /// <summary>Leaves all topics, and waits in the background until the peers have acknowledged the final messages.</summary>
+    /// <summary>
+    /// Leaves all topics, and queues a marker that finishes each connection's streams. A background task then waits until the peers have
+    /// acknowledged the final messages.
+    /// </summary>
     private void BeginLeaving(Completion allAcknowledged)
     {
         _isLeaving = true;

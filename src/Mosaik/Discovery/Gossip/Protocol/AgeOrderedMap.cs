@@ -6,8 +6,8 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <summary>A dictionary that tracks insertion order, for entries that all have the same time to live.</summary>
 /// <remarks>
 /// The map may hold tens of thousands of entries, so it avoids per-entry allocations by combining a hash table with a queue of keys.
-/// Removing or replacing an entry leaves a stale slot in the queue. Stale slots are discarded when they reach the front, and the queue is
-/// compacted when they outnumber the live entries.
+/// Removing or replacing an entry leaves a stale slot in the queue, whose insertion number matches no entry. Stale slots are discarded when
+/// they reach the front, and the queue is compacted when they outnumber the live entries.
 /// </remarks>
 internal sealed class AgeOrderedMap<TKey, TValue>
     where TKey : notnull

@@ -62,7 +62,7 @@ internal static class GossipCodec
     /// <summary>Returns the maximum content size, in bytes, for a broadcast that this node originates.</summary>
     public static int GetMaxContentLength(GossipScope scope, int maxMessageSize)
     {
-        var availableBytes = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // neighbor-only broadcasts have no hop count
+        var availableBytes = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // - 1 stays below the limit; neighbor-only broadcasts have no hop count
         var length = availableBytes - 1;
         while (length + GetVarintLength(length) > availableBytes)
             length--;

@@ -2,7 +2,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Handles Join and ForwardJoin.
+// Handles Join, which adds the sender to the active view (the neighbors), and ForwardJoin, which introduces a joining node to other nodes
+// along a random walk.
 internal sealed partial class HyParViewCore
 {
     private void OnJoin(PeerId joiningPeer, JoinMessage message)

@@ -63,11 +63,12 @@ internal sealed partial class HyParViewCore
 
     /// <summary>
     /// Trims a peer list to fit in one frame. Peer data (addresses) is dropped before whole peers are. Trimming starts at the front of the
-    /// list, because the last item of a shuffle describes its originator.
+    /// list, because the last item of a shuffle describes its originator. <paramref name="fixedSize"/> is the size of the other fields: two
+    /// tag bytes and, in a Shuffle, the origin's id and up to three bytes of TTL.
     /// </summary>
     private List<GossipPeerInfo> TrimToFrame(List<GossipPeerInfo> nodes, int fixedSize)
     {
-        var availableBytes = _options.MaxMessageSize - 1 - fixedSize - 1; // the last 1 is the list's one-byte count prefix
+        var availableBytes = _options.MaxMessageSize - 1 - fixedSize - 1; // one byte to stay below the limit, and one for the list's count prefix
         var nodeCount = Math.Min(nodes.Count, availableBytes / GossipPeerInfo.MinimumSize);
         if (nodeCount < nodes.Count)
             nodes.RemoveRange(0, nodes.Count - nodeCount);

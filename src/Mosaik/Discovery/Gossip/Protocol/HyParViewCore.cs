@@ -38,9 +38,9 @@ internal sealed partial class HyParViewCore
     private readonly PeerSet _passiveView = new();
     private readonly HashSet<PeerId> _pendingPeers = [];
     private readonly HashSet<PeerId> _livePassivePeers = [];
-    private readonly HashSet<PeerId> _refusingPeers = [];
+    private readonly HashSet<PeerId> _refusingPeers = []; // refused a neighbor request since the last shuffle
     private readonly HashSet<PeerId> _repliedTo = []; // the subset of the pending peers that was sent a reply, not a request
-    private readonly HashSet<PeerId> _repeatedRequests = [];
+    private readonly HashSet<PeerId> _repeatedRequests = []; // were sent a second reply since the last shuffle
     private readonly HashSet<PeerId> _lateReplyExpected = [];
     private readonly HashSet<PeerId> _disconnectSent = [];
     private readonly Dictionary<PeerId, PeerData> _peerData = [];
@@ -68,7 +68,7 @@ internal sealed partial class HyParViewCore
 
     public IReadOnlyList<PeerId> PassiveView => _passiveView.Items;
 
-    /// <summary>Peers that were asked to be neighbors and have not answered.</summary>
+    /// <summary>Peers that were sent a Neighbor message (a request or a reply) and have not sent one since.</summary>
     public IReadOnlyCollection<PeerId> PendingPeers => _pendingPeers;
 
     /// <summary>Passive peers known to be alive, which stay in the view when their connection closes.</summary>
@@ -76,7 +76,6 @@ internal sealed partial class HyParViewCore
 
     public IReadOnlyCollection<PeerId> PeersWithData => _peerData.Keys;
 
-    /// <summary>Whether a peer is a neighbor.</summary>
     public bool IsActive(PeerId peer) => _activeView.Contains(peer);
 
     public void Join(IEnumerable<PeerId> peers)

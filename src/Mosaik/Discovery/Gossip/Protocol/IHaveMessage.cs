@@ -15,7 +15,10 @@ internal sealed record IHaveMessage(IReadOnlyList<AdvertisedPayload> Items) : Go
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.IHave;
 
-    /// <summary>The maximum number of items per frame. As in Rust, space is reserved for the topic id, layer tag and message header.</summary>
+    /// <summary>
+    /// The maximum number of items per frame. As in Rust, 33 bytes are reserved for the topic id and layer tag, and 3 for the message
+    /// header.
+    /// </summary>
     public static int GetMaxItemCount(int maxMessageSize) => (maxMessageSize - 33 - 3) / MaxItemSize;
 
     public static IHaveMessage Read(ref PostcardReader reader) =>

@@ -18,7 +18,8 @@ internal sealed class PeerData : IEquatable<PeerData>
     public int Length => _bytes.Length;
 
     /// <summary>
-    /// Returns the maximum size of peer data, chosen so that any message about a single peer fits within <paramref name="maxMessageSize"/>.
+    /// Returns the maximum size of peer data. It leaves 64 bytes for other fields, so that any message about a single peer fits within
+    /// <paramref name="maxMessageSize"/>.
     /// </summary>
     public static int GetMaxLength(int maxMessageSize) => Math.Min(MaxStoredLength, maxMessageSize - 64);
 

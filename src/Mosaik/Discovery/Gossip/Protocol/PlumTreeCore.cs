@@ -23,7 +23,6 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// </remarks>
 internal sealed partial class PlumTreeCore
 {
-    /// <summary>The maximum number of ids kept for deduplication.</summary>
     internal const int MaxRecentIds = 65_536;
 
     /// <summary>The maximum number of payloads tracked as advertised but not received.</summary>

@@ -8,8 +8,8 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// </summary>
 /// <remarks>
 /// This is a ring buffer in age order, indexed by a chained hash table. It avoids per-entry allocations, because a process may host many
-/// nodes with tens of thousands of entries each. Reinserting an id leaves its old slot vacant. A vacant slot is reclaimed when it becomes
-/// the oldest slot or when the ring is full.
+/// nodes with tens of thousands of entries each. A position counts insertions; its slot is the position modulo the ring's length.
+/// Reinserting an id leaves its old slot vacant. A vacant slot is reclaimed when it becomes the oldest slot or when the ring is full.
 /// </remarks>
 internal sealed class RecentPayloads
 {

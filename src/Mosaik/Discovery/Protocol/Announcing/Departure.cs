@@ -36,7 +36,6 @@ internal sealed record Departure(
         return new Departure(id, lastVersion, timestamp, timestampMs, secretKey.Sign(ComputeDigest(id, lastVersion, timestampMs).AsSpan()));
     }
 
-    /// <summary>Computes the digest that the signature covers.</summary>
     public static UniqueId ComputeDigest(PeerId peerId, PeerVersion lastVersion, long timestampMs)
     {
         Span<byte> message = stackalloc byte[PeerId.Length + (3 * sizeof(long))];

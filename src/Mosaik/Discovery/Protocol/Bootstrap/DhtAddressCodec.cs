@@ -59,7 +59,10 @@ internal static class DhtAddressCodec
         return port == 0 ? null : new TransportAddress.Ip(new IPEndPoint(new IPAddress(bytes[..(length - 2)]), port));
     }
 
-    /// <summary>Returns the priority of an address (lower is better), or <see cref="int.MaxValue"/> if it must not be published.</summary>
+    /// <summary>
+    /// Ranks an address from 0 (best) to 5: public IPv4, relay, public IPv6, private IPv4, private IPv6, loopback. Returns
+    /// <see cref="int.MaxValue"/> if the address must not be published.
+    /// </summary>
     private static int GetRank(TransportAddress address) => address switch
     {
         TransportAddress.Relay { Url: var url } => url.Length <= MaxRelayBytes ? 1 : int.MaxValue,

@@ -1,7 +1,8 @@
 namespace Mosaik.Discovery.Protocol.Bootstrap;
 
 /// <summary>
-/// Computes the DHT polling interval. It is short while the node is isolated, and backs off after many polls that find no peer.
+/// Computes the DHT polling interval. A node without gossip neighbors polls at the minimum interval, which doubles with each poll after 24
+/// polls have found no peer. A node with neighbors polls at the maximum, which is 12 times the minimum.
 /// </summary>
 internal sealed class DhtPollBackoff(TimeSpan minInterval, Func<double> random)
 {

@@ -20,7 +20,9 @@ internal sealed record RecordEntry(PeerId Peer, uint TimeToLive, ReadOnlyMemory<
     /// <summary>The decoded TXT strings, or an empty array if <see cref="Data"/> is malformed.</summary>
     public ImmutableArray<string> TxtStrings => DnsTxtStrings.TryRead(Data.Span, out var txtStrings) ? txtStrings : [];
 
-    /// <summary>The number of peers that the node reported. Poorly connected nodes are evicted from the record first.</summary>
+    /// <summary>
+    /// The number of peers that the node reported, or 0 if it reported none. Poorly connected nodes are evicted from the record first.
+    /// </summary>
     public int PeerCount => int.TryParse(TxtStrings.FindValue(PeersKey), NumberStyles.None, CultureInfo.InvariantCulture, out var peerCount) ? peerCount : 0;
 
     /// <summary>The node's advertised addresses, best first.</summary>

@@ -159,7 +159,6 @@ internal sealed class CatalogStore
         return true;
     }
 
-    /// <summary>Removes an unsigned entry; false when there is none.</summary>
     public bool RemoveUnsigned(PeerId id)
     {
         if (Find(id) is not { Unsigned: not null } slot)
@@ -168,7 +167,6 @@ internal sealed class CatalogStore
         return true;
     }
 
-    /// <summary>Removes all unsigned entries; false when there are none.</summary>
     public bool ClearUnsigned()
     {
         PeerId[] ids = [.. _unsignedEntries.Keys];

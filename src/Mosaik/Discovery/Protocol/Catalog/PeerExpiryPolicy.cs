@@ -20,7 +20,10 @@ internal sealed class PeerExpiryPolicy(DiscoveryOptions options)
     private readonly long _timeoutMs = (long)Math.Max(
         1.1 * GetMaxAnnounceIntervalMs(options), Math.Min(2 * GetMaxAnnounceIntervalMs(options), 0.75 * options.PurgeAfterMs));
 
-    /// <summary>The lower bound of all keep-alive timeouts.</summary>
+    /// <summary>
+    /// The base keep-alive timeout: twice the longest announce interval, capped at 75% of an entry's lifetime, but at least that interval
+    /// plus 10%.
+    /// </summary>
     public long MinKeepAliveTimeoutMs => _timeoutMs;
 
     /// <summary>Returns the maximum age at which a received entry is accepted.</summary>

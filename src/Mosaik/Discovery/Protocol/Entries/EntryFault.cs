@@ -12,7 +12,7 @@ internal enum EntryFault
     /// <summary>The entry is not canonically encoded. Other implementations would reject its signature.</summary>
     NotCanonical,
 
-    /// <summary>The id or the signature is wrong.</summary>
+    /// <summary>The peer id is not a valid public key, or the signature does not verify.</summary>
     Signature,
 
     /// <summary>The entry exceeds the size limit.</summary>

@@ -8,7 +8,10 @@ namespace Mosaik.Discovery.Protocol.Entries;
 /// <summary>Serializes a signed entry inside other Postcard messages as its raw bytes, and verifies it when reading.</summary>
 internal sealed class SignedPeerEntryPostcardConverter : PostcardConverter<SignedPeerEntry>
 {
-    /// <summary>A lower bound that assumes an empty protocol string, empty sets and one-byte varints.</summary>
+    /// <summary>
+    /// A lower bound: an empty protocol string, the network id, two one-byte version varints, the peer id, five empty lists and the
+    /// signature.
+    /// </summary>
     public override int MinimumSize => 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
     public override void Write(ref PostcardWriter writer, in SignedPeerEntry value) => writer.WriteRaw(value.Bytes.Span);

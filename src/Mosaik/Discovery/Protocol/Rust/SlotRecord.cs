@@ -12,7 +12,6 @@ namespace Mosaik.Discovery.Protocol.Rust;
 /// </summary>
 internal sealed class SlotRecord
 {
-    /// <summary>The number of slots per network.</summary>
     public const int SlotCount = 16;
 
     private const int MaxLength = 996;
@@ -44,7 +43,10 @@ internal sealed class SlotRecord
         return slots;
     }
 
-    /// <summary>Encodes a node with as many addresses as fit, the most widely reachable first.</summary>
+    /// <summary>
+    /// Encodes a node with as many addresses as fit, the most widely reachable first. Addresses that contain '=', the key-value separator
+    /// of TXT strings, are omitted.
+    /// </summary>
     public byte[] Write(EndpointAddress node)
     {
         var addresses = DhtAddressCodec.SortByReachability(node).Where(static a => !a.ToString().Contains('=', StringComparison.Ordinal)).Take(MaxAddresses).ToArray();

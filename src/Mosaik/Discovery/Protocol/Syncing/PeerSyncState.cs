@@ -12,7 +12,7 @@ internal sealed class PeerSyncState
 
     public TimeSpan LastFailureAt { get; set; }
 
-    /// <summary>When the last sync, in either direction, succeeded.</summary>
+    /// <summary>When the last sync, in either direction, succeeded; zero if none has.</summary>
     public TimeSpan SyncedAt { get; set; }
 
     /// <summary>Whether a connection to the peer was lost since the last sync, so that another sync is scheduled.</summary>

@@ -48,8 +48,8 @@ internal sealed partial class SyncTable
     }
 
     /// <summary>
-    /// Schedules a sync after a connection was lost without a graceful close. Applies only to "persistent" peers: bootstrap peers, peers
-    /// that the application specified, and peers that have gone missing.
+    /// Schedules a sync after a connection was lost without a graceful close. Applies only to peers that are retried even without a catalog
+    /// entry: bootstrap peers, peers that the application specified, and peers that have gone missing.
     /// </summary>
     public void OnConnectionLost(PeerId id, TimeSpan now)
     {
@@ -96,7 +96,8 @@ internal sealed partial class SyncTable
         peer.LastFailureAt = now;
         if (outcome == SyncOutcome.DifferentNetwork)
             return; // not retried automatically
-        // This node depends on persistent peers to join the network, so their backoff matches that of gossip joins and starts at 2 s.
+        // This node depends on such peers (bootstrap, dialed or missing) to join the network, so their backoff starts at 2 s, like that of
+        // gossip joins.
         double initialBackoffSeconds = peer.IsPersistent(now) ? 2 : 1;
         var backoffSeconds = Math.Min(60, initialBackoffSeconds * Math.Pow(2, Math.Min(peer.FailureCount, 6)));
         peer.FailureCount++;

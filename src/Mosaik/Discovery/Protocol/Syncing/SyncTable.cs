@@ -64,6 +64,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
 
     private bool CanStartLearnedPeerSync => !UsesGossip || _runningSyncs.LearnedPeerCount < MaxLearnedPeerSyncs;
 
+    /// <summary>Queues, postpones or skips a sync with a peer. An explicit dial is retried for <paramref name="retryPeriod"/>.</summary>
     public void AddCandidate(PeerId id, SyncReason reason, TimeSpan now, TimeSpan retryPeriod)
     {
         if (reason == SyncReason.Learned && _skippedPeers.Contains(id))
