@@ -31,7 +31,8 @@ internal sealed class HostedWorker<T>
         {
             DrainTimeout = drainTimeout ?? (isUnlimited ? TimeSpan.FromSeconds(15) : shutdownTimeout / 2),
 
-            // Each route keeps its own policy. This value only makes the worker request the feature level that discarding requires.
+            // Each route keeps its own policy. This value only makes the worker request the queue's feature level (its protocol version)
+            // that supports discarding.
             DiscardsFailedJobs = _routes.Values.Any(static route => route.Policy.DiscardsFailedJobs),
         };
 

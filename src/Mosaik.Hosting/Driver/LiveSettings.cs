@@ -31,8 +31,8 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
     }
 
     /// <summary>
-    /// Whether the readiness check must wait because the map has values that have not been applied to the configuration yet. After the
-    /// configuration has matched the online map once, this method always returns false.
+    /// Whether the readiness check must wait because the map is not open yet, or has values that have not been applied to the
+    /// configuration. After the configuration has matched the online map once, this method always returns false.
     /// </summary>
     public bool IsPending()
     {

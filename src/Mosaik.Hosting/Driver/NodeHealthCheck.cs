@@ -57,8 +57,9 @@ internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Net
     }
 
     /// <summary>
-    /// Keeps a replica of <c>AddMosaikCluster</c> in service during an outage that all replicas share. Removing every replica from the load
-    /// balancer would also stop local reads and the requests that do not use Mosaik.
+    /// Converts readiness to a health status. A replica of <c>AddMosaikCluster</c> (which sets <c>IsStrict</c>) is only degraded by an
+    /// outage that all replicas share. Removing every replica from the load balancer would also stop local reads and the requests that do
+    /// not use Mosaik.
     /// </summary>
     private static HealthStatus GetHealthStatus(Network network, NodeReadiness readiness) => readiness.IsReady ? HealthStatus.Healthy
         : readiness.IsOutageShared && network.Groups.Context.Policy.IsStrict ? HealthStatus.Degraded

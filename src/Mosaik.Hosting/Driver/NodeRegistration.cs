@@ -61,7 +61,7 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 }
 
 /// <summary>A group, collection or stream of a node.</summary>
-/// <param name="Kind">The kind of component, for messages.</param>
+/// <param name="Kind">The kind of component, such as "group", "map" or "producer".</param>
 /// <param name="Name">The component's name.</param>
 /// <param name="Type">The service type for dependency injection.</param>
 /// <param name="Open">Opens the component, or returns it if it is already open.</param>

@@ -5,14 +5,14 @@ namespace Mosaik.Hosting.Settings;
 internal enum Allowances
 {
     None = 0,
-    OpenNetwork = 1,
-    NoQuorum = 2,
-    NoPersistence = 4,
-    NoPeers = 8,
-    TemporaryDirectory = 16,
-    NetworkDirectory = 32,
-    NoSnapshots = 64,
-    EarlyReads = 128,
-    SharedValues = 256,
-    DevelopmentBackup = 512,
+    OpenNetwork = 1, // no network key
+    NoQuorum = 2, // no Replicas setting
+    NoPersistence = 4, // no data directory
+    NoPeers = 8, // no way to find other replicas
+    TemporaryDirectory = 16, // a data directory on a temporary file system
+    NetworkDirectory = 32, // a data directory on a network file system
+    NoSnapshots = 64, // a group whose log grows without bound
+    EarlyReads = 128, // reads before a collection has loaded
+    SharedValues = 256, // mutable values are not copied
+    DevelopmentBackup = 512, // a remote backup store in Development
 }

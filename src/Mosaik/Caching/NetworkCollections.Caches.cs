@@ -89,7 +89,10 @@ public sealed partial class NetworkCollections
 
     private static string GetCacheChannel(string name, string[] typeNames) => $"cache/1/{name}/{string.Join('/', typeNames)}";
 
-    /// <summary>Identifies the channel that a cache with another format has on nodes that use postcard.</summary>
+    /// <summary>
+    /// Identifies the channel that this cache would have on nodes that use postcard, so that a format mismatch can be reported. Returns
+    /// null if the cache itself uses postcard.
+    /// </summary>
     private static FormatMismatch? FindPostcardVariant(string name, Type keyType, ValueCodec valueCodec, bool usesNodeFormat)
     {
         if (valueCodec.Format.IsPostcard)

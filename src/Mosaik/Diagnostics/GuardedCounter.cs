@@ -5,7 +5,7 @@ namespace Mosaik.Diagnostics;
 
 /// <summary>
 /// A counter that ignores exceptions from metric listeners. Listeners run synchronously, so an exception would otherwise stop the component
-/// that records the measurement.
+/// that records the measurement. A renamed metric is also published under its former name (the alias).
 /// </summary>
 internal readonly struct GuardedCounter
 {

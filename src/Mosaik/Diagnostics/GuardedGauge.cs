@@ -3,7 +3,10 @@ using System.Diagnostics.Metrics;
 
 namespace Mosaik.Diagnostics;
 
-/// <summary>A gauge that ignores exceptions from its listeners; see <see cref="GuardedCounter"/>.</summary>
+/// <summary>
+/// A gauge that ignores exceptions from its listeners; see <see cref="GuardedCounter"/>. A renamed metric is also published under its
+/// former name (the alias).
+/// </summary>
 internal readonly struct GuardedGauge
 {
     private readonly Gauge<long> _gauge;

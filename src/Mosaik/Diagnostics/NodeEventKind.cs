@@ -43,7 +43,8 @@ internal enum NodeEventKind : byte
     VoterRemoved = 11,
 
     /// <summary>
-    /// The group stopped on this node. <c>Number</c> is 0 for an application failure, and otherwise the <c>StorageProblem</c> plus 1.
+    /// The group stopped on this node. <c>Number</c> is 0 for an application failure, <see cref="NodeEvent.OutOfMemory"/>, or the
+    /// <c>StorageProblem</c> plus 1.
     /// </summary>
     GroupEnded = 12,
 

@@ -35,8 +35,8 @@ internal sealed class NodeEventLog
         {
             if (item.Kind == NodeEventKind.Left && FindLastRelated(item, IsLivenessEvent) is { Kind: NodeEventKind.Joined } joinEvent && item.At - joinEvent.At < MaxTransientLifetime)
             {
-                // For a transient peer, drop the join event but keep the leave event. Without the leave event, a monitoring client that
-                // missed the peer's leave notification would report a crash.
+                // For a transient peer, drop the join event but keep the leave event, marked with Number = 1. Without the leave event, a
+                // monitoring client that missed the peer's leave notification would report a crash.
                 _events.Remove(joinEvent);
                 if (_events.Count(IsTransientDeparture) >= MaxTransientDepartures)
                     _events.RemoveAt(_events.FindIndex(IsTransientDeparture));
@@ -65,7 +65,7 @@ internal sealed class NodeEventLog
             return _events.FindLast(item => IsLivenessEvent(item.Kind) && item.Peer == peer)?.Kind == NodeEventKind.Left;
     }
 
-    private static bool IsLivenessEvent(NodeEventKind kind) => kind <= NodeEventKind.Back;
+    private static bool IsLivenessEvent(NodeEventKind kind) => kind <= NodeEventKind.Back; // joined, left, expired, down or up again
 
     private static bool IsPathEvent(NodeEventKind kind) => kind is NodeEventKind.Relayed or NodeEventKind.Direct;
 

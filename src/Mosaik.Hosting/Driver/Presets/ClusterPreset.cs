@@ -44,7 +44,10 @@ internal static class ClusterPreset
         }
     }
 
-    /// <summary>Reports a missing cluster id. The setting cannot be required, because the id exists only after the first deployment.</summary>
+    /// <summary>
+    /// Reports that the cluster has been bootstrapped (<c>Anchor</c> is set) but its id is not configured. The setting cannot be required,
+    /// because the id exists only after the first deployment.
+    /// </summary>
     public static IEnumerable<Finding> FindMissingClusterId(Network node)
     {
         if (node.Groups.Context is not { ClusterId: null, Data: not null, Definitions.Anchor: not null })

@@ -232,7 +232,10 @@ internal sealed partial class CacheDriver
         completion.TrySetResult();
     }
 
-    /// <summary>Runs outside the lock, because loggers and meter listeners call application code.</summary>
+    /// <summary>
+    /// Logs and counts the writes that completed without a peer's acknowledgement. Runs outside the lock, because loggers and meter
+    /// listeners call application code.
+    /// </summary>
     private void ReportUnconfirmed()
     {
         (int Count, PeerId Peer) unconfirmed;
@@ -269,7 +272,7 @@ internal sealed partial class CacheDriver
 
         public int Count { get; set; }
 
-        /// <summary>The result of the lookup, or null if no node has the entry.</summary>
+        /// <summary>The entry that the lookup found, or null if no node has the entry.</summary>
         public Completion<CacheEntry?> Result { get; } = new(scheduler);
 
         /// <summary>The result of the value factory, or null if the caller that ran it was canceled.</summary>

@@ -220,7 +220,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    /// <summary>The caller must hold the send lock, which keeps messages in order.</summary>
+    /// <summary>
+    /// Starts sending the next message, or returns false if there is none. The caller must hold the send lock, which keeps messages in
+    /// order.
+    /// </summary>
     private bool TrySendNext(out Task sendTask)
     {
         CacheMessage? message;

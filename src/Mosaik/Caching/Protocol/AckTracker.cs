@@ -1,6 +1,9 @@
 namespace Mosaik.Caching.Protocol;
 
-/// <summary>Tracks the members' acknowledgements of this node's writes, for callers that await them.</summary>
+/// <summary>
+/// Tracks acknowledgements of this node's writes, for callers that await them. A writer is the cache instance on another node, and a member
+/// is a connected writer. Writes are numbered from 1, so a write count is also a sequence number.
+/// </summary>
 internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers)
 {
     private readonly Queue<(long Number, long Tick)> _waits = [];
@@ -13,7 +16,9 @@ internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers
 
     public void TrackWrite(long sequenceNumber) => _lastAwaitedNumber = sequenceNumber;
 
-    /// <summary>Returns a former member that may still be running and has not acknowledged a write, or null if there is none.</summary>
+    /// <summary>
+    /// Returns a current or former member that may still be running and has not acknowledged a write, or null if there is none.
+    /// </summary>
     public RemoteWriter? FindWriterWithoutAck(long sequenceNumber)
     {
         for (var i = 0; i < writers.All.Count; i++)

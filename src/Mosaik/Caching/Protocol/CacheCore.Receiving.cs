@@ -168,7 +168,7 @@ internal sealed partial class CacheCore
             RecordThirdPartyWrites(version.WriterId, new WriteWatermark(version.Sequence, incoming.Message.Timestamp), version.Timestamp, now);
         var localEntry = Table.Find(record.Key);
         var isLater = localEntry is null || version.IsAfter(localEntry.Version);
-        if (!isLater && (version != localEntry!.Version || Table.CanServe(localEntry, now))) // if current were null, isLater would be true
+        if (!isLater && (version != localEntry!.Version || Table.CanServe(localEntry, now))) // isLater is true if localEntry is null
             return;
 
         var key = localEntry?.Key ?? record.Key;

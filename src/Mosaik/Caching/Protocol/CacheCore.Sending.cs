@@ -10,8 +10,9 @@ internal sealed partial class CacheCore
     private const int MaxResentValues = 1024;
 
     /// <summary>
-    /// The maximum age of a value in a message that omits the sender's write watermarks (<see cref="CacheMessage.OmitsWatermarks"/>). An older
-    /// value may have been overwritten by a write that the receiver no longer stores. The receiver needs the watermarks to rule that out.
+    /// The maximum age of a value, in 100 ns ticks, in a message that omits the watermarks, which report how many of each node's writes the
+    /// sender has processed. An older value may have been overwritten by a write that the receiver no longer stores. The receiver needs the
+    /// watermarks to rule that out.
     /// </summary>
     private const long MaxAgeWithoutWatermarks = 100 * TimeSpan.TicksPerMillisecond;
 
@@ -62,7 +63,8 @@ internal sealed partial class CacheCore
             SupportsExtensions = true,
         };
 
-        // Alternate between broadcasts and replies, so that a burst of local writes does not delay the callers on other nodes.
+        // Alternate between broadcasts and unicast replies, so that a burst of local writes does not delay the callers on other nodes.
+        // Until it is assigned here, the field describes the previous message.
         _prefersUnicast = HasBroadcast && !(_prefersUnicast && HasUnicast);
         var isHeartbeat = _prefersUnicast && _isHeartbeatDue;
         RemoteWriter? recipient = null;
@@ -78,7 +80,7 @@ internal sealed partial class CacheCore
         }
         else
         {
-            recipient = _replyQueue.TryDequeue(out var next) ? next : _refillServer.NextRecipient!; // without a queued reply, a refill page must be due
+            recipient = _replyQueue.TryDequeue(out var next) ? next : _refillServer.NextRecipient!; // without a queued reply, a node that copies this cache is waiting for a page
             (recipient.IsReplyQueued, recipient.NeedsAck) = (false, false);
             AddLookupResponses(message, recipient, now);
             message.Page = _refillServer.BuildRequestedPage(recipient, now);

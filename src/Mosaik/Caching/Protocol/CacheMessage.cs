@@ -150,5 +150,5 @@ internal readonly record struct LookupResponse(ulong RecipientId, long Id, bool 
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheRequest(ulong RecipientId, bool IsForPage, long Number);
 
-/// <summary>One page of the sender's values for a <see cref="Refill"/>. Page 0 starts a new copy.</summary>
+/// <summary>One page of the sender's values for a <see cref="Refill"/>, which copies a whole cache. Page 0 starts a new copy.</summary>
 internal sealed record CachePage(ulong RecipientId, long Number, bool IsLast, List<CacheRecord> Records);

@@ -21,7 +21,7 @@ internal sealed class CacheTable
     private IntrusiveList<CacheEntry> _values, _tombstones;
     private CacheEntry? _sweepCursor;
     private long _tombstoneBytes, _currentMaxBytes;
-    private long _staleUpToTimestamp = -1;
+    private long _staleUpToTimestamp = -1; // -1 if no scan for stale values is pending
 
     /// <summary>Creates an empty table.</summary>
     /// <param name="maxBytes">The memory limit.</param>
@@ -73,7 +73,7 @@ internal sealed class CacheTable
 
     /// <summary>
     /// Records that this node has missed writes up to a timestamp. This can happen for every received message, so the expensive scan for
-    /// affected values is deferred to <see cref="ExpireStale"/>.
+    /// affected values is deferred to <see cref="ExpireStale"/>, which resets the timestamp to -1 (none).
     /// </summary>
     public void MarkStaleUpTo(long timestamp)
     {
@@ -82,8 +82,8 @@ internal sealed class CacheTable
     }
 
     /// <summary>
-    /// Marks values as possibly stale if a missed write may have changed them, and spreads their expiration times evenly over the period
-    /// <paramref name="spread"/>.
+    /// Marks values as possibly stale if a missed write may have changed them. Multiples of the golden ratio spread their expiration times
+    /// evenly over <paramref name="spread"/>, whatever their number.
     /// </summary>
     /// <returns>The number of values marked.</returns>
     public int ExpireStale(TimeSpan now, TimeSpan spread)

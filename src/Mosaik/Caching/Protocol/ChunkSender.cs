@@ -11,7 +11,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     private readonly Queue<Transfer> _queue = [];
     private readonly HashSet<(RemoteWriter? To, CacheVersion Version)> _queuedVersions = [];
     private readonly Queue<long> _writeSequences = [];
-    private readonly Queue<(RemoteWriter? To, long Clock, long Tick)> _inFlightChunks = [];
+    private readonly Queue<(RemoteWriter? To, long Clock, long Tick)> _inFlightChunks = []; // Clock is the send timestamp
     private int _offset;
 
     public bool IsIdle => _queue.Count == 0;

@@ -54,7 +54,10 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
             lookupsByKey.Remove(lookup.Key);
     }
 
-    /// <summary>Whether this node's claim on a key has priority over another node's claim.</summary>
+    /// <summary>
+    /// Whether this node's claim on a key has priority over another node's claim. A claim timestamp of 0 marks a read without a value
+    /// factory, which claims nothing.
+    /// </summary>
     public bool HasPriority(byte[] key, long claim, ulong claimantId) =>
         claim != 0 && _claimsByKey.TryGetValue(key, out var localClaim)
         && (localClaim.State == LookupState.Computing || (localClaim.ClaimTimestamp != claim ? localClaim.ClaimTimestamp < claim : localWriterId < claimantId));
@@ -87,7 +90,10 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         }
     }
 
-    /// <summary>Records a response that did not contain a value.</summary>
+    /// <summary>
+    /// Records that a member has declined or is busy. If the response had a usable value, <see cref="OnEntry"/> has already completed the
+    /// lookup.
+    /// </summary>
     public void OnResponse(ulong senderId, long id, bool isBusy, TimeSpan now)
     {
         if (!_pendingById.TryGetValue(id, out var lookup) || lookup.DecliningMembers.Contains(senderId))

@@ -60,7 +60,7 @@ internal sealed class RemoteWriter(ulong id)
     /// <summary>Whether the writer is known to have closed its cache, and therefore cannot serve stale values.</summary>
     public bool HasLeft { get; set; }
 
-    public bool SupportsExtensions { get; set; }
+    public bool SupportsExtensions { get; set; } // false for early releases; see CacheMessage.SupportsExtensions
 
     /// <summary>The send time of the latest message from the writer.</summary>
     public long LastMessageTimestamp { get; set; }

@@ -95,7 +95,7 @@ internal sealed class MetricFamily(Instrument instrument)
         text.Append(CultureInfo.InvariantCulture, $"{Name}_sum{{{labels}}} {series.Value}\n{Name}_count{{{labels}}} {series.MeasurementCount}\n");
     }
 
-    /// <summary>Returns null if <see cref="MaxSeries"/> is reached.</summary>
+    /// <summary>Returns the series with these labels, or null if a new series would exceed <see cref="MaxSeries"/>.</summary>
     private Series? GetOrAdd(int hash, ReadOnlySpan<KeyValuePair<string, object?>> labels)
     {
         if (!_series.TryGetValue(hash, out var list))

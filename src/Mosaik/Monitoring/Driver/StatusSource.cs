@@ -20,7 +20,10 @@ using Mosaik.Streams;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>Builds this node's status report from existing state and counters.</summary>
-/// <remarks>The seed count is the number of configured seed sources, which is reported as <see cref="NodeConfiguration.SeedCount"/>.</remarks>
+/// <remarks>
+/// <paramref name="seedCount"/> is the number of configured sources of seed nodes. The types named <c>Figures</c> are the report and its
+/// parts.
+/// </remarks>
 internal sealed class StatusSource(
     NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seedCount)
 {

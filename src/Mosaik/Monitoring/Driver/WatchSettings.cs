@@ -6,7 +6,7 @@ internal sealed record WatchSettings
     /// <summary>The delay between a node's response and the next request.</summary>
     public TimeSpan Interval { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The longest time between two overviews.</summary>
+    /// <summary>The longest time between two updates of <see cref="Watcher.Overview"/>.</summary>
     public TimeSpan MaxRefreshInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Whether to poll only the peers that share a group with the local node.</summary>

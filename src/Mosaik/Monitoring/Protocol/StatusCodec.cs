@@ -8,8 +8,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol;
 
 /// <summary>
-/// Encodes a status report (docs/protocol/figures.md#the-response). Bytes after the known fields are ignored, so that later versions can
-/// add fields.
+/// Encodes a status report (docs/protocol/figures.md#the-response), whose types are named <c>Figures</c>. <c>Datum</c> and <c>Machine</c>
+/// are the type names of a message and a state machine. Bytes after the known fields are ignored, so that later versions can add fields.
 /// </summary>
 /// <remarks>Names are displayed on terminals and web pages, so unsafe characters are replaced with question marks.</remarks>
 internal static class StatusCodec
@@ -21,7 +21,7 @@ internal static class StatusCodec
 
     private const int IsProducerFlag = 1;
     private const int IsVoterFlag = 1, IsOnlineFlag = 2, HasLeaderFlag = 4, IsCollectionFlag = 8;
-    private const int MinStreamBytes = UniqueId.Length + 6, MinGroupBytes = UniqueId.Length + 5;
+    private const int MinStreamBytes = UniqueId.Length + 6, MinGroupBytes = UniqueId.Length + 5; // the id and one byte per field
     private const ulong MaxUptimeMs = 100UL * 365 * 24 * 3600 * 1000;
 
     public static byte[] Encode(NodeFigures report)

@@ -43,8 +43,8 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         SendAsync(survivor.Node, ClusterOperation.Recover, survivor, [], static _ => false, cancellationToken);
 
     /// <summary>
-    /// Resolves a split brain by keeping one history and discarding the others. The request is sent to every member that holds the kept
-    /// history. It succeeds if at least one member accepts, because that member propagates the decision.
+    /// Resolves a split brain by keeping one history (one side's log) and discarding the others. The request is sent to every member that
+    /// holds the kept history. It succeeds if at least one member accepts, because that member propagates the decision.
     /// </summary>
     public async Task<string?> KeepHistoryAsync(ConflictPlan conflict, ConflictSide keptSide, CancellationToken cancellationToken)
     {

@@ -17,7 +17,7 @@ namespace Mosaik.Monitoring.Driver.Operations;
 
 /// <summary>
 /// Serves cluster repair and export requests, one per connection (docs/protocol/cluster.md). To modify or export a group, the client needs
-/// the same group key as a joining member.
+/// the same group key as a joining member, and must name the group's current history (the lineage of its log).
 /// </summary>
 internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHandler
 {

@@ -6,7 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
-/// <summary>Builds the <see cref="MemberReport"/> of a local group from its published status.</summary>
+/// <summary>
+/// Builds the <see cref="MemberReport"/> of a local group, which cluster repair commands use, from the group's published status. The voter
+/// set is replicated, so a member has data if it knows any voters.
+/// </summary>
 internal static class MemberReports
 {
     public static MemberReport Create(GroupDriver group)

@@ -6,7 +6,10 @@ using Mosaik.Networking.Driver;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
-/// <summary>Serves the requests of <c>mosaik backup restore</c> (docs/protocol/cluster.md#point-in-time-restore).</summary>
+/// <summary>
+/// Serves the requests of <c>mosaik backup restore</c> (docs/protocol/cluster.md#point-in-time-restore). A plan with the time 0 means that
+/// there is no snapshot to restore.
+/// </summary>
 internal static class RestoreRequestHandler
 {
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(10);

@@ -6,7 +6,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for groups that cannot accept writes, or are close to losing their quorum.
+// Rules for groups that cannot accept writes, or are close to losing their quorum. An unexplained group is not part of an earlier rule's
+// problem.
 internal sealed partial class HealthAnalyzer
 {
     private const int MaxLeaderChanges = 5;

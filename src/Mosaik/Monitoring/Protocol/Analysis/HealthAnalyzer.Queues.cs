@@ -2,7 +2,7 @@ using Mosaik.Jobs;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for work queues whose jobs are not being processed.
+// Rules for work queues whose jobs are not being processed. A problem with Level.Healthy is only a notice.
 internal sealed partial class HealthAnalyzer
 {
     // How long the oldest job must have waited before missing workers or a backlog count as a problem. The thresholds avoid false alarms

@@ -24,6 +24,7 @@ internal static class Phrases
     /// <summary>Joins up to four lists of names with semicolons.</summary>
     public static string JoinLists(IReadOnlyList<string> lists) => string.Join("; ", lists.Take(4)) + (lists.Count > 4 ? "; and more" : "");
 
+    /// <summary>Selects the singular form (<paramref name="first"/>) or the plural form for a count.</summary>
     public static string Pluralize(long count, string first, string plural) => count == 1 ? first : plural;
 
     /// <summary>Formats a number with the matching form of a noun: <c>1 voter</c>, <c>3 voters</c>.</summary>
@@ -61,7 +62,9 @@ internal static class Phrases
     };
 
     /// <summary>Returns a clause that explains why a group has stopped on a node, and the fix.</summary>
-    /// <param name="number">The failure code from <see cref="NodeEvent.Number"/>.</param>
+    /// <param name="number">
+    /// The code from <see cref="NodeEvent.Number"/>: 0 for an application failure, <c>OutOfMemory</c>, or a <c>StorageProblem</c> plus 1.
+    /// </param>
     /// <param name="node">The node's name.</param>
     public static (string Reason, string Fix) DescribeGroupFailure(long number, string node) => number == NodeEvent.OutOfMemory
         ? ("the process ran out of memory", $"Raise the memory limit of {node} or reduce the application's own allocations, then restart it.")

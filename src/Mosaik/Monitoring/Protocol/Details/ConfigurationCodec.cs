@@ -33,7 +33,7 @@ internal static class ConfigurationCodec
         {
             writer.WriteUInt32((uint)group.ConfiguredVoters);
             writer.WriteUInt32((uint)group.TargetVoters);
-            writer.WriteUInt32(group.AllowBootstrap ? 1u : 0);
+            writer.WriteUInt32(group.AllowBootstrap ? 1u : 0); // readers test only the lowest bit
         }
 
         foreach (var group in BeginList(ref writer, configuration.SuspendedGroups, MaxListLength))

@@ -5,7 +5,9 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>Encodes the statistics of a node's work queues (docs/protocol/figures.md#work-queues).</summary>
+/// <summary>
+/// Encodes the statistics of a node's work queues (docs/protocol/figures.md#work-queues). Rates are sent as integers, in thousandths.
+/// </summary>
 internal static class QueuesCodec
 {
     public const byte SectionTag = 0xb5;

@@ -15,7 +15,7 @@ internal abstract record ClusterReply
     public const int MaxItems = 4096;
 
     private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxParts = 3;
-    private const long MaxTime = 253_402_300_799_999;
+    private const long MaxTime = 253_402_300_799_999; // the end of the year 9999
 
     /// <summary>Reads a reply, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
     public static ClusterReply? Decode(ReadOnlySpan<byte> bytes)

@@ -5,7 +5,8 @@ using System.Text.Json;
 namespace Mosaik.Monitoring.Protocol.Presentation;
 
 /// <summary>
-/// A JSON object that can compute a merge patch (RFC 7396) relative to a previous version of the object. Null values are omitted.
+/// A JSON object that can compute a merge patch (RFC 7396) relative to a previous version of the object. Null, false and empty strings are
+/// omitted.
 /// </summary>
 internal sealed class JsonTree
 {

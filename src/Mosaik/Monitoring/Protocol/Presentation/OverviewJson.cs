@@ -9,7 +9,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Presentation;
 
-/// <summary>Formats a network overview as one line of JSON, with full ids. Unknown values are omitted.</summary>
+/// <summary>
+/// Formats a network overview as one line of JSON, with full ids. Unknown values are omitted. A name such as "problem.fix" denotes a
+/// renamed field, which is written under both its current and its former name.
+/// </summary>
 internal static class OverviewJson
 {
     public static string Format(NetworkOverview overview, bool isHealthOnly = false, Guid? cluster = null)

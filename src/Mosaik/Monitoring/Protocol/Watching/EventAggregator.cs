@@ -43,6 +43,7 @@ internal sealed class EventAggregator(PeerId localId)
 
     /// <summary>
     /// Returns the formatted events, newest first. Events about the local node are omitted unless the local node is part of the overview.
+    /// <paramref name="epoch"/> is the wall-clock time at which the local node started.
     /// </summary>
     public List<EventView> Read(NetworkOverview overview, DateTimeOffset epoch)
     {

@@ -243,7 +243,7 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>The largest number of voters that any one member can reach.</summary>
     public int PresentVoterCount { get; init; }
 
-    /// <summary>The number of voters that a write needs.</summary>
+    /// <summary>The number of voters that a write needs, or 0 if <see cref="Voters"/> is empty.</summary>
     public int Quorum { get; init; }
 
     public int VotersWithoutState { get; init; }

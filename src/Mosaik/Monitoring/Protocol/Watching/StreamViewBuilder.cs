@@ -5,7 +5,7 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
 /// Aggregates producers and consumers into one view per stream. For nodes that send no status reports, the producers are taken from
-/// discovery.
+/// discovery. In a report, <c>Datum</c> is the name of the message type, and <c>Datums</c> is the message count.
 /// </summary>
 internal static class StreamViewBuilder
 {
