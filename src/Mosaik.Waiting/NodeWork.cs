@@ -19,9 +19,9 @@ public static class NodeWork
     private static List<Action>? DeferredRegistrations, CachedRegistrationList;
 
     /// <summary>
-    /// While Block is starting an operation on this thread, the list of postponed continuation registrations; otherwise null. Postponing
-    /// them prevents an inner async method from resuming while its callers are still attaching their continuations. If a task completes
-    /// during that window, the runtime queues the caller's continuation to the thread pool, which may be starved.
+    /// While Block is starting an operation on this thread, the list of deferred continuation registrations; otherwise null. Deferring them
+    /// prevents an inner async method from resuming while its callers are still attaching their continuations. If a task completes during
+    /// that window, the runtime queues the caller's continuation to the thread pool, which may be starved.
     /// </summary>
     internal static List<Action>? CurrentDeferredRegistrations => DeferredRegistrations;
 

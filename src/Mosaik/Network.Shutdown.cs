@@ -8,7 +8,8 @@ namespace Mosaik;
 public sealed partial class Network
 {
     /// <summary>
-    /// The deadlines of the shutdown phases, as fractions of <see cref="NetworkOptions.ShutdownTimeout"/>. When a deadline passes, the next
+    /// The deadlines of the shutdown phases, as fractions of <see cref="NetworkOptions.ShutdownTimeout"/>: lingering to deliver broadcasts,
+    /// handing this node's Raft votes to other members, notifying peers, and disposing the subsystems. When a deadline passes, the next
     /// phase starts even if the current phase has not finished.
     /// </summary>
     private const double LingerFraction = 0.4, VoteHandoverFraction = 0.5, DepartureFraction = 0.8, DisposalFraction = 0.95;
@@ -47,7 +48,8 @@ public sealed partial class Network
         if (isGraceful && _streams is { } streams && streams.MustLinger())
         {
             // Receivers of a broadcast connect to the sender. Before refusing new connections, give receivers that are still connecting
-            // some time to get the messages that were already sent.
+            // some time to get the messages that were already sent. If this step overruns its own timeout, it is abandoned at the next
+            // phase's deadline.
             using var lingerDeadline = CreatePhaseDeadline(VoteHandoverFraction, _abort.Token);
             await WaitOrAbandonAsync(RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerFraction)), lingerDeadline.Token).ConfigureAwait(false);
         }
@@ -59,7 +61,8 @@ public sealed partial class Network
             Local.BeginLeaving();
             using var departureDeadline = CreatePhaseDeadline(DepartureFraction, _abort.Token);
 
-            // Peers disconnect when they receive the leave notification, so producers must drain their queues first.
+            // Peers disconnect when they receive the leave notification, so producers must drain their queues first. The notification's
+            // window is reserved from the remaining time, but draining gets at least half of that time.
             var discovery = _subsystems.OfType<DiscoveryDriver>().ToArray();
             var remainingTime = (_options.ShutdownTimeout * DepartureFraction) - _options.TimeProvider.GetElapsedTime(startedAt);
             var window = discovery.Length == 0 ? TimeSpan.Zero : _options.Discovery.GracefulDepartureWindow;

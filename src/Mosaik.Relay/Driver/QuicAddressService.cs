@@ -73,7 +73,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
 
     /// <summary>
     /// Accepts connections in order to count them. Nothing else is needed: the QUIC layer reports the address, and the client closes the
-    /// connection.
+    /// connection. Address discovery clients are anonymous, so they have no peer key.
     /// </summary>
     private async Task AcceptAsync()
     {

@@ -110,7 +110,7 @@ internal sealed class RelayClientCore
             _failureCount = 0;
         Disconnect(IsClosing ? State : new RelayClientState.Connecting(reason));
         _nextAttemptAt = now + ComputeNextBackOff();
-        if (_reconnectAt is { } reconnectAt) // add jitter: the relay gave all its clients the same reconnect time
+        if (_reconnectAt is { } reconnectAt) // jitter of up to a tenth of the restart window: all clients got the same reconnect time
             _nextAttemptAt = Max(_nextAttemptAt, reconnectAt + (Max(_restartDeadline - reconnectAt, TimeSpan.Zero) / 10 * _random.NextDouble()));
         _reconnectAt = null;
     }

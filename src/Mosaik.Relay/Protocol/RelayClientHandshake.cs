@@ -8,7 +8,10 @@ internal sealed class RelayClientHandshake(Ed25519SigningKey key)
 {
     private bool _hasReceivedChallenge;
 
-    /// <summary>Whether the relay admitted the node; null until the relay has responded.</summary>
+    /// <summary>
+    /// True if the relay admitted the node, and false if it rejected the node. Null while the handshake is pending, and after a protocol
+    /// violation.
+    /// </summary>
     public bool? IsAdmitted { get; private set; }
 
     /// <summary>Why the handshake failed: the reason that the relay gave, or the protocol violation that the relay committed.</summary>

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>A node id (its Ed25519 public key) as a value type for use as a dictionary key.</summary>
+/// <summary>The id of a node that uses a relay: its Ed25519 public key, as a value type for use as a dictionary key.</summary>
 [StructLayout(LayoutKind.Sequential)]
 internal readonly record struct RelayId(UInt128 FirstHalf, UInt128 SecondHalf)
 {

@@ -36,6 +36,7 @@ internal readonly record struct RelayMessage(byte[] Buffer, int Length)
     /// </summary>
     public RelayMessage RewriteForForwarding(RelayId source)
     {
+        // The type is a QUIC variable-length integer, whose top two bits encode its length (RFC 9000 §16).
         var typeLength = 1 << (Buffer[0] >> 6);
         var isBatch = (Buffer[typeLength - 1] & 0x3f) == (int)RelayFrameType.ClientToRelayDatagramBatch;
         if (typeLength > 1)

@@ -9,7 +9,7 @@ internal sealed class NodeTimer : ITimer, IThreadPoolWorkItem
     private readonly TimerCallback _callback;
     private readonly object? _state;
     private readonly NodeWorkSlot _slot = new();
-    private readonly TimerThread.Entry _entry; // also serves as the lock for the fields below
+    private readonly TimerThread.Entry _entry; // also the lock for the fields below; its HeapIndex is negative while it is not scheduled
     private TimeSpan _period;
     private volatile bool _isDisposed;
 

@@ -22,8 +22,8 @@ internal static class StarvationMonitor
     private const int ChecksUntilRecovery = 40;
 
     /// <summary>
-    /// The number of check intervals that a test item may wait in the pool's queue before <see cref="Stalled"/> is raised. Checks are
-    /// counted instead of elapsed time, so that a pause of the whole process is not reported as starvation.
+    /// The number of check intervals that a probe (a test work item) may wait in the pool's queue before <see cref="Stalled"/> is raised.
+    /// Checks are counted instead of elapsed time, so that a pause of the whole process is not reported as starvation.
     /// </summary>
     private const int ChecksUntilReport = 200;
 

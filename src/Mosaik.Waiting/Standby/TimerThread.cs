@@ -114,6 +114,7 @@ internal static class TimerThread
     {
         public TimeSpan DueTime { get; set; }
 
+        // -1 while the entry is not scheduled.
         public int HeapIndex { get; set; } = -1;
 
         public void Fire() => callback();

@@ -71,7 +71,10 @@ public sealed partial class LocalNode
             _onlineCondition.Set(_address.Addresses.Length > 0 && !_isWaitingForRelay);
     }
 
-    /// <summary>Records the path that a connection migrated to, so that later connections try it first.</summary>
+    /// <summary>
+    /// Records the path that a connection migrated to, so that later connections try it first. The path is recorded as opened and
+    /// immediately closed, because the connection's close is reported only for its original path.
+    /// </summary>
     private void OnPathMigrated(PeerId peer, TransportAddress newPath) => UpdateAddresses((book, now) =>
     {
         book.OnConnected(peer, newPath, isDialler: true, now);

@@ -54,6 +54,7 @@ public sealed partial class LocalNode
 
     private void RecordOpened(ITransportConnection connection)
     {
+        // "Back" means that the peer is reachable again after a "Silent" event (its last connection timed out).
         RecordEvent(new NodeEvent(NodeEventKind.Back, connection.RemoteId));
         if (!IsCoreProtocol(connection))
             return;

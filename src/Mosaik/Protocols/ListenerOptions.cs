@@ -13,8 +13,8 @@ public sealed record ListenerOptions
     public Func<PeerInfo, bool>? AcceptIf { get; init; }
 
     /// <summary>
-    /// Ticket validators. A peer must have a valid ticket for each validator for as long as its link is open. The
-    /// default is empty.
+    /// Validators for tickets, the credentials that a peer publishes. A peer must have a valid ticket for each validator for as long as its
+    /// link is open. The default is empty.
     /// </summary>
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 

@@ -7,8 +7,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Discovers this node's public address behind NAT by querying relays and directly connected peers. The periodic queries also keep the NAT
-/// mapping alive.
+/// Discovers this node's public address behind NAT by querying relays and directly connected peers. A peer answers by closing the
+/// connection, with the address that it observed as the close reason. The periodic queries also keep the NAT mapping alive.
 /// </summary>
 /// <param name="getTransport">Returns the transport used for queries.</param>
 /// <param name="peers">Returns the directly connected peers and their addresses.</param>

@@ -27,6 +27,8 @@ internal sealed class Deadline : IDisposable
     private readonly string _phase;
     private readonly PeerId? _peer;
     private long _bytesSinceProgress;
+
+    // 0: not expired; 1: the total timeout expired; 2: the stall timeout expired.
     private int _expiryKind;
 
     /// <summary>Starts the deadline's timers.</summary>

@@ -32,7 +32,7 @@ internal sealed class LinkContext
         _logLimiter = new LogLimiter(timeProvider);
         _syncBudget = new FrameBudget(SyncBudgetBytes, scheduler);
         _streamsBudget = new FrameBudget(LargeBudgetBytes, scheduler);
-        _groupsBudget = new FrameBudget(LargeBudgetBytes, scheduler, perPeerShare: LargeBudgetBytes / 2); // pausing a group member's reads would make it appear to have failed
+        _groupsBudget = new FrameBudget(LargeBudgetBytes, scheduler, perPeerShare: LargeBudgetBytes / 2); // several large frames per peer: a paused group member would appear to have failed
         _customProtocolsBudget = new FrameBudget(LargeBudgetBytes, scheduler);
     }
 

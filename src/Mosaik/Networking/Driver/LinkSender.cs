@@ -43,7 +43,9 @@ internal sealed class LinkSender : IDisposable
 
     /// <summary>Writes data that is already framed, so that a batch can be encoded once and sent to many links without copying.</summary>
     /// <param name="frames">Headers and payloads; must not change until the task completes.</param>
-    /// <param name="frameCount">The number of frames, or 0 for the leading part of a frame.</param>
+    /// <param name="frameCount">
+    /// The number of frame headers to subtract from the sent-bytes metric: one per frame, or 0 for the leading part of a frame.
+    /// </param>
     /// <param name="cancellationToken">Cancels the write and closes the link with code 102.</param>
     public ValueTask SendFramedAsync(ReadOnlyMemory<byte> frames, int frameCount, CancellationToken cancellationToken = default)
     {

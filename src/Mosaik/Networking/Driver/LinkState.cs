@@ -14,6 +14,8 @@ internal sealed class LinkState
     private CancellationTokenRegistration _ownerRegistration;
     private CloseCode? _localCloseCode;
     private bool _isOwnerCancelled;
+
+    // 0 means that no sample was taken yet, so a timestamp of 0 is stored as 1.
     private long _rttSampledAt;
 
     public LinkState(

@@ -25,7 +25,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     private readonly CancellationTokenSource _acceptCancellation = new();
     private readonly Dictionary<WireProtocol, IProtocolHandler> _handlers = [];
     private readonly TaskSet _connectionTasks;
-    private readonly List<string> _acceptedAlpn = []; // in the order passed to the transport
+    private readonly List<string> _acceptedAlpn = []; // in order of preference; empty while the router is not accepting
     private volatile FrozenDictionary<string, Route> _routes = FrozenDictionary<string, Route>.Empty;
     private Task _acceptLoop = Task.CompletedTask;
 

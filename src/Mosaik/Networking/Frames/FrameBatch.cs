@@ -65,6 +65,7 @@ internal sealed class FrameBatch
         _joinBuffer = null;
         foreach (var (_, frame) in CollectionsMarshal.AsSpan(_parts))
         {
+            // Frames of one pool are returned together, to take its lock once. Frames of other pools are released individually.
             if (_framesToReturn is [var first, ..] && first.Pool != frame?.Pool)
                 frame?.Release();
             else if (frame?.RemoveReference() == true)

@@ -26,7 +26,10 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     private int _length;
     private int _referenceCount;
 
-    /// <summary>Creates an unopened frame that rents from <paramref name="largeBuffers"/> when it needs to grow.</summary>
+    /// <summary>
+    /// Creates a frame that rents from <paramref name="largeBuffers"/> when it needs to grow. Call <see cref="Reset"/> before using the
+    /// frame.
+    /// </summary>
     public SharedFrame(FramePool pool, ArrayPool<byte> largeBuffers)
     {
         Pool = pool;
@@ -59,7 +62,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     int ILimitedOutput.MaxValueBytes => MaxPayload;
 
     /// <summary>Rents a frame from the process-wide pool.</summary>
-    /// <param name="capacity">The maximum length that the payload will have.</param>
+    /// <param name="capacity">The number of payload bytes to reserve space for.</param>
     public static SharedFrame Rent(int capacity)
     {
         var frame = FramePool.Shared.Rent();

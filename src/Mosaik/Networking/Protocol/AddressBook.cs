@@ -33,6 +33,7 @@ internal sealed class AddressBook
 
     internal const int MaxChangesBetweenSweeps = 4096;
 
+    // An extra source for addresses that this node has connected to. It sorts before every AddressSource value.
     private const int OutboundPathSource = -1;
 
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(30);

@@ -83,6 +83,7 @@ internal sealed class NetworkKey
 
     private static byte[] DeriveKey(string text) => HMACSHA256.HashData(ExporterLabel, Encoding.UTF8.GetBytes(Parse(text)));
 
-    // Each proof includes a distinct slot number, which prevents reflection attacks.
+    // Each proof includes a distinct slot number, which prevents reflection attacks. The offer uses slot 0 for the current key and slot 1
+    // for the previous key. The response uses the next number, KeySlotCount.
     private static byte[] ComputeProof(byte[] key, byte slot, ReadOnlySpan<byte> binding) => HMACSHA256.HashData(key, (byte[])[slot, .. binding]);
 }

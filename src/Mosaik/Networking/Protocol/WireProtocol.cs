@@ -38,7 +38,7 @@ internal sealed class WireProtocol
             RefusalCode = CloseCode.None,
         };
 
-    /// <summary>Exchange of whole catalogs.</summary>
+    /// <summary>Exchange of whole catalogs (each node's list of known peers).</summary>
     public static WireProtocol Sync { get; } =
         new("sync", "/mosaik/discovery/sync/1.0", "/mosaik/catalog-sync")
         {
@@ -168,6 +168,7 @@ internal sealed class WireProtocol
 
     public bool IsCustom { get; private init; }
 
+    // Defines an application's protocol. A client leaves the inbound connection limits at 0, because it accepts no connections.
     public static WireProtocol CreateCustom(
         string alpn, int maxPayload, int maxConnectionsPerPeer = 0, int maxTotalConnections = 0, params ImmutableArray<string> alternativeAlpn) =>
         new(alpn, alpn, alternativeAlpn)

@@ -31,8 +31,8 @@ public sealed partial class QuicTransport
     internal Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> DirectPeerProvider { get; set; } = static () => [];
 
     /// <summary>
-    /// The transport used to query <see cref="DirectPeerProvider"/>. It is the wrapper that verifies the network key if the node has a key, and
-    /// otherwise this instance.
+    /// The transport used to query the peers that <see cref="DirectPeerProvider"/> returns. It is the wrapper that verifies the network key
+    /// if the node has a key, and otherwise this instance.
     /// </summary>
     internal ITransport AuthenticatedTransport
     {
@@ -40,7 +40,9 @@ public sealed partial class QuicTransport
         set;
     }
 
-    /// <summary>Returns whether the node has admitted a connection with a peer. Port guessing is limited to such peers.</summary>
+    /// <summary>
+    /// Returns whether the node has admitted a connection with a peer. Port guessing (NAT traversal) is limited to such peers.
+    /// </summary>
     internal Func<PeerId, bool> IsAdmitted { get; set; } = static _ => true;
 
     /// <summary>This node's external (NAT) addresses. <see cref="LocalAddressesChanged"/> is raised when they change.</summary>

@@ -198,7 +198,7 @@ public sealed partial class QuicTransport : ITransport
     private static QuicTransport Bind(TransportOptions options, IReadOnlyList<IPEndPoint> endPoints)
     {
         var relays = CreateRelayManager(options);
-        QuicTransport? transport = null; // no query has been sent before the assignment, so earlier datagrams can be dropped
+        QuicTransport? transport = null; // non-QUIC datagrams answer the transport's own probes, so none is expected before it exists
         var quicOptions = CreateQuicOptions(options, endPoints, relays) with { ForeignDatagramReceived = (from, datagram) => transport?.OnNonQuicDatagram(from, datagram) };
         try
         {

@@ -226,6 +226,8 @@ internal sealed class CustomProtocolAcceptor(
         using var deadline = new Deadline(subsystem.Time, drainTimeout, "Draining");
         var closeTasks = Array.ConvertAll(SnapshotLinks(), static link => link.DrainAsync().AsTask());
         _admissionCancellation.Cancel();
+
+        // Null removes nothing, but completes the drain if no link is open.
         RemoveLink(null);
         try
         {

@@ -8,7 +8,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Protocols.Driver;
 
 /// <summary>
-/// Authorizes the peer of a link before the link opens, and again when the peer's entry or round-trip time changes or a ticket expires.
+/// Authorizes the peer of a link against an access rule and its tickets (credentials in its peer entry). The check runs before the link
+/// opens, and again when the peer's entry or round-trip time changes or a ticket expires.
 /// </summary>
 /// <remarks>
 /// A peer that leaves the catalog is evaluated against its last known peer entry. Rules are user code, so no lock is held while they run.

@@ -48,6 +48,7 @@ internal sealed class LinkLayouts
         return FindConflict(frame.Span, link);
     }
 
+    // A missing or oversized layout is sent as zero bytes, and neither side checks that direction.
     private static ReadOnlySpan<byte> GetEncodedBytes(Layout? layout) => layout is { Encoded.Length: <= LayoutCodec.MaxBytes } ? layout.Encoded.Span : [];
 
     private string? FindConflict(ReadOnlySpan<byte> frame, Link link)

@@ -12,7 +12,10 @@ namespace Mosaik.Networking.Driver.Sharing;
 /// </summary>
 internal sealed class SharedConnection
 {
-    /// <summary>The maximum number of inbound links. It exceeds the number of groups that a peer entry can list.</summary>
+    /// <summary>
+    /// The maximum number of inbound links. Each Raft group needs one link, and this limit exceeds the number of groups that a peer can
+    /// advertise.
+    /// </summary>
     internal const int MaxLinks = 8192;
 
     /// <summary>
@@ -54,7 +57,10 @@ internal sealed class SharedConnection
     /// <summary>Raised when <see cref="IsPortClosed"/> becomes true. Handlers must not block.</summary>
     public event EventHandler? PortClosed;
 
-    /// <summary>Whether the peer's host has reported that the peer's UDP port is closed, and no data has been received since.</summary>
+    /// <summary>
+    /// Whether the peer's host has reported that the peer's UDP port is closed, and no data has been received since. The report's timestamp
+    /// is 0 if there was no report.
+    /// </summary>
     public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var closedAt && Context.TimeProvider.GetElapsedTime(closedAt, LastReceivedAt) < MaxReadLag;
 
     public LinkContext Context { get; }

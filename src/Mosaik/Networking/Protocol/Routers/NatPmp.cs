@@ -3,7 +3,10 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>The NAT Port Mapping Protocol (RFC 6886 §3). It requests the router's external address, and then a port mapping.</summary>
+/// <summary>
+/// The NAT Port Mapping Protocol (RFC 6886 §3). It requests the router's external address unless that is already set, and then a port
+/// mapping. A mapping request with a lifetime of 0 deletes the mapping.
+/// </summary>
 internal sealed class NatPmp : MappingProtocol
 {
     private const byte Version = 0, ExternalAddressOpcode = 0, MapUdpOpcode = 1, ResponseBit = 0x80;

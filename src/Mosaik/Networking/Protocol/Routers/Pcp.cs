@@ -26,7 +26,8 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
     {
         get
         {
-            // Suggest the previous port, so that a restarted router assigns it again. A delete request suggests no port (§15.1).
+            // Suggest the previous port, so that a restarted router assigns it again. A lifetime of 0 deletes the mapping, and such a
+            // request suggests no port (§15.1).
             var suggestedPort = _lifetimeSeconds == 0 ? 0 : _grantedPort ?? _target.InternalEndPoint.Port;
             var request = new byte[MessageLength];
             (request[0], request[1], request[ProtocolOffset]) = (Version, MapOpcode, UdpProtocolNumber);

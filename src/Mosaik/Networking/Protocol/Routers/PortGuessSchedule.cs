@@ -33,7 +33,9 @@ internal sealed class PortGuessSchedule(PeerId localId)
     public IPEndPoint? GetPath(PeerId peer) => _peers.GetValueOrDefault(peer)?.Path;
 
     /// <summary>Starts an outbound attempt if one is due. The caller must then call <see cref="CompleteAttempt"/>.</summary>
-    /// <returns>The round number for the offer, or null if no attempt is due.</returns>
+    /// <returns>
+    /// The number of earlier outbound attempts that missed, which is sent to the peer as the round number. Null if no attempt is due.
+    /// </returns>
     public byte? TryStartOutbound(TimeSpan now, PeerId peer)
     {
         if (_outboundPeer is not null || _isAccepting || now < _cooldownUntil || now < _peers.GetValueOrDefault(peer)?.NextAttemptAt)

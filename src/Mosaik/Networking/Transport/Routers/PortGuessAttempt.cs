@@ -28,7 +28,10 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
     private ExpectedProbe? _expectedProbe;
     private Hit? _hit;
 
-    /// <summary>The first byte of a probe. The values do not collide with QUIC or STUN.</summary>
+    /// <summary>
+    /// The first byte of a probe: Opening creates a NAT mapping, Guess tries a port, and Found confirms a hit. The values do not collide
+    /// with QUIC or STUN.
+    /// </summary>
     private enum PunchProbe : byte
     {
         Opening = 0x3c,
@@ -44,7 +47,7 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
 
     /// <summary>Opens ports and waits for a guess to hit one. The endpoint then uses that port to reach the peer.</summary>
     /// <param name="connection">The relayed connection to the peer. The peer closes it when it finds a path or gives up.</param>
-    /// <param name="stream">The stream on which the offers were exchanged.</param>
+    /// <param name="stream">The stream to the peer, on which this side writes one byte when its ports are open.</param>
     /// <param name="peer">The peer's external address.</param>
     /// <param name="onPathFound">Receives the peer's direct address on success.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
@@ -77,8 +80,8 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
 
     /// <summary>Waits until the peer has opened its ports, and then probes the peer's NAT until the peer responds.</summary>
     /// <param name="connection">The relayed connection to the peer.</param>
-    /// <param name="stream">The stream on which the offers were exchanged.</param>
-    /// <param name="peer">The peer's offer.</param>
+    /// <param name="stream">The stream on which the peer writes one byte when its ports are open.</param>
+    /// <param name="peer">The peer's offer, which contains its external address.</param>
     /// <param name="onPathFound">Receives the peer's direct address on success.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
     public async Task SendGuessesAsync(QuicConnection connection, QuicStream stream, PortGuessOffer peer, Action<IPEndPoint> onPathFound, CancellationToken cancellationToken)

@@ -46,7 +46,10 @@ internal sealed class PortGuesser(
             return _schedule.GetPath(peer);
     }
 
-    /// <summary>Sets this node's observed NAT behavior. Null means that it is unknown or that guessing is unnecessary.</summary>
+    /// <summary>
+    /// Sets this node's observed address and NAT behavior. Null means that they are unknown or that guessing is unnecessary. A new IP
+    /// address discards the paths found so far, and closes the extra sockets that were kept for them.
+    /// </summary>
     public void SetObservation(NatObservation? observation)
     {
         bool addressChanged;
