@@ -62,7 +62,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
-    /// <summary>Checks the revision first, because reading a map that has no state yet logs a warning.</summary>
+    /// <summary>Whether the map has entries. Checks the revision first, because reading a map that has no state yet logs a warning.</summary>
     private bool HasKeys => Map.Revision != default && Entries.Count > 0;
 
     /// <summary>
@@ -224,8 +224,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     }
 
     /// <summary>
-    /// Initializes an empty map with the keys of the <see cref="ReplacedRepository"/> repository, so that users stay signed in even if the
-    /// application did not call ImportExistingKeys. The replaced repository is never written, and is no longer read once the map has keys.
+    /// Initializes an empty map with the keys of <see cref="ReplacedRepository"/>, so that users stay signed in even if the application did
+    /// not call ImportExistingKeys. The replaced repository is never written, and is no longer read once the map has keys.
     /// </summary>
     private IReadOnlyCollection<XElement>? AdoptReplacedKeys()
     {

@@ -71,7 +71,7 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
     {
         Batch batch;
         lock (SyncRoot)
-            (batch, _sentRequests, _nextBatch) = (_nextBatch!, _nextBatch!.Requests, null); // SendAsync is called only if _next is set
+            (batch, _sentRequests, _nextBatch) = (_nextBatch!, _nextBatch!.Requests, null); // SendAsync is called only if _nextBatch is set
         IReadOnlyList<ReplyAt<Decision>>? decisions = null;
         try
         {

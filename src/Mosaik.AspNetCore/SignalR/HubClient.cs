@@ -23,7 +23,9 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
     /// <summary>The client's groups, guarded by the lock of <see cref="HubClients"/>.</summary>
     public HashSet<string> Groups { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>Queues a message. The connection preserves the order of messages.</summary>
+    /// <summary>
+    /// Queues a message, preserving order. <paramref name="payloads"/> is the same message in each hub protocol, and gives its size.
+    /// </summary>
     /// <returns>False if the client will not receive the message.</returns>
     public bool Post(SerializedHubMessage message, HubPayload[] payloads)
     {

@@ -93,7 +93,7 @@ internal sealed class RemoteRequests(ulong lastId)
         }
     }
 
-    /// <summary>Stops waiting for a server whose responses may be lost, most likely because it has crashed.</summary>
+    /// <summary>Stops waiting for a server after a gap (lost messages) in its broadcast, which most likely means that it has crashed.</summary>
     public void OnGap(PeerId sender)
     {
         lock (_lock)

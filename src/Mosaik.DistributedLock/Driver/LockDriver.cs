@@ -128,7 +128,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         "This server can no longer acquire locks, because it has left the lock group or the group has failed on this server.",
         Failure ?? new ObjectDisposedException(nameof(MosaikLockProvider)));
 
-    /// <summary>Delivers the session's pending events. The caller holds <c>Gate</c>, so this method must not run application code.</summary>
+    /// <summary>Delivers the session's pending events. The caller holds <c>SyncRoot</c>, so this method must not run application code.</summary>
     private void NotifyCallers(LossReason lossReason)
     {
         while (_session.Events.TryDequeue(out var item))

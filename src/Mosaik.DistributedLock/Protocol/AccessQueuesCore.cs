@@ -2,7 +2,7 @@ namespace Mosaik.DistributedLock.Protocol;
 
 /// <summary>
 /// Indexes the access requests (for semaphores and reader-writer locks) in the lock table, and decides when a local request is admitted,
-/// that is, acquires its resource.
+/// that is, acquires its resource. The table grants each access request immediately; the fencing token is its queue position.
 /// </summary>
 /// <remarks>
 /// Admission depends only on the requests ahead in the queue, and that set can only shrink. The decision is therefore safe even if the

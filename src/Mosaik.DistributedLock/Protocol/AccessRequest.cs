@@ -21,7 +21,9 @@ internal enum AccessKind
 /// </remarks>
 /// <param name="Kind">The kind of access.</param>
 /// <param name="Resource">Identifies the semaphore or the reader-writer lock.</param>
-/// <param name="MaxPermits">The semaphore's maximum count. It is not replicated: each caller enforces its own value.</param>
+/// <param name="MaxPermits">
+/// The semaphore's maximum count, or 0 for other kinds. It is not replicated: each caller enforces its own value.
+/// </param>
 internal sealed record AccessRequest(AccessKind Kind, string Resource, int MaxPermits = 0)
 {
     private const string Prefix = "\U0001F3AB";

@@ -3,7 +3,7 @@ namespace Mosaik.DistributedLock.Protocol;
 /// <summary>The lifecycle phase of a <see cref="Claim"/>.</summary>
 internal enum ClaimPhase
 {
-    /// <summary>The request has not been applied to the lock table yet, or is waiting in the lock's queue.</summary>
+    /// <summary>The request has not been applied to the lock table yet, or is waiting for an exclusive lock.</summary>
     Requested,
 
     /// <summary>A semaphore or reader-writer request is in the lock table, and waits for earlier requests to be released.</summary>

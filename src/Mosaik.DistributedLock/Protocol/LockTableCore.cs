@@ -4,7 +4,10 @@ using PolyType;
 
 namespace Mosaik.DistributedLock.Protocol;
 
-/// <summary>The replicated lock table: the holder and the waiters of each lock. Only the fencing tokens depend on a clock.</summary>
+/// <summary>
+/// The replicated lock table: the holder and the waiters of each lock. Every request belongs to a session, which represents one process and
+/// has a lease. Only the fencing tokens depend on a clock.
+/// </summary>
 /// <param name="observer">The local observer.</param>
 /// <param name="capacity">The maximum number of requests.</param>
 internal sealed class LockTableCore(ILockObserver observer, int capacity = LockTableCore.Capacity)

@@ -53,7 +53,7 @@ public sealed class ChannelCondition
     /// </summary>
     public bool IsMet => _channels.RunLocked(Evaluate);
 
-    /// <summary>The count of matching channels, which the <see cref="ChannelSet"/> keeps up to date. Null until the first wait.</summary>
+    /// <summary>Counts the matching channels. The <see cref="ChannelSet"/> keeps it up to date. Null until the first wait.</summary>
     internal ChannelCounter? Counter { get; private set; }
 
     /// <summary>

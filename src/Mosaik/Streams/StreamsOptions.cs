@@ -42,7 +42,7 @@ public sealed record StreamsOptions
     /// </summary>
     public Func<IBackoff>? Backoff { get; init; }
 
-    /// <summary>For simulations: emulates Rust producers, which support neither filters nor extended buffering.</summary>
+    /// <summary>For simulations: emulates Rust nodes, which support no handshake extensions, such as filters and backpressure.</summary>
     internal bool EmulatesRust { get; init; }
 
     /// <summary>

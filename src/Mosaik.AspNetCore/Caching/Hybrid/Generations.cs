@@ -11,7 +11,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Dependency(ulong Id, ulong Generation)
 {
-    /// <summary>Whether <see cref="SharedValues"/> may have a value for this generation. If false, the lookup is skipped.</summary>
+    /// <summary>Whether <see cref="SharedValues"/> may have a value for this generation. The generation's lowest bit stores this flag.</summary>
     public bool MayHaveValue => ulong.IsOddInteger(Generation);
 }
 
@@ -20,7 +20,10 @@ internal readonly record struct Dependency(ulong Id, ulong Generation)
 /// generation. Evicting or losing a generation therefore causes a miss, never a stale value, and the shared cache's size limit bounds the
 /// memory usage.
 /// </summary>
-/// <remarks>Keys and tags are identified by their digests. A collision only invalidates an additional value.</remarks>
+/// <remarks>
+/// An id is a digest shifted left by two bits. The low bits give its kind: 0 for a key, 1 for a tag, 2 for a key's L2 copy, and 3 for a
+/// record that holds a timestamp instead of a generation. A digest collision only invalidates an additional value.
+/// </remarks>
 /// <param name="cache">The shared cache.</param>
 /// <param name="seed">
 /// The starting point for new generation numbers. It must differ between servers and between restarts, so that no generation is used twice.
@@ -57,7 +60,9 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Returns the current generation, which is 0 if this server has none.</summary>
     public Dependency Find(ulong id) => new(id, cache.TryGet(id, out var generation) ? generation : 0);
 
-    /// <summary>Returns false while this server is joining, because its copy of the cache is still incomplete.</summary>
+    /// <summary>
+    /// Whether the id has no generation. Returns false while this server is joining, because its copy of the cache is still incomplete.
+    /// </summary>
     public bool IsKnownAbsent(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
 
     public bool IsCreatedLocally(Dependency dependency) => (dependency.Generation - (seed << 1)) >> 1 <= Volatile.Read(ref _allocatedCount);

@@ -3,10 +3,12 @@ using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <content>Loading a value after a local miss.</content>
+/// <content>Loading a value after a local miss. A load's <c>Dependencies</c> start with the key's generation, then the tags'.</content>
 internal sealed partial class MosaikHybridCache
 {
-    /// <summary>Limits the attempts to load or write a key that is set concurrently. The key is then treated as not cached.</summary>
+    /// <summary>
+    /// Limits the attempts to load or write a key that is set concurrently. After the last attempt, the key is treated as not cached.
+    /// </summary>
     private const int MaxAttempts = 4;
 
     private async ValueTask<T> GetAfterMissAsync<TState, T>(

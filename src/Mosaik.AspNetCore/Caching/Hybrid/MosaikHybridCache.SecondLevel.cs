@@ -125,7 +125,9 @@ internal sealed partial class MosaikHybridCache
             await WriteSecondLevelAsync(secondLevel, key, value.Entry, currentGeneration, isReplacement: true).ConfigureAwait(false);
     }
 
-    /// <summary>Also invalidates copies that were read from L2, even after a failure: the removal may have been applied.</summary>
+    /// <summary>
+    /// Removes a key from L2 and invalidates the copies read from it, even after a failure: the removal may have been applied.
+    /// </summary>
     private async Task RemoveSecondLevelAsync(SecondLevelCache secondLevel, string key, InvalidationKind legacyKind)
     {
         try

@@ -253,7 +253,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             HybridLog.NotCached(_logger, error, reason, suppressed);
     }
 
-    /// <summary>One call that has missed the local cache.</summary>
+    /// <summary>The arguments of a <c>SetAsync</c> call, or of a lookup that has missed the local cache.</summary>
     /// <param name="Key">The key.</param>
     /// <param name="Id">The id of the key's generation.</param>
     /// <param name="Tags">The tags.</param>

@@ -15,7 +15,7 @@ internal sealed class SharedLoad<T>
 
     public CancellationToken Token => _cancellation.Token;
 
-    /// <summary>The generations that the value depends on. No caller joins this load after one of them is invalidated.</summary>
+    /// <summary>The generations (versions) of the value's key and tags. No caller joins this load after one of them is invalidated.</summary>
     public Dependency[] Dependencies { get => _dependencies; set => _dependencies = value; }
 
     /// <summary>Adds a caller, unless all earlier callers have cancelled.</summary>

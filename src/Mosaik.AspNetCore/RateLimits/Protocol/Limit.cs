@@ -97,7 +97,7 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
 /// <summary>An immutable record of the permits consumed for one limit and key. The default value is a full bucket.</summary>
 /// <param name="End">The time at which all permits are replenished.</param>
 /// <param name="Count">
-/// For a window, the permits that are replenished at End. For a token bucket, the amount by which End was rounded up.
+/// For a window, the permits that are replenished at End. For a token bucket, End's round-up error, in 1/Parts of a tick.
 /// </param>
 /// <param name="Earlier">For a window, the segments that are replenished before End, in ascending order.</param>
 [StructLayout(LayoutKind.Auto)]

@@ -44,7 +44,8 @@ internal sealed partial class ConsumerDriver<T>
     }
 
     /// <summary>
-    /// Called when the application frees queue space that a subscription was waiting for. Producers are notified at most once a second.
+    /// Called when the application frees queue space that a subscription was waiting for. Schedules a progress report, which shows the
+    /// producers that the application is still reading. Reports are sent at most once a second.
     /// </summary>
     public void OnQueueSpaceFreed()
     {
@@ -173,7 +174,8 @@ internal sealed partial class ConsumerDriver<T>
     }
 
     /// <summary>
-    /// Treats this node as a candidate while it produces the stream, if IncludeOwnNode is set. The catalog contains only other nodes.
+    /// Treats this node as a candidate while it produces the stream, if IncludeOwnNode is set. Otherwise, logs once that the local producer
+    /// is ignored. The catalog contains only other nodes.
     /// </summary>
     private void EvaluateLocalNode(PeerUpdateSubscription rttFeed)
     {
@@ -196,8 +198,8 @@ internal sealed partial class ConsumerDriver<T>
     /// <summary>Evaluates a candidate's current peer entry and round-trip time, and starts, updates or stops its subscription.</summary>
     private void Evaluate(PeerId id, bool contentChanged, bool restarted, PeerUpdateSubscription rttFeed)
     {
-        // If Find returns a peer that Catalog.Get hides, the peer exceeds the round-trip time limit. If Find returns null, the peer's entry
-        // is stale, and discovery will report its removal.
+        // If FindPeer returns a peer that Catalog.Get hides, the peer exceeds the round-trip time limit. If FindPeer returns null, the
+        // peer's entry is stale, and discovery will report its removal.
         var peer = Context.FindPeer(id);
         var isWithinRttLimit = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null;
         var verdict = peer is null ? default : Rules.Evaluate(peer.Entry, peer.Rtt);

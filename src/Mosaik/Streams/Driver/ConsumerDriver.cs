@@ -160,7 +160,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     /// <summary>Queues a message without waiting. Returns false if there is no space.</summary>
     /// <param name="delivery">The message.</param>
-    /// <param name="allowReadAhead">Whether the producer disconnects slow consumers, in which case the queue may exceed its size.</param>
+    /// <param name="allowReadAhead">Whether the queue may exceed its size. Set for producers that disconnect slow consumers.</param>
     public bool TryDeliver(Delivery<T> delivery, bool allowReadAhead)
     {
         if (Queue.TryPost(delivery))

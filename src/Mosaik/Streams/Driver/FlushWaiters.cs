@@ -15,7 +15,7 @@ internal sealed class FlushWaiters(TaskScheduler scheduler)
     /// <summary>The number of distinct positions being waited for.</summary>
     public int Count => _entries.Count;
 
-    /// <summary>Completes when the subscription's first <paramref name="position"/> messages have been written.</summary>
+    /// <summary>Returns a completion that is set when the subscription's first <paramref name="position"/> messages have been written.</summary>
     public Completion GetOrAddWaiter(long position)
     {
         if (_entries.Count == 0 || _lastEntry.Position != position)

@@ -284,7 +284,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns whether the producer's message layout is compatible. A producer that sends no layout is assumed to be compatible.
+    /// Returns whether the producer's message layout (schema) is compatible, switching to a fallback codec if necessary. A producer that
+    /// sends no layout is assumed to be compatible.
     /// </summary>
     private bool CheckLayoutCompatibility(ReadOnlySpan<byte> layoutBlock)
     {

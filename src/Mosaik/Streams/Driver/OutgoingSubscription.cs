@@ -50,7 +50,9 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <param name="core">The fan-out to register with.</param>
     /// <param name="requestedStreamId">The stream id that the consumer requested.</param>
     /// <param name="criteria">The consumer's filter.</param>
-    /// <param name="filterIndex">The filter's index in the producer's criteria table, if the producer evaluates it.</param>
+    /// <param name="filterIndex">
+    /// The filter's index in the producer's criteria table, or <c>NoFilter</c> if the producer does not filter.
+    /// </param>
     public OutgoingSubscription(
         ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore core, StreamId requestedStreamId, Criteria criteria, int filterIndex)
     {

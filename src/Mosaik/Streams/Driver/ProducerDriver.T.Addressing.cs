@@ -8,8 +8,8 @@ internal sealed partial class ProducerDriver<T>
     private int _queuedAddressedSends;
 
     /// <summary>
-    /// Sends a message to selected subscriptions, and completes once the message is buffered. The send may overtake queued sends to other
-    /// recipients, so that a consumer with a full buffer does not block the other consumers.
+    /// Sends a message to selected subscriptions, identified by their backlogs (outgoing queues), and completes once it is buffered. The
+    /// send may overtake queued sends to other recipients, so that a consumer with a full buffer does not block the others.
     /// </summary>
     public ValueTask SendToAsync(List<Backlog> recipients, T message, ProducerHandle handle)
     {

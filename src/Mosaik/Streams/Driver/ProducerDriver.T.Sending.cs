@@ -195,7 +195,7 @@ internal sealed partial class ProducerDriver<T>
                 RecordMissed(subscription.ConsumerId, subscription.UpdateDropped());
     }
 
-    /// <summary>Applies the side effects of a publish. The caller must not hold the lock.</summary>
+    /// <summary>Wakes the writers after a publish, and reports skipped or undelivered messages. The caller must not hold the lock.</summary>
     private void ApplyEffects(ref PublishEffects effects, T message)
     {
         effects.Apply();
@@ -289,7 +289,7 @@ internal sealed partial class ProducerDriver<T>
             _context.RecordEvent(new NodeEvent(NodeEventKind.TooSlow, consumer) { Subject = StreamId, SubjectName = StreamId.Name ?? "" });
     }
 
-    /// <summary>The encoded message layout that is appended to the handshake. It is empty if the codec has no layout.</summary>
+    /// <summary>The encoded message layout (schema) that is appended to the handshake. Empty if there is none or it is too large.</summary>
     public byte[] LayoutBlock => field ??= EncodeLayout();
 
     private byte[] EncodeLayout()

@@ -32,7 +32,9 @@ internal abstract class ProducerDriver
     /// <param name="peer">The consumer's node.</param>
     /// <param name="requestedStreamId">The stream id that the consumer requested, which the response must repeat.</param>
     /// <param name="criteria">The consumer's filter.</param>
-    /// <param name="isAddressable">Whether the consumer sent <see cref="StreamHandshake.AddressingMarker"/>.</param>
+    /// <param name="isAddressable">
+    /// Whether the consumer supports messages to selected recipients (<see cref="StreamHandshake.AddressingMarker"/>).
+    /// </param>
     public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable);
 
     /// <summary>Rejects further messages and consumers, and fails all waiting sends.</summary>

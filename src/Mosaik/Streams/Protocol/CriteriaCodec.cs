@@ -82,7 +82,7 @@ internal static class CriteriaCodec
     {
         var start = reader.Position;
         var member = reader.ReadString(int.MaxValue);
-        reader.Require(reader.Position - start <= Criteria.MaxMemberBytes + 2);
+        reader.Require(reader.Position - start <= Criteria.MaxMemberBytes + 2); // the length prefix has up to 2 bytes
         var condition = reader.ReadUInt32(VariantCount - 1) == AnyOfVariant
             ? new Criterion { Member = member, AnyOf = [.. reader.ReadList(Criteria.MaxValues, ReadValue)] }
             : new Criterion { Member = member, From = ReadBound(ref reader), To = ReadBound(ref reader) };

@@ -2,7 +2,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>One compiled filter condition.</summary>
+/// <summary>One compiled filter condition on a field or property (member) of a message.</summary>
 internal abstract class MemberMatcher<T>
 {
     /// <summary>Returns whether the message satisfies the condition. The member's getter is user code and may throw.</summary>

@@ -5,7 +5,7 @@ namespace Mosaik.Streams.Protocol;
 /// <summary>Combines predicates on peers.</summary>
 internal static class PeerPredicate
 {
-    /// <summary>Returns the logical AND of two predicates. A null predicate is ignored.</summary>
+    /// <summary>Returns the logical AND of two predicates, or only <paramref name="second"/> if <paramref name="first"/> is null.</summary>
     public static Func<PeerInfo, bool> And(Func<PeerInfo, bool>? first, Func<PeerInfo, bool> second)
     {
         ArgumentNullException.ThrowIfNull(second);

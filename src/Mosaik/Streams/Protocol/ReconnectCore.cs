@@ -23,7 +23,7 @@ internal enum SubscriptionEndReason
     /// <summary>The producer closed with an application code.</summary>
     ClosedByPeer,
 
-    /// <summary>The producer's handshake response named another network or stream, or a message could not be decoded.</summary>
+    /// <summary>This consumer rejected the producer: its handshake response was invalid, or a message could not be decoded.</summary>
     Refused,
 
     /// <summary>The measured round-trip time makes the producer ineligible. No attempt follows until it is eligible again.</summary>

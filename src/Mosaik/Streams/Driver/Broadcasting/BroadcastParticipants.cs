@@ -6,7 +6,7 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// <summary>
 /// Tracks which of the peers that advertise a broadcast in the catalog have connected to this node
 /// (docs/protocol/streams.md#joining-and-leaving). This lets a node without listeners determine whether it is alone or its peers are still
-/// connecting. There is one entry per advertising peer. Thread-safe.
+/// connecting. State is kept for each advertising peer. Thread-safe.
 /// </summary>
 internal sealed class BroadcastParticipants(StreamContext context, StreamId stream, PeerRules rules)
 {

@@ -16,7 +16,7 @@ internal sealed class BroadcastRouter
 {
     private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long this node keeps renewing its leases after it last published to a topic.</summary>
+    /// <summary>How long this node keeps renewing its leases after it last published to a topic or looked up its subscribers.</summary>
     private static readonly TimeSpan LeaseRenewalWindow = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
@@ -246,7 +246,10 @@ internal sealed class BroadcastRouter
         }
     }
 
-    /// <summary>A connection on which this node sends.</summary>
+    /// <summary>
+    /// A connection on which this node sends. <c>IsAddressable</c> is false for a peer on an earlier release. <c>Route</c> holds the copy
+    /// of the peer's subscriptions.
+    /// </summary>
     internal sealed record SendingLink(Link Link, Backlog Backlog, bool IsAddressable, RouteCore Route);
 
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>
