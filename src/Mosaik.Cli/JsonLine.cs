@@ -10,7 +10,10 @@ internal static class JsonLine
 {
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>Formats an object with the given properties, omitting null values.</summary>
+    /// <summary>
+    /// Formats an object, omitting null values. A name such as "node.reason" is a key of <see cref="FormerNames"/>: its value is written
+    /// under both the current and the former property name.
+    /// </summary>
     public static string Format(params ReadOnlySpan<(string Name, object? Value)> properties)
     {
         using var buffer = new MemoryStream();

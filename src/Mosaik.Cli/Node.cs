@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>The local node of a CLI command. It shuts down gracefully when the command finishes.</summary>
+/// <summary>The context of a running CLI command: its command line, settings and local node. The node stops when the command finishes.</summary>
 internal sealed class Node
 {
     private const string DataDirectoryOptionName = "NetworkOptions.DataDirectory";

@@ -17,7 +17,7 @@ internal static class SeedDiagnostics
     /// <summary>Short, because the command has already timed out. It only has to catch immediate errors, such as a wrong key.</summary>
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>The message has the probe result for each <c>--peer</c>, or explains how to add a seed node.</summary>
+    /// <summary>Creates an error that has the probe result for each <c>--peer</c>, or explains how to add a seed node.</summary>
     public static async Task<ToolException> CreateNoPeersErrorAsync(Node node, TimeSpan waitTime, CancellationToken cancellation)
     {
         var settings = node.Settings;

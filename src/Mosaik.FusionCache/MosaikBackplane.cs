@@ -95,7 +95,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         }
     }
 
-    /// <summary>Catches all exceptions, because FusionCache's parser can throw any type for malformed input.</summary>
+    /// <summary>Returns null for a malformed message. Catches all exceptions, because FusionCache's parser can throw any type.</summary>
     private BackplaneMessage? Parse(Subscription subscription, byte[] bytes)
     {
         try

@@ -111,6 +111,7 @@ public sealed class SimulatedWorld : IDisposable
     private static bool IsCloudUrl(string? url) =>
         url is not null && url.Contains("://", StringComparison.Ordinal) && !url.Contains("file://", StringComparison.OrdinalIgnoreCase);
 
+    /// <summary>Uses a custom clock only if its timestamps show that it is based on the virtual clock.</summary>
     private TimeProvider SelectClock(TimeProvider? customClock) =>
         customClock is not null && customClock != Time && (customClock.GetTimestamp(), customClock.TimestampFrequency) == (Time.GetTimestamp(), Time.TimestampFrequency)
             ? new HostClock(Time, customClock)

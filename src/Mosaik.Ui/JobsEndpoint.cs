@@ -8,7 +8,8 @@ using Mosaik.Monitoring.Protocol.Presentation;
 namespace Mosaik.Ui;
 
 /// <summary>
-/// Serves jobs and schedules to the dashboard. Reads are local, so they need no quorum and never raise a queue's feature level.
+/// Serves jobs and schedules to the dashboard. Reads are local, so they need no quorum and never raise a queue's feature level (the
+/// protocol version that its members must support).
 /// </summary>
 internal static class JobsEndpoint
 {

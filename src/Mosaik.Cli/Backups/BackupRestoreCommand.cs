@@ -90,7 +90,8 @@ internal static class BackupRestoreCommand
             : session.FindBlocker(leader);
         var (plan, rejectionReason) = blocker is null ? await session.Client.PlanRestoreAsync(leader, time, cancellation) : (null, blocker);
 
-        // With --all, a group that was first written later must become empty. For a named group, such a time is almost always a mistake.
+        // Time 0 means that the group's first backup is later than the target. With --all, such a group must become empty. For a named
+        // group, such a time is almost always a mistake.
         return plan is { Time: 0, ExclusionReason: null } && !session.Node.ParseResult.GetValue(AllOption)
             ? new RestoreStep(leader, null, "the time precedes its first backup; check the time zone, and see 'mosaik backup list'")
             : new RestoreStep(leader, plan, rejectionReason);

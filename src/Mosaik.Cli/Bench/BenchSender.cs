@@ -4,7 +4,8 @@ using Mosaik.Streams;
 namespace Mosaik.Cli.Bench;
 
 /// <summary>
-/// Sends benchmark messages as fast as the receiver reads, or on a fixed (open-loop) schedule. A warm-up precedes the measurement.
+/// Sends benchmark messages on a fixed (open-loop) schedule, or as fast as the receiver reads if the rate is 0. A warm-up (phase 0)
+/// precedes the measurement.
 /// </summary>
 internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
 {

@@ -9,9 +9,9 @@ namespace Mosaik.Cli.Collections;
 
 /// <summary>
 /// Discovers the types and safety mode of a collection or work queue from the announcements that its members publish
-/// (docs/protocol/definitions.md#announcements).
+/// (docs/protocol/definitions.md#announcements). A shape is a collection's kind and types. A base id is a group id without the safety mode.
 /// </summary>
-/// <param name="node">The command's node.</param>
+/// <param name="node">The running command and its node.</param>
 /// <param name="name">The name of the collection.</param>
 /// <param name="assumedShape">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
 /// <param name="isExplicit">

@@ -37,7 +37,8 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
             : null;
 
     /// <summary>
-    /// Converts an item's serialized fields to an export row. Every entry of <see cref="Types"/> must be a <see cref="RawType"/>.
+    /// Converts an item to an export row. The item has one serialized part per type; any further parts are JSON objects with extra fields.
+    /// Every entry of <see cref="Types"/> must be a <see cref="RawType"/>.
     /// </summary>
     public TextRow ToRow(ExportedItem item) => new(
     [

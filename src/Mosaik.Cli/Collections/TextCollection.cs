@@ -51,7 +51,9 @@ internal sealed record TextField(string Name, string Text, string Json)
     /// </summary>
     public bool IsStructured { get; init; }
 
-    /// <summary>Returns the expiration field of a table row, or no field if the row never expires.</summary>
+    /// <summary>
+    /// Returns a table row's expiration field, or an "ephemeral" field if a session owns the row, or no field if it never expires.
+    /// </summary>
     public static TextField[] CreateExpiryFields(TableItem row) => row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : CreateExpiryFields(row.ExpiresAt);
 
     /// <summary>Returns the expiration field for a Unix time in milliseconds, where 0 means never.</summary>

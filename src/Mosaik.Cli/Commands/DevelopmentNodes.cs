@@ -4,7 +4,10 @@ using Mosaik.Hosting.Settings;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary>Connects a command that names no peer to the development node of the project or solution in the working directory.</summary>
+/// <summary>
+/// Connects a command that names no peer to a development node: a local run of the project or solution in the working directory, which
+/// records its address in a <see cref="DevelopmentNodeFile"/>.
+/// </summary>
 internal static class DevelopmentNodes
 {
     private const int MaxDepth = 3, MaxDirectories = 2000;
@@ -61,7 +64,7 @@ internal static class DevelopmentNodes
         try
         {
             var node = DevelopmentNodeFile.Parse(File.ReadAllText(Path.Combine(directory.FullName, DevelopmentNodeFile.FileName)));
-            using var process = node is null ? null : Process.GetProcessById(node.ProcessId);
+            using var process = node is null ? null : Process.GetProcessById(node.ProcessId); // throws if it has exited
             return node;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)

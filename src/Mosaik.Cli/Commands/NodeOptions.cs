@@ -235,7 +235,7 @@ internal static class NodeOptions
             result.AddError($"{result.Option.Name} must not be empty");
     }
 
-    /// <summary>The option's value is null if it is omitted.</summary>
+    /// <summary>Creates a duration option, whose value is null if it is omitted.</summary>
     public static Option<TimeSpan?> CreateDurationOption(string name, string description) => new(name)
     {
         HelpName = "DURATION",
@@ -259,7 +259,7 @@ internal static class NodeOptions
     public static TimeSpan? TryGetDuration(CommandResult result, Option<TimeSpan?> option) =>
         result.GetResult(option)?.Tokens is [var token] && DurationText.TryParse(token.Value, out var duration) ? duration : null;
 
-    /// <summary>Names are validated because they are hashed into ids, so a stray character would silently change the id.</summary>
+    /// <summary>Parses and validates a name. Names are hashed into ids, so a stray character would silently change the id.</summary>
     public static string ParseName(ArgumentResult result) => ParseValue(result, result.Tokens[0].Value, SettingText.Read); // the option requires one value
 
     /// <summary>Applies the rules of <see cref="ParseName"/> to each value of a repeated option.</summary>

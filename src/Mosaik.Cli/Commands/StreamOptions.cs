@@ -24,7 +24,9 @@ internal static class StreamOptions
         Description = "Prints statistics to stderr on exit, in total and for each peer that is still connected.",
     };
 
-    /// <summary>The caller adds <c>--network</c> and <c>--stream</c> separately, so that the help lists them first.</summary>
+    /// <summary>
+    /// Adds the shared options. The caller adds <c>--network</c> and <c>--stream</c> separately, so that the help lists them first.
+    /// </summary>
     public static void AddTo(Command command)
     {
         command.Options.Add(PeerTags);

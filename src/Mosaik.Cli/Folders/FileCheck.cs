@@ -9,7 +9,9 @@ namespace Mosaik.Cli.Folders;
 /// <param name="Description">A description of the content, or of the corruption.</param>
 internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string Description)
 {
-    /// <summary>Includes the older snapshots and segments, which a node reads only if the newest snapshot is corrupted.</summary>
+    /// <summary>
+    /// Verifies all files, including the older snapshots and segments, which a node reads only if the newest snapshot is corrupted.
+    /// </summary>
     public static IEnumerable<FileCheck> CheckAll(FrozenFolder folder)
     {
         foreach (var name in folder.List(FrozenFolder.SnapshotExtension))

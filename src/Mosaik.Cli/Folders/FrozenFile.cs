@@ -67,6 +67,6 @@ internal sealed class FrozenFile : IDiskFile
 
     public void Dispose()
     {
-        // FrozenFolder.OpenFile returns the same instance on every call, so the instance must remain usable.
+        // FrozenDirectory.OpenFile returns the same instance on every call, so the instance must remain usable.
     }
 }

@@ -53,7 +53,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     public static FrozenFolder CaptureTextFile(string path, string name) =>
         new(path, ReadText(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [], []);
 
-    /// <summary>Whether the name identifies a log segment or a snapshot.</summary>
+    /// <summary>Whether the name identifies a log segment or a snapshot: 16 hexadecimal digits and an extension.</summary>
     public static bool IsJournalFile(string name) =>
         name.Length > 16 && name[16..] is SegmentExtension or SnapshotExtension && name[..16].All(char.IsAsciiHexDigitLower);
 

@@ -11,7 +11,7 @@ namespace Mosaik.Cli.Folders;
 /// <param name="Id">The group.</param>
 /// <param name="Metadata">The group's metadata.</param>
 /// <param name="Safety">The parsed safety mode.</param>
-/// <param name="Log">The log entries after the snapshot, which are readable while the folder is open.</param>
+/// <param name="Log">The log entries after the snapshot, which are readable while the <see cref="FrozenFolder"/> is open.</param>
 /// <param name="RestoredState">The term, commit index and snapshot.</param>
 internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety, ILogStore Log, RestoredLog RestoredState)
 {

@@ -65,8 +65,7 @@ internal static class ExportCommand
 
     private static ExportedState RebuildState(StoredGroup group, OfflineReplica replica, bool agreesOnTime, CancellationToken cancellation)
     {
-        // If the group has a replicated clock (agreesOnTime), the first snapshot chunk holds the clock's time, and each command starts with
-        // a timestamp.
+        // If the group has a replicated clock, the first snapshot chunk holds the clock's time, and each command starts with a timestamp.
         var clock = new AgreedClock();
         Replay(group, (chunks, _) => Load(new(chunks)), agreesOnTime ? Apply : command => replica.Apply(command, 0), cancellation);
         return replica.Export();
@@ -87,8 +86,8 @@ internal static class ExportCommand
         }
     }
 
-    // Replays the whole log, including the entries after the stored commit index, because that index may lag behind the acknowledged
-    // writes. A backup includes the same entries.
+    // Replays the whole log, because the stored commit index may lag behind the acknowledged writes. A backup includes the same entries. A
+    // snapshot with IsEntries holds log entries instead of state. With a voter set, each entry starts with an EntryKind byte.
     private static void Replay(
         StoredGroup group, Action<IEnumerable<ReadOnlyMemory<byte>>, LogCursor> restore, Action<ReadOnlySpan<byte>> apply, CancellationToken cancellation)
     {

@@ -7,7 +7,8 @@ using Mosaik.Jobs.Protocol;
 
 namespace Mosaik.Cli.Jobs;
 
-// The commands that find, cancel, requeue and purge jobs, and that restrict the assignment of jobs.
+// The commands that find, cancel, requeue and purge jobs, and that restrict the assignment of jobs. A job in a state after
+// JobState.DeadLetter has finished and left the queue. Job number 0 selects all jobs in a state.
 internal static partial class JobsCommand
 {
     private static readonly Argument<string> IdArgument = GroupCommands.CreateNonEmptyArgument("ID", "The id that the application has given the job.");
@@ -51,7 +52,7 @@ internal static partial class JobsCommand
     }
 
     // The replica has just caught up with the leader, so a local read is current. Unlike a leader query, it does not raise the queue's
-    // feature level.
+    // feature level (the protocol version that its members must support).
     private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(table => JobQueries.FindStatus(table, id))
         ?? throw new ToolException($"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
 

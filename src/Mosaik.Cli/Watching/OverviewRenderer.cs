@@ -7,7 +7,10 @@ using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Watching;
 
-/// <summary>Renders a view of the network for a terminal of any size: the problems first, then the tables.</summary>
+/// <summary>
+/// Renders a view of the network for a terminal of any size: the problems first, then the tables. The number beside each column title is
+/// its rank: a narrow terminal drops the highest rank first.
+/// </summary>
 internal static class OverviewRenderer
 {
     private const string Unknown = "-";

@@ -4,8 +4,9 @@ using Microsoft.EntityFrameworkCore;
 namespace Mosaik.EntityFrameworkCore.Driver;
 
 /// <summary>
-/// The two tables of an outbox. Their entities are property bags, because lazy-loading proxies and compiled models cannot use internal
-/// classes. Applications have these names in their migrations, so the names must not change.
+/// The two tables of an outbox: the pending jobs (rows), and one cursor per queue, which holds the outbox's id (<c>Source</c>) and
+/// identifies the last acknowledged batch (<c>Token</c>). Their entities are property bags, because lazy-loading proxies and compiled
+/// models cannot use internal classes. Applications have these names in their migrations, so the names must not change.
 /// </summary>
 internal static class OutboxSchema
 {

@@ -7,7 +7,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.EntityFrameworkCore.Driver;
 
-/// <summary>Runs the forwarder of one context type, and adds the <see cref="OutboxWriter"/> to the options of those contexts.</summary>
+/// <summary>
+/// Runs the forwarder of one <c>DbContext</c> type, which moves committed jobs from the outbox table to their work queues. Also adds the
+/// <see cref="OutboxWriter"/> to the options of those contexts.
+/// </summary>
 internal sealed class OutboxService<TContext> : EagerBackgroundService, IHostedLifecycleService, IDbContextOptionsConfiguration<TContext>
     where TContext : DbContext
 {

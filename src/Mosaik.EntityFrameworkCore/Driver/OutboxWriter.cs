@@ -10,8 +10,8 @@ using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
 namespace Mosaik.EntityFrameworkCore.Driver;
 
 /// <summary>
-/// Adds outbox rows to contexts, and wakes the forwarder when a context has committed such rows. The forwarder's poll finds the rows of a
-/// transaction that is committed outside EF Core.
+/// Adds outbox rows to contexts, and wakes the forwarder, which moves the rows to their work queues, when a context has committed them. The
+/// forwarder's poll finds the rows of a transaction that is committed outside EF Core.
 /// </summary>
 internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder Forwarder)> outbox) : ISaveChangesInterceptor, IDbTransactionInterceptor
 {

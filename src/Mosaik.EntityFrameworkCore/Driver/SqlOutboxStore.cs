@@ -10,7 +10,10 @@ using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
 
 namespace Mosaik.EntityFrameworkCore.Driver;
 
-/// <summary>Reads and deletes the rows of an outbox through the application's context, with a new service scope for each call.</summary>
+/// <summary>
+/// Reads and deletes the rows of an outbox through the application's context, with a new service scope for each call. A forwarder moves the
+/// rows to work queues. A row's address identifies its queue, and each queue has a cursor that changes with every acknowledged batch.
+/// </summary>
 internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext node) : IOutboxStore
 {
     // The last hyphen of a cluster id and the 12 random digits after that hyphen.

@@ -8,7 +8,7 @@ namespace Mosaik.Orleans.Driver;
 /// <summary>Reads and validates the options that are common to all Orleans providers.</summary>
 internal static class ProviderSettings
 {
-    /// <summary>Applies a provider's configuration section. Aspire adds <c>ServiceKey</c> and <c>ConnectionName</c> to each.</summary>
+    /// <summary>Applies a provider's configuration section. Allows <c>ServiceKey</c> and <c>ConnectionName</c>, which Aspire adds.</summary>
     public static (ReplicationOptions Shared, TimeSpan Timeout, string? NodeKey) Read(
         IConfigurationSection section, ReplicationOptions replication, TimeSpan timeout, string? nodeKey, params string[] additionalKeys) => (
         new SettingsSection(section).Bind(replication, [.. additionalKeys, "Timeout", "NodeKey", "ProviderType", "ServiceKey", "ConnectionName"]),

@@ -33,7 +33,9 @@ public sealed record TdxMeasurements
         static (id, register) => id.Derive(
             register.Value is { } value ? Convert.FromHexString(value) : Enumerable.Repeat(register.Filler, RegisterLength).ToArray()));
 
-    /// <summary>The registers. If a register is not set, its filler byte is hashed into <see cref="Signature"/> in place of the value.</summary>
+    /// <summary>
+    /// The registers. <see cref="Signature"/> is a fingerprint of their values, in which the filler byte stands for an unset register.
+    /// </summary>
     private (string Name, string? Value, byte Filler)[] Registers =>
         [("MRTD", Mrtd, 9), ("RTMR0", Rtmr0, 1), ("RTMR1", Rtmr1, 2), ("RTMR2", Rtmr2, 3), ("RTMR3", Rtmr3, 4)];
 

@@ -73,13 +73,14 @@ public sealed class TdxQuote
     /// <returns>False if the bytes are not a supported quote or are truncated.</returns>
     public static bool TryParse(ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out TdxQuote? quote)
     {
+        // The certification data and a version 5 body each follow 6 bytes: a 16-bit type and a 32-bit size.
         const int minSignatureDataBytes = SignatureBytes + KeyBytes + 6;
         quote = null;
         if (bytes.Length < HeaderBytes + 6 || ReadUInt16(bytes, 2) != EcdsaP256 || ReadUInt32(bytes, 4) != TeeTdx)
             return false;
         var (bodyOffset, bodyBytes) = (ReadUInt16(bytes, 0), ReadUInt16(bytes, HeaderBytes), ReadUInt32(bytes, HeaderBytes + 2)) switch
         {
-            (4, _, _) => (HeaderBytes, BodyBytes),
+            (4, _, _) => (HeaderBytes, BodyBytes), // (version, body type, body size)
             (5, 2, BodyBytes) => (HeaderBytes + 6, BodyBytes),
             (5, 3, Tdx15BodyBytes) => (HeaderBytes + 6, Tdx15BodyBytes),
             _ => (0, 0),

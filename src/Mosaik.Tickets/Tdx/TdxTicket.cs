@@ -57,6 +57,7 @@ public sealed class TdxTicket
             throw new ArgumentOutOfRangeException(nameof(expiration), "The expiration must be in the future.");
         var binding = new Binding(node.Id, node.NetworkId, node.StartedAt, now, expiration);
         var bytes = getQuote([.. binding.Digest.AsSpan(), .. new byte[UniqueId.Length]]);
+        // 256 bytes are reserved for the fields after the quote.
         if (bytes is not { Length: < MaxBytes - 256 } || !TdxQuote.TryParse(bytes, out var quote) || !binding.MatchesReportData(quote))
             throw new FormatException(
                 "The callback did not return a version 4 or 5 TDX quote that contains the requested report data.");
