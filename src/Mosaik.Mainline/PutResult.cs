@@ -17,7 +17,7 @@ internal enum PutResult
     /// </summary>
     Conflict,
 
-    /// <summary>No node accepted the item.</summary>
+    /// <summary>No node accepted the item: all queries timed out or failed with an unlisted error, or no node was found.</summary>
     Timeout,
 
     /// <summary>The value is too long; nothing was sent.</summary>

@@ -37,7 +37,8 @@ public enum PostcardError
     TooDeep = 9,
 
     /// <summary>
-    /// A collection of zero-size elements has a count above <see cref="PostcardReader.MaxEmptyElements"/>.
+    /// A byte sequence exceeds the caller's maximum length, or a collection has too many zero-size elements (see
+    /// <see cref="PostcardReader.MaxEmptyElements"/>).
     /// </summary>
     TooLarge = 10,
 

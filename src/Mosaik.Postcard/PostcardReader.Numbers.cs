@@ -172,7 +172,8 @@ public ref partial struct PostcardReader
     }
 
     // With at least 8 bytes left, decode the varint from one 64-bit word: find the first byte without a continuation bit, and pack the
-    // 7-bit groups. Longer varints, and those near the end of the input, are decoded byte by byte.
+    // 7-bit groups. Longer varints, and those near the end of the input, are decoded byte by byte. A varint of maxBytes bytes overflows its
+    // integer type if its last byte exceeds lastByteMax.
     private bool TryReadVarint(int maxBytes, byte lastByteMax, out ulong value)
     {
         var remaining = _input[_position..];

@@ -245,6 +245,7 @@ public ref partial struct PostcardWriter
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static int PutVarint(ref byte destination, ulong value)
     {
+        // The bit count divided by 7 and rounded up, computed without a division.
         var length = ((BitOperations.Log2(value | 1) * 9) + 73) >> 6;
         var word = SpreadSevenBitGroups(value & ((1UL << 56) - 1));
         if (length <= 8)

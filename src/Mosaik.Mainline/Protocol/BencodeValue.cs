@@ -37,10 +37,10 @@ internal abstract record BencodeValue
         /// <summary>Returns the integer for the key, or null if the key is missing or has another type.</summary>
         public long? GetInteger(string key) => Items.GetValueOrDefault(key) is Integer { Value: var value } ? value : null;
 
-        /// <summary>Adds the byte string unless it is null.</summary>
+        /// <summary>Adds the byte string in place unless it is null, and returns this dictionary.</summary>
         public Dictionary With(string key, ReadOnlyMemory<byte>? value) => value is { } bytes ? With(key, new Bytes(bytes)) : this;
 
-        /// <summary>Adds the integer unless it is null.</summary>
+        /// <summary>Adds the integer in place unless it is null, and returns this dictionary.</summary>
         public Dictionary With(string key, long? value) => value is { } number ? With(key, new Integer(number)) : this;
 
         public Dictionary With(string key, BencodeValue value)

@@ -323,5 +323,6 @@ internal sealed partial class DhtCore
             ? new MutableItem(key, lookup.Salt, sequence, value.ToArray(), signature.ToArray())
             : null;
 
+    // Operation is the Lookup or Publication that sent the query, or null for a ping.
     private sealed record Request(IPEndPoint To, object? Operation);
 }

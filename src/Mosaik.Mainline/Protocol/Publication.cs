@@ -1,6 +1,9 @@
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>Tracks the put queries for one item and combines their responses into a result.</summary>
+/// <summary>
+/// Tracks the put queries for one item and combines their responses into a result. If a majority reports the same conflict, the publication
+/// fails immediately. Otherwise it succeeds if any node has stored the item once all queries have completed.
+/// </summary>
 internal sealed class Publication(MutableItem item, long? cas)
 {
     private int _sentCount;

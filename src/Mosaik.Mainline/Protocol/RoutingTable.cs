@@ -13,7 +13,7 @@ internal sealed class RoutingTable(NodeId localId)
 
     public static readonly TimeSpan StaleTimeout = TimeSpan.FromMinutes(15);
 
-    private readonly List<Entry>[] _buckets = [.. Enumerable.Range(0, 161).Select(static _ => new List<Entry>())]; // least recently seen first
+    private readonly List<Entry>[] _buckets = [.. Enumerable.Range(0, 161).Select(static _ => new List<Entry>())]; // one per distance bit length, 0 to 160; least recently seen first
 
     public NodeId LocalId { get; } = localId;
 

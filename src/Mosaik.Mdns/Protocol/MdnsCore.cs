@@ -57,7 +57,10 @@ internal sealed class MdnsCore
     /// <summary>The number of other nodes known on this interface. The minimum is 1, because delays are multiplied by this value.</summary>
     public int NodeCount => Math.Max(1, _knownNodes.Count);
 
-    /// <summary>Returns how long an announcement received at <paramref name="now"/> stays valid.</summary>
+    /// <summary>
+    /// Returns how long an announcement received at <paramref name="now"/> stays valid. With two responses per query, a node responds about
+    /// every NodeCount / 2 queries, so the factor 1.5 covers three such periods.
+    /// </summary>
     public TimeSpan GetAnnouncementLifetime(TimeSpan now)
     {
         var lifetime = (IsActive(now) ? MeanActiveInterval : MeanIdleInterval) * (1.5 * NodeCount);

@@ -9,7 +9,8 @@ namespace Mosaik.Postcard.Building;
 internal sealed partial class ConverterBuilder
 {
     // Computed properties are not serialized. A property that stores a value but cannot be set is rejected, because the value would be
-    // lost. If metadata does not show whether a property is computed, ProbingConverter checks for data loss during serialization.
+    // lost. If metadata does not show whether a property is computed, ProbingConverter checks for data loss during serialization, with one
+    // probe per property. A "late" member is set after the constructor has run.
     public override object? VisitObject<T>(IObjectTypeShape<T> objectShape, object? state = null)
     {
         if (IsOptional(typeof(T)))

@@ -25,7 +25,10 @@ internal ref struct EncodedEntrySorter(int expectedCount)
         _entries[_recordedCount++] = new Entry(start, keyEnd - start, end - start);
     }
 
-    /// <summary>Sorts the entries written since <paramref name="start"/>, if requested, and returns the rented arrays.</summary>
+    /// <summary>
+    /// Sorts the entries written since <paramref name="start"/> unless <paramref name="keepOrder"/> is true, and returns the rented arrays
+    /// to the pool.
+    /// </summary>
     public readonly void Finish(ref PostcardWriter writer, int start, bool keepOrder = false)
     {
         if (_recordedCount != expectedCount)

@@ -163,7 +163,10 @@ internal sealed class MapReader<TKey, TValue>(
     PostcardConverter<TKey> keyConverter, PostcardConverter<TValue> value, MapOrder order)
     where TKey : notnull
 {
-    /// <summary>Holds the previously read key, so that the reader can verify that keys are in canonical (ascending) order.</summary>
+    /// <summary>
+    /// Holds the previously read key and its byte range, so that the reader can verify that keys are in canonical (ascending) order.
+    /// PreviousStart is -1 before the first key.
+    /// </summary>
     internal struct State
     {
         public int PreviousStart;

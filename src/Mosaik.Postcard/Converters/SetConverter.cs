@@ -37,6 +37,8 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> elementConverter)
 
         // Each entry also needs 12 bytes for a bucket, a hash code and a next index.
         var set = new HashSet<T>(PostcardReader.InitialCapacity(count, Unsafe.SizeOf<T>() + 12));
+
+        // The byte range of the previous element, for the order check on canonical input. It is -1 before the first element.
         int previousStart = -1, previousEnd = -1;
         for (var i = 0; i < count; i++)
         {

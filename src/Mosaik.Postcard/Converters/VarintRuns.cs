@@ -157,7 +157,10 @@ internal static partial class VarintRuns
     // The JIT folds this to a constant for each T.
     private static bool IsSigned<T>() => typeof(T) == typeof(short) || typeof(T) == typeof(int) || typeof(T) == typeof(long);
 
-    /// <summary>Loads 16 integers into 16-bit lanes. Returns false if any needs a varint of three or more bytes.</summary>
+    /// <summary>
+    /// Loads 16 integers into 16-bit lanes. Returns false if any needs a varint of three or more bytes. For that check, signed values are
+    /// shifted up by half the limit, which maps their two-byte range onto the unsigned one.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static bool TryLoad<T>(ref T source, out Vector256<ushort> lanes)
         where T : unmanaged

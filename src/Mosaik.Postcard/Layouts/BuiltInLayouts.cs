@@ -13,8 +13,8 @@ namespace Mosaik.Postcard.Layouts;
 internal static class BuiltInLayouts
 {
     /// <summary>
-    /// Values of <see cref="LayoutNode.Size"/> for a scalar. They distinguish types that share a name but accept different values, so that
-    /// the CLI can validate writes. No release compares the sizes of scalars.
+    /// For a scalar, <see cref="LayoutNode.Size"/> holds one of these variant codes, or 0, instead of a size. They distinguish types that
+    /// share a name but accept different values, so that the CLI can validate writes. No release compares them.
     /// </summary>
     public const int NullableString = 1, Utf16Char = 2, NonNullJson = 3, ObjectJson = 4, ArrayJson = 5;
 

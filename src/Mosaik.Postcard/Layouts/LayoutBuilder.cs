@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Builds a <see cref="Layout"/>, a schema with one node per type. The schema is derived from the converters, so it always matches the
-/// actual encoding.
+/// Builds a <see cref="Layout"/>, a schema with one node per type. Node 0 is reserved for the root, which lists the roles: named top-level
+/// types, such as a map's key and value. The schema is derived from the converters, so it always matches the actual encoding.
 /// </summary>
 internal sealed class LayoutBuilder
 {

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Encodes and decodes type schemas, called layouts (docs/protocol/layouts.md#encoding). Decoding rejects out-of-range type indexes and
-/// malformed nodes.
+/// Encodes and decodes type schemas, called layouts (docs/protocol/layouts.md#encoding). A member's type index is stored plus one, so that
+/// 0 means no type. Decoding rejects out-of-range type indexes and malformed nodes.
 /// </summary>
 internal static class LayoutCodec
 {
@@ -48,6 +48,8 @@ internal static class LayoutCodec
     public static Layout? Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes, PostcardForm.Canonical);
+
+        // Every node and every member takes at least 4 bytes, which bounds the counts.
         if (bytes.Length > MaxBytes || !reader.TryReadByte(out var version) || version != Version
             || !reader.TryReadCount(4, out var count) || count == 0)
             return null;

@@ -1,7 +1,8 @@
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Checks whether the schemas (layouts) of two application releases are compatible, and describes the first conflict. The rules are in
+/// Checks whether the schemas (layouts) of two application releases are compatible, and describes the first conflict. The check starts at
+/// the roles, which are the named top-level types such as "key" and "value". The rules are in
 /// docs/guides/serialization.md#changing-a-postcard-type.
 /// </summary>
 /// <remarks>The other layout is untrusted, so the traversal is iterative and its work is bounded.</remarks>
@@ -53,6 +54,8 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
             return CompareTagged(pair, localNode, otherNode);
         if (localNode.Kind == NodeKind.Record)
             return CompareRecords(pair, localNode, otherNode);
+
+        // Size is an inline array's length, which must match, or an integer's width, which may change except in a key.
         if (localNode.Kind == NodeKind.Scalar ? localNode.Name != otherNode.Name : localNode.Size != otherNode.Size && (!localNode.IsInteger || pair.Use == LayoutUse.Key))
             return DescribeTypeChange(pair);
         VisitElements(pair, localNode, otherNode);

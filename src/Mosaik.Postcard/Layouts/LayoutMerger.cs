@@ -63,7 +63,10 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
         return localType with { Members = [.. members, .. removedMembers] };
     }
 
-    /// <summary>Returns the key that identifies a member across releases.</summary>
+    /// <summary>
+    /// Returns the key that identifies a member across releases: the name of a role (a top-level type), the tag of an enum member or union
+    /// case, and otherwise the position.
+    /// </summary>
     private static (ulong Number, string Role) GetMemberKey(LayoutNode node, LayoutMember member, int position) =>
         node.Kind == NodeKind.Roles ? (0, member.Name) : (node.IsTagged ? member.Tag : (ulong)position, "");
 }

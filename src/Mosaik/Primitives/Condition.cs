@@ -139,7 +139,7 @@ public sealed class Condition
     private static ValueTask WaitForChangeAsync(in ConditionSource.Snapshot state, CancellationToken cancellationToken) =>
         state.ErrorFactory is { } error
             ? ValueTask.FromException(error())
-            : state.ChangeSignal!.WaitAsync(cancellationToken); // not null when Error is null
+            : state.ChangeSignal!.WaitAsync(cancellationToken); // not null when ErrorFactory is null
 
     private bool TryReportTransition(in ConditionSource.Snapshot state, long reportedCount)
     {

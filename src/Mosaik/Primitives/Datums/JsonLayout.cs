@@ -38,8 +38,8 @@ internal sealed class JsonLayout
 
     /// <summary>
     /// Adds a description of a JSON value type to <paramref name="keyLayout"/>, the layout of a collection's key type. The description is a
-    /// top-level item named <see cref="RoleName"/> that lists the type's enums and embeds its full schema. The full schema is omitted if the
-    /// result would exceed <paramref name="maxBytes"/>.
+    /// role (a named top-level item) called <see cref="RoleName"/> that lists the type's enums. The role's Default bytes hold the full
+    /// schema, whose root Size is the JSON depth limit. The full schema is omitted if the result would exceed <paramref name="maxBytes"/>.
     /// </summary>
     public static Layout? Extend(Layout? keyLayout, JsonTypeInfo type, int maxBytes)
     {

@@ -27,8 +27,8 @@ internal static class MemberStorage
     ];
 
     /// <summary>
-    /// Whether a member is meant to be excluded from serialization: it is transient, or it has <c>[NonSerialized]</c> or any attribute with
-    /// "Ignore" in its name.
+    /// Whether a member is meant to be excluded from serialization: it is a list of pending domain events, or it has <c>[NonSerialized]</c>
+    /// or any attribute with "Ignore" in its name.
     /// </summary>
     public static bool IsIgnored(MemberInfo member) => IsTransient(member) || member.CustomAttributes.Any(static attribute =>
         attribute.AttributeType == typeof(NonSerializedAttribute) || attribute.AttributeType.Name.Contains("Ignore", StringComparison.Ordinal));
