@@ -8,7 +8,6 @@ namespace Mosaik.FileSystem;
 /// </remarks>
 internal interface IDisk
 {
-    /// <summary>The directory's path, for log and exception messages.</summary>
     string Path { get; }
 
     /// <summary>Returns the file names in ordinal order.</summary>
@@ -20,7 +19,6 @@ internal interface IDisk
     /// <summary>Locks the directory until the result is disposed or the process exits. Returns null if it is already locked.</summary>
     IDisposable? TryLock();
 
-    /// <summary>Whether an exception means that the disk is full.</summary>
     bool IsFull(IOException error);
 
     /// <summary>Opens a subdirectory, and creates it if it is missing.</summary>

@@ -3,7 +3,6 @@ namespace Mosaik.FileSystem;
 /// <summary>An open file of an <see cref="IDisk"/>. Calls block.</summary>
 internal interface IDiskFile : IDisposable
 {
-    /// <summary>The file's size in bytes.</summary>
     long Length { get; }
 
     /// <summary>Reads at an offset. Bytes beyond the end of the file read as zeros.</summary>

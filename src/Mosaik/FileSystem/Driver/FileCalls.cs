@@ -29,6 +29,5 @@ internal abstract class FileCalls
     /// <summary>Opens a file and locks it exclusively until the handle is closed. Returns null if it is already locked.</summary>
     public abstract SafeFileHandle? TryLock(string path);
 
-    /// <summary>Whether an exception means that the disk is full.</summary>
     public abstract bool IsFull(IOException error);
 }

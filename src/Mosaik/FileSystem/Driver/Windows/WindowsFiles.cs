@@ -36,6 +36,7 @@ internal sealed partial class WindowsFiles : FileCalls
         if (error != 0)
             throw new IOException($"{Marshal.GetPInvokeErrorMessage(error)}: '{to}'", result);
 
+        // Returns false if the file is in use and the move should be retried; true after success or any other error.
         bool IsSettled()
         {
             (error, result) = MoveFile(source, target, ReplaceAndWriteThrough) ? (0, 0) : (Marshal.GetLastPInvokeError(), Marshal.GetHRForLastWin32Error());

@@ -33,7 +33,7 @@ internal sealed class DataFolder : IDisposable
         Workers = new DiskWorkers(scheduler, setup.Latency);
     }
 
-    /// <summary>The node's identity.</summary>
+    /// <summary>The node's identity key.</summary>
     public SecretKey Key { get; }
 
     public required IDisk Root { get; init; }
@@ -86,10 +86,7 @@ internal sealed class DataFolder : IDisposable
         }
     }
 
-    /// <summary>
-    /// Reserves a group's directory for exclusive use. The caller may have to wait, because a previous instance of the group on this node
-    /// can still be shutting down and writing to the directory.
-    /// </summary>
+    /// <summary>Reserves a group's directory for exclusive use. An earlier instance of the group may still be writing to it.</summary>
     /// <returns>A task that completes when the directory is free, and the action that releases the reservation.</returns>
     public (Task Free, Action Release) Reserve(GroupId group)
     {
@@ -102,10 +99,8 @@ internal sealed class DataFolder : IDisposable
         }
     }
 
-    /// <summary>The path of a group's directory, for log and exception messages.</summary>
     public string PathOf(GroupId group) => Path.Combine(Groups.Path, $"{group}");
 
-    /// <summary>Wraps an error that occurred in the directory <paramref name="path"/>, and classifies its cause.</summary>
     public StorageException ToStorageException(string path, Exception error) => new(path, error switch
     {
         JournalDamagedException => StorageProblem.Damaged,

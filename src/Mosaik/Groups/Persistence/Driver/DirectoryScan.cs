@@ -12,13 +12,13 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// </summary>
 /// <param name="Groups">The conflicting groups, plus the group being opened if it is stored too. Empty if there is no conflict.</param>
 /// <param name="SeedMembers">
-/// The last known members of the seed group, which is a stored Available group whose data can be converted to Majority mode. Empty if there
-/// is no seed group.
+/// The last known members of the seed group, or empty if there is none. The seed group is a stored group in Available mode whose data can
+/// be converted to Majority mode.
 /// </param>
-/// <param name="RelatedGroups">The ids of all other stored groups with the same key.</param>
+/// <param name="RelatedGroups">The ids of all other stored groups that have the same key or name, whether or not they conflict.</param>
 internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> Groups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
 {
-    /// <summary>Reads the directory. The call blocks.</summary>
+    /// <summary>Scans the data directory. The call blocks.</summary>
     /// <param name="data">The data directory.</param>
     /// <param name="context">The group's context.</param>
     /// <param name="local">The other groups on this node. Directories of groups that are currently open are skipped.</param>
@@ -34,6 +34,8 @@ internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> Groups, IRea
         if (conflicting.TrueForAll(r => r.Id == own.Id))
             return new DirectoryScan([], [], others);
         var groups = conflicting.ConvertAll(r => Inspect(data, r.Id, r.File));
+
+        // BaseId is the id that this group has in Available mode, and a variant is a group that differs only in its safety mode.
         var seed = groups.FindIndex(g => g.Id == own.BaseId && g.HasFlags(GroupStateFlags.Stored));
         if (own.Safety is not Safety.MajorityProfile || seed < 0 || groups.Exists(g => g.Id != own.BaseId && g.HasFlags(GroupStateFlags.Stored) && own.IsVariant(g)))
             return new DirectoryScan(groups, [], others);
@@ -43,8 +45,9 @@ internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> Groups, IRea
     }
 
     /// <summary>
-    /// Whether a directory holds this collection from before its secret was added. A strict node also detects a changed or removed secret.
-    /// Other nodes accept that, because released programs may use one name with a separate secret for each tenant.
+    /// Whether a directory holds this collection from before its secret was added. A node with the strict policy (<c>AddMosaikCluster</c>)
+    /// also detects a changed or removed secret. Other nodes allow that, because existing applications may use one name with a secret per
+    /// tenant.
     /// </summary>
     private static bool HasOtherSecret(GroupContext context, GroupFile file) =>
         (context.Definition.FamilyWithoutSecret is { } family && file.Definition == $"{family}")
@@ -56,7 +59,7 @@ internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> Groups, IRea
         if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.BaseId, safety) == id)
             return true;
 
-        // Files from earlier releases have no Definition value and were matched by group key alone. For a collection that proves a
+        // Files from earlier releases have no definition fingerprint and were matched by group key alone. For a collection that proves a
         // conflict, because the key is derived from the name. Other groups can share a key without being related.
         return file.Definition is null
             ? context.Options.Collection is not null

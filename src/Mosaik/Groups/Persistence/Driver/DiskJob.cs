@@ -11,7 +11,6 @@ internal sealed class DiskJob(Action body)
     /// <summary>Set by the group's event loop after <see cref="Run"/> has returned.</summary>
     public bool IsDone { get; set; }
 
-    /// <summary>Runs the work, and stores its exception in <see cref="Error"/>.</summary>
     public void Run()
     {
         try

@@ -34,7 +34,6 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
         workers.Start(job, OnDone);
     }
 
-    /// <summary>Marks each finished job as done, and invokes <see cref="Completed"/> for it.</summary>
     public void ProcessCompleted()
     {
         for (; _done.TryDequeue(out var job); _running--)
@@ -68,7 +67,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
         await task.ConfigureAwait(false);
     }
 
-    /// <summary>Waits until the loop is woken.</summary>
+    /// <summary>Waits until the event loop is woken or the timeout elapses.</summary>
     /// <exception cref="DiskHangsException">The group is shutting down, and the disk does not respond.</exception>
     public async ValueTask WaitAsync(TimeSpan timeout, bool isClosing = false)
     {

@@ -25,7 +25,6 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
     private int _idle;
     private bool _isClosed;
 
-    /// <summary>The number of queued jobs that will open or create a group's directory.</summary>
     public int Backlog
     {
         get

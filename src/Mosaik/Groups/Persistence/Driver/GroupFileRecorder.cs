@@ -28,13 +28,10 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
     private LogCursor? _openedAt;
     private bool _isFailing;
 
-    /// <summary>The time at which a failed write will be retried.</summary>
+    /// <summary>When a failed write will be retried, or <see cref="TimeSpan.MaxValue"/> if no retry is pending.</summary>
     public TimeSpan NextDeadline => _isFailing && _writing is null ? _retry.Deadline : TimeSpan.MaxValue;
 
-    /// <summary>
-    /// Whether a write is in flight. Journal writes are delayed meanwhile, so that log entries do not reach the disk before the metadata
-    /// that describes them.
-    /// </summary>
+    /// <summary>Whether a write is in flight. Journal writes wait for it, so that entries never reach the disk before their metadata.</summary>
     public bool IsWriting => _writing is not null;
 
     /// <summary>
@@ -45,8 +42,8 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
 
     /// <summary>
     /// Records the log position and history found when the directory was opened. A new layout is written only after the log changes,
-    /// because until then the group may still reject this release. If the rejected layout were stored, the member could not rejoin even
-    /// after a downgrade.
+    /// because until then the other members may reject it as incompatible. A member that had stored a rejected layout could not rejoin,
+    /// even after a downgrade.
     /// </summary>
     public void Start(LogCursor last, GroupHistory? history) => (_openedAt, _stored.History) = (last, history);
 

@@ -59,7 +59,6 @@ internal sealed class JournalDriver
         jobs.Completed = OnCompleted;
     }
 
-    /// <summary>The suspension of a member whose disk is full.</summary>
     public static GroupSuspension Full { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed");
 
     /// <inheritdoc cref="StorageMetrics.Totals"/>
@@ -114,7 +113,7 @@ internal sealed class JournalDriver
     /// </summary>
     /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
     /// <param name="machine">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
-    /// <param name="seed">The stored Available group that this group replaces, if any.</param>
+    /// <param name="seed">The stored group in Available mode that this Majority group replaces, if any.</param>
     /// <param name="converts">Whether to copy the data of <paramref name="seed"/> into this directory.</param>
     /// <returns>
     /// The journal, or null if the stored entries are incompatible with this release's types. In that case no file was changed.
@@ -154,7 +153,7 @@ internal sealed class JournalDriver
     }
 
     /// <summary>Handles completed jobs, or tries to recover from a full disk. Called at the start of each step.</summary>
-    /// <returns>The durable index, if a batch has completed.</returns>
+    /// <returns>The highest log index that is durable, or null if no batch has completed.</returns>
     /// <exception cref="StorageException">The disk has failed.</exception>
     public LogIndex? Advance()
     {
@@ -224,7 +223,6 @@ internal sealed class JournalDriver
     /// <inheritdoc cref="JournalCore.Reclaim"/>
     public void Reclaim() => _journal?.Core.Reclaim();
 
-    /// <summary>Wraps an error that occurred while reading this directory.</summary>
     public StorageException ToStorageException(IOException error) => _data.ToStorageException(Path, error);
 
     /// <summary>
@@ -233,10 +231,7 @@ internal sealed class JournalDriver
     /// </summary>
     public StorageException CreateStaleCopyError(string evidence) => new(Path, StorageProblem.OldCopy, new IOException($"{evidence}."));
 
-    /// <summary>
-    /// Waits for running jobs, and releases the directory. If the disk hangs, the method returns and the cleanup continues in the
-    /// background.
-    /// </summary>
+    /// <summary>Waits for running jobs and releases the directory. If the disk hangs, the cleanup continues in the background.</summary>
     /// <param name="cause">The error that stopped the member, or null if the application left the group.</param>
     public async Task CloseAsync(Exception? cause)
     {

@@ -26,7 +26,6 @@ internal readonly record struct BatchHeader(
 
     private const int ChecksumOffset = Length - sizeof(ulong);
 
-    /// <summary>The number of the next batch.</summary>
     public ulong Next => Number + BatchCount;
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAT1"u8;
@@ -89,10 +88,7 @@ internal readonly record struct BatchHeader(
         return header.BatchCount > 0;
     }
 
-    /// <summary>
-    /// Whether <paramref name="bytes"/> starts with a batch header that has this salt and number, but is too short to contain the batch's
-    /// body.
-    /// </summary>
+    /// <summary>Whether the bytes start with a header that has this salt and number, but end before the batch's body is complete.</summary>
     public static bool IsTruncated(ReadOnlySpan<byte> bytes, ulong salt, ulong number) =>
         bytes.Length >= Length && bytes.StartsWith(Magic) && BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]) == salt
         && BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]) == number

@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
 /// A substitute snapshot for state machines that do not support snapshots. It contains all log entries up to an index, and is smaller than
-/// the log segments because it has no block padding. Each piece (chunk) is encoded like the body of a journal batch.
+/// the log segments because it has no block padding. Each chunk is encoded like the body of a journal batch.
 /// </summary>
 internal sealed class EntrySnapshot(ILogStore log, LogIndex last) : ISnapshotReader
 {

@@ -17,23 +17,21 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
 {
     public const string FileName = "group";
 
+    // The spelling of each condition in the file, indexed by its enum value.
     private static readonly string[] Conditions = ["whole", "damaged", "renewed", "old-copy"];
 
     /// <summary>The name that the application gave to the collection or group; null if it is not known.</summary>
     public string? Name { get; init; }
 
-    /// <summary>The ids of the cluster in which a backup was taken. Set only in backups and in directories restored from them.</summary>
+    /// <summary>Identifies the cluster in which a backup was taken. Set only in backups and in directories restored from them.</summary>
     public string? Cluster { get; init; }
 
-    /// <summary>
-    /// A fingerprint that is equal for all groups with the same name, even if their settings differ. Null if the file was written by an
-    /// earlier release.
-    /// </summary>
+    /// <summary>Equal for all groups with the same name, even if their settings differ. Null in files from earlier releases.</summary>
     public string? Definition { get; init; }
 
     /// <summary>
-    /// A fingerprint of the name and signature of a group that is registered with the .NET host. It is used to find the directory after the
-    /// group key has changed.
+    /// For a group registered with the .NET host, a fingerprint of its name and its state machine's signature (compatibility id). It
+    /// locates the directory after the group key has changed.
     /// </summary>
     public string? Identity { get; init; }
 
@@ -88,7 +86,6 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
 /// <summary>The condition of the journal in a group's directory.</summary>
 internal enum FolderCondition
 {
-    /// <summary>The journal is intact.</summary>
     Intact,
 
     /// <summary>The journal is corrupted, and its files are being quarantined.</summary>

@@ -13,15 +13,12 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="disk">The directory.</param>
 /// <param name="group">The group's id.</param>
 /// <param name="metadata">The content for the directory's metadata file.</param>
-/// <param name="voters">The n of Majority(n), or 0 in Available mode.</param>
+/// <param name="voters">The voter count that a group in Majority mode was created with, or 0 in Available mode.</param>
 internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata, int voters)
 {
     private GroupFile _metadata = metadata;
 
-    /// <summary>
-    /// The highest feature level (version of the state machine's behavior) that the journal may use. Tools that do not apply commands set
-    /// no limit.
-    /// </summary>
+    /// <summary>The highest feature level (state machine version) to accept. Tools that do not apply commands set no limit.</summary>
     public int MaxLevel { get; init; } = int.MaxValue;
 
     /// <summary>
@@ -78,6 +75,8 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
         var (index, batch) = (last.Next, new JournalBatch());
         batch.Append(index, term, ConfigEntry.CreateRecovery(member, previous).Encode());
         files.Write(batch, term, member, index);
+
+        // The empty batch proves to replay that the previous batch was written completely.
         files.Write(new JournalBatch(), term, member, index);
     }
 
@@ -111,14 +110,10 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
         return Read(null, yield.AwaitsData ? FolderCondition.Replaced : FolderCondition.Intact, log, random, sizes) with { IsNew = false };
     }
 
-    /// <summary>
-    /// Marks the directory as an outdated copy, so that later startups reject it even if no peer is available to report the problem.
-    /// </summary>
+    /// <summary>Marks the directory as an outdated copy, so that later startups reject it even if no peer is available.</summary>
     public void MarkAsStaleRestore() => (_metadata with { Condition = FolderCondition.StaleCopy }).Write(disk);
 
-    /// <summary>
-    /// Atomically updates the history and the type layout in the metadata file. A null <paramref name="layout"/> keeps the stored layout.
-    /// </summary>
+    /// <summary>Atomically updates the history and the layout (the schema of the log entries). A null layout keeps the stored one.</summary>
     public void Record(string? layout, GroupHistory? history)
     {
         _metadata = _metadata with { Layout = layout ?? _metadata.Layout, History = history };

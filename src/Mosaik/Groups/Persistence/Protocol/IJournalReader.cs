@@ -12,13 +12,10 @@ internal interface IJournalReader
     /// </summary>
     void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position);
 
-    /// <summary>Reports that the entry at index <paramref name="at"/> and all later entries were removed.</summary>
+    /// <summary>Reports that the entry at <paramref name="at"/> and all later entries were removed.</summary>
     void Truncate(LogIndex at);
 
-    /// <summary>
-    /// Reports that the following records continue from a snapshot whose last entry is <paramref name="cursor"/>. The snapshot is a
-    /// separate file.
-    /// </summary>
+    /// <summary>Reports that the following records continue from the snapshot file whose last entry is <paramref name="cursor"/>.</summary>
     void StartAfterSnapshot(LogCursor cursor);
 
     /// <summary>

@@ -7,9 +7,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 // Parses the body of a stored batch.
 internal sealed partial class JournalBatch
 {
-    /// <summary>
-    /// Replays the records in a batch's body, whose checksum the caller has verified. Returns false if the record format is unknown.
-    /// </summary>
+    /// <summary>Replays the records of a body whose checksum the caller has verified. Returns false if the format is unknown.</summary>
     public static bool TryRead(ReadOnlySpan<byte> body, IJournalReader target)
     {
         var reader = new PostcardReader(body);

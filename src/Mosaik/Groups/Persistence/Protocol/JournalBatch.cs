@@ -13,7 +13,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// </summary>
 internal sealed partial class JournalBatch
 {
-    // Upper bounds for serialized sizes. A record starts with its kind, index and term, and each entry is prefixed with its length.
+    // Upper bounds for serialized sizes: a kind takes 1 byte, an index or a term 10 (varint), and a count or a length prefix 5.
     private const int MaxRecordBytes = 1 + 10 + 10 + 5 + UniqueId.Length;
     private const int MaxEntryOverhead = 5;
     private const int MaxMemberBytes = GroupMember.Length + 10 + 10;
@@ -38,12 +38,10 @@ internal sealed partial class JournalBatch
     /// <summary>Whether entries begin with their <see cref="EntryKind"/>, as in Majority mode.</summary>
     public bool HasEntryKinds { get; init; }
 
-    /// <summary>The total size of the batch's entries.</summary>
     public long EntryBytes { get; private set; }
 
     public bool IsEmpty => _records.Count == 0 && _knownPeers is null && _watermarks is null;
 
-    /// <summary>An upper bound for the size of the serialized body.</summary>
     public long MaxBytes => EntryBytes + ((long)_entries.Count * MaxEntryOverhead) + ((long)_records.Count * MaxRecordBytes)
         + MaxBytesFor(_knownPeers?.Count) + MaxBytesFor(_watermarks?.Count);
 
@@ -62,9 +60,7 @@ internal sealed partial class JournalBatch
         }
     }
 
-    /// <summary>
-    /// Adds the hard state fields that differ from <paramref name="since"/>, except for the fields that are stored in the batch header.
-    /// </summary>
+    /// <summary>Adds the fields of Raft's persistent state that have changed, except those that the batch header stores.</summary>
     public void AddMetadata(in HardState state, in HardState since)
     {
         if (state.Lineage != since.Lineage || state.HasHadLegacyPeer != since.HasHadLegacyPeer)
@@ -105,8 +101,7 @@ internal sealed partial class JournalBatch
     }
 
     /// <summary>
-    /// Adds a marker record if the feature level is above 1, so that releases that predate feature levels reject the journal with a "newer
-    /// format" error.
+    /// Above feature level (state machine version) 1, adds a marker record that makes releases without feature levels reject the journal.
     /// </summary>
     public void MarkLevel(int level)
     {
@@ -139,9 +134,7 @@ internal sealed partial class JournalBatch
 
     public void Write(ref PostcardWriter writer) => Write(ref writer, int.MaxValue, null);
 
-    /// <summary>
-    /// Serializes the body in chunks. A chunk is emitted at the first entry boundary at or after <paramref name="chunkBytes"/> bytes.
-    /// </summary>
+    /// <summary>Serializes the body in chunks. A chunk ends at the first entry boundary after it has reached the given size.</summary>
     public void WriteChunks(int chunkBytes, Action<ReadOnlySpan<byte>> output)
     {
         var writer = new PostcardWriter([]);
@@ -217,7 +210,8 @@ internal sealed partial class JournalBatch
     }
 
     /// <summary>
-    /// One log change. For appended entries, Index is the first index, and Count is the number of consecutive entries with the same term.
+    /// One log change. In an Entries record, Index is the first index, and Count is the number of consecutive entries with the same term.
+    /// In a Lineage record, Count holds <see cref="HardState.HasHadLegacyPeer"/> as 0 or 1.
     /// </summary>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Record(Kind Kind, LogIndex Index, Term Term, int Count, UniqueId? Lineage = null);

@@ -12,6 +12,5 @@ internal static class JournalBlock
     /// <summary>The storage format version. This release reads and writes only this version.</summary>
     public const uint Format = 1;
 
-    /// <summary>Rounds a size up to whole blocks.</summary>
     public static long RoundUp(long bytes) => (bytes + Size - 1) / Size * Size;
 }

@@ -43,10 +43,7 @@ internal sealed partial class JournalCore
         _saver = null;
     }
 
-    /// <summary>
-    /// Requests an early compaction to free disk space. Two checkpoints are needed, because each checkpoint retains the previous
-    /// checkpoint's files.
-    /// </summary>
+    /// <summary>Compacts early to free disk space. This takes two checkpoints, because each retains the files of the one before.</summary>
     public void Reclaim()
     {
         if (_applied.Cursor != _reclaim.At && (_usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.Smallest))

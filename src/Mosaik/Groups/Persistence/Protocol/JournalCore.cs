@@ -25,7 +25,7 @@ internal sealed partial class JournalCore
     private readonly bool _isSynchronous;
     private readonly PendingLog _pending;
 
-    // The hard state of the last write request, of the last batch that was started, and of the last batch that was fsynced.
+    // Raft's persistent state (term, vote and metadata) as of the last write request, the last started batch and the last fsynced batch.
     private HardState _requested, _started, _durable;
     private JournalUsage _usage;
     private TimeSpan _lastBatchAt;
@@ -58,7 +58,10 @@ internal sealed partial class JournalCore
     /// <summary>Whether a batch is in flight.</summary>
     public bool IsWriting => _isWriting;
 
-    /// <summary>Whether the unwritten data exceeds its limit, so that the owner must stop passing input to Raft (backpressure).</summary>
+    /// <summary>
+    /// Whether the owner must stop passing input to Raft (backpressure), because too many entries are waiting for the next batch or for a
+    /// snapshot to finish. The limit for the latter is up to eight times as high.
+    /// </summary>
     public bool IsBacklogged => _pending.Batch.EntryBytes > _limits.BacklogBytes || _saver?.Suffix.EntryBytes > Math.Min(8 * _limits.BacklogBytes, _limits.SuffixBytes);
 
     /// <summary>Whether Raft's outputs must be delayed because the current term or vote is not durable yet.</summary>
@@ -67,12 +70,12 @@ internal sealed partial class JournalCore
     /// <summary>Whether everything is on the disk and no job is running.</summary>
     public bool IsIdle => !_isWriting && !_isDeleting && !_isPreallocating && _saver is null && !MustSnapshot && NextDeadline == TimeSpan.MaxValue;
 
-    /// <summary>When <see cref="Plan"/> will start a batch, unless a job completes first.</summary>
+    /// <summary>
+    /// When <see cref="Plan"/> will start a batch, unless a job completes first; <see cref="TimeSpan.MaxValue"/> if none is due.
+    /// </summary>
     public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsSegment) ? TimeSpan.MaxValue : BatchDueAt;
 
-    /// <summary>
-    /// Whether the next batch might not fit into the current segment. Such a batch must wait for a running preallocation to finish.
-    /// </summary>
+    /// <summary>Whether the next batch might not fit into the current segment, and so must wait for a running preallocation.</summary>
     private bool NeedsSegment => !_usage.HasSpaceFor(_pending.Batch.MaxBytes + JournalBatch.MaxMetadataBytes(_requested));
 
     private TimeSpan BatchDueAt

@@ -6,7 +6,6 @@ namespace Mosaik.Groups.Persistence.Protocol;
 // of an empty marker file records the number of the newest segment.
 internal sealed partial class JournalFiles
 {
-    /// <summary>The file extension of the marker.</summary>
     public const string MarkerExtension = ".newest";
 
     private ulong _markedSegment;

@@ -57,9 +57,7 @@ internal sealed partial class JournalFiles
         return restored;
     }
 
-    /// <summary>
-    /// Replays from the newest intact snapshot for which the following log segment exists. Returns null if there is no such snapshot.
-    /// </summary>
+    /// <summary>Replays from the newest intact snapshot whose following log segment exists. Returns null if there is none.</summary>
     private RestoredLog? ReplayFromNewest(List<Segment> segments, ILogStore log, out List<string> unusable)
     {
         unusable = [];

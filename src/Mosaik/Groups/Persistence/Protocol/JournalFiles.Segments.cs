@@ -10,11 +10,12 @@ internal sealed partial class JournalFiles
     /// <summary>The name of the next segment while it is being preallocated.</summary>
     public const string PreallocatedName = "next" + TempExtension;
 
-    // Linux sizes a page cache unit (folio) like the write that creates it, and each later write and fsync visits all blocks of that unit.
+    // Zeros are written in small chunks, because on Linux a large write creates a large page cache unit (folio), and each later write and
+    // fsync must visit all blocks of that unit.
     private const int ZeroChunkBytes = 32 << 10;
     private const int BatchesInMean = 8;
 
-    // The exponential moving average of the batch size, in bytes.
+    // An exponential moving average.
     private long _meanBatch;
 
     private bool HasLargeBatches => _meanBatch >= _sizes.LargeBatch;
@@ -55,9 +56,7 @@ internal sealed partial class JournalFiles
         file.Flush();
     }
 
-    /// <summary>
-    /// Updates the average batch size. Each sample is capped, so that a single huge batch cannot make <see cref="HasLargeBatches"/> true.
-    /// </summary>
+    /// <summary>Caps each sample, so that a single huge batch cannot make <see cref="HasLargeBatches"/> true.</summary>
     private void AddToMean(long batch) => _meanBatch += (Math.Min(batch, _sizes.LargeBatch * BatchesInMean / 2) - _meanBatch) / BatchesInMean;
 
     private void BeginSegment(long batch)
@@ -83,7 +82,7 @@ internal sealed partial class JournalFiles
         (_segment, _position, _length, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
     }
 
-    /// <summary>Creates the next segment on demand, when no preallocated segment is large enough for the batch being written.</summary>
+    /// <summary>Creates the next segment when no preallocated segment is large enough for the batch being written.</summary>
     private void PrepareOnDemand(long minimum)
     {
         if (_sizes.ReservedLength(minimum, HasLargeBatches) is { } reserved && _disk.TryReserveFile(PreallocatedName, reserved))

@@ -8,7 +8,7 @@ internal sealed partial class JournalFiles
     // The maximum ratio of the space reserved for a batch to its actual size. The worst case is an empty entry: 5 bytes reserved, 1 used.
     private const int MaxReservedPerByte = 5;
 
-    /// <summary>Checks the last segment for truncation if its header does not record the file length.</summary>
+    /// <summary>Checks the last segment for truncation if its header does not record the file length (Length is 0).</summary>
     /// <exception cref="JournalDamagedException">
     /// The segment is truncated, because no release would have created it with this length.
     /// </exception>
@@ -34,10 +34,7 @@ internal sealed partial class JournalFiles
             throw new JournalDamagedException($"{last.Name} is truncated to {bytes.Count} bytes");
     }
 
-    /// <summary>
-    /// Whether <paramref name="length"/> is a plausible original length for a segment that follows a segment of <paramref name="previous"/>
-    /// bytes.
-    /// </summary>
+    /// <summary>Whether an earlier release could have created a segment of this length, given the previous segment's length.</summary>
     private bool IsPlausibleLength(long previous, long length)
     {
         var usual = _sizes.NextLength(previous);

@@ -50,12 +50,10 @@ internal sealed partial class JournalFiles : IDisposable
     public ulong SegmentNumber => _segment.Number;
 
     /// <summary>
-    /// The maximum size of the next segment to preallocate. Null until the current segment is half full, and not set while batches are
-    /// large.
+    /// The maximum size of the next segment to preallocate. Stays null until the current segment is half full and batches are small.
     /// </summary>
     public long? NextSegmentBytes { get; private set; }
 
-    /// <summary>The number of log bytes that a restart has to replay.</summary>
     public long Size { get; private set; }
 
     /// <summary>The corrupted snapshots that replay has skipped in favor of older files.</summary>
@@ -86,12 +84,9 @@ internal sealed partial class JournalFiles : IDisposable
         disk.FlushDirectory();
     }
 
-    /// <summary>Returns the journal's current disk usage, given the size of the newest snapshot.</summary>
     public JournalUsage UsageWith(long snapshotBytes) => new(SegmentNumber, FreeBytes, NextSegmentBytes, Size, snapshotBytes);
 
-    /// <summary>
-    /// Appends and fsyncs a batch, with the term, vote and commit index in its header. Starts a new segment if the batch might not fit.
-    /// </summary>
+    /// <summary>Appends and fsyncs a batch. Starts a new segment if the batch might not fit.</summary>
     public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
     {
         var maxSize = BatchHeader.SizeOfBatch(batch.MaxBytes);
@@ -137,6 +132,8 @@ internal sealed partial class JournalFiles : IDisposable
         snapshot.Dispose();
         _disk.Rename(SnapshotWriter.Name, NameOf(_nextBatch, SnapshotExtension));
         _disk.FlushDirectory();
+
+        // A segment length of 0 makes Write start a new segment.
         (_length, Size) = (0, 0);
         try
         {

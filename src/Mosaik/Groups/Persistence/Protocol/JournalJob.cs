@@ -9,7 +9,7 @@ internal abstract record JournalJob
 {
     /// <summary>A job that appends to the current segment and fsyncs it.</summary>
     /// <param name="Changes">The changes since the previous batch.</param>
-    /// <param name="HardState">The hard state for the batch's header.</param>
+    /// <param name="HardState">Raft's persistent state, which supplies the term, vote and commit index for the batch's header.</param>
     public abstract record Batch(JournalBatch Changes, HardState HardState) : JournalJob;
 
     /// <summary>Writes one batch.</summary>
@@ -33,9 +33,7 @@ internal abstract record JournalJob
     /// <summary>Fills the next segment with zeros, so that later fsyncs write no file system metadata.</summary>
     public sealed record Preallocate(long Bytes) : JournalJob;
 
-    /// <summary>
-    /// Deletes the files that the last checkpoint made obsolete. This is a separate job, so that slow deletions do not delay log writes.
-    /// </summary>
+    /// <summary>Deletes the files that the last checkpoint made obsolete. As a separate job, it does not delay log writes.</summary>
     public sealed record DeleteObsolete : JournalJob;
 
     /// <summary>A job on the temporary file of a snapshot.</summary>

@@ -5,9 +5,7 @@ internal sealed record JournalLimits
 {
     public SegmentSizes Segments { get; init; } = new();
 
-    /// <summary>
-    /// The minimum log growth in bytes that triggers a snapshot. The log must also have grown by the size of the previous snapshot.
-    /// </summary>
+    /// <summary>The minimum log growth that triggers a snapshot. The log must also have grown by the size of the last snapshot.</summary>
     public long SnapshotAfterBytes { get; init; } = 16 << 20;
 
     /// <summary>The maximum size of unwritten entries, in bytes. Above it, the group stops accepting input.</summary>
@@ -25,6 +23,5 @@ internal sealed record JournalLimits
     /// </summary>
     public TimeSpan IdleAfter { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The delay before a failed snapshot is retried.</summary>
     public TimeSpan SnapshotRetryDelay { get; init; } = TimeSpan.FromSeconds(30);
 }

@@ -1,8 +1,6 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>
-/// The sizes of a journal's files after a batch. <see cref="JournalCore"/> uses these values to schedule work without accessing the files.
-/// </summary>
+/// <summary>The sizes of a journal's files after a batch, from which <see cref="JournalCore"/> plans work without accessing the files.</summary>
 /// <param name="Segment">The number of the current segment.</param>
 /// <param name="FreeBytes">The unused bytes of the current segment.</param>
 /// <param name="NextSegmentBytes">The maximum size of the next segment, or null if preallocation is not due yet.</param>

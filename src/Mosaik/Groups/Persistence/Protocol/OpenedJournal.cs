@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="Files">The open files.</param>
 /// <param name="Log">The entries after the snapshot.</param>
 /// <param name="Restored">The snapshot and the other data that were read.</param>
-/// <param name="HardState">The hard state that Raft starts with.</param>
+/// <param name="HardState">The persistent state (term, vote and commit index) that Raft starts with.</param>
 internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, RestoredLog Restored, HardState HardState)
 {
     /// <summary>In Majority mode, the configuration entry of the snapshot, and its index.</summary>
@@ -20,10 +20,7 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
 
     public JournalUsage Usage => Files.UsageWith(Restored.Snapshot?.Bytes ?? 0);
 
-    /// <summary>
-    /// Whether this journal was created to replace a corrupted journal. If so, the group already exists, and this member must not bootstrap
-    /// it.
-    /// </summary>
+    /// <summary>Whether this journal replaces a corrupted or discarded one, in which case this member must not bootstrap the group.</summary>
     public bool IsReplacement { get; init; }
 
     /// <summary>A description of the corruption that was found and quarantined while opening the directory, or null.</summary>

@@ -21,12 +21,9 @@ internal sealed class PendingLog(LogIndex last, bool hasEntryKinds)
     /// <summary>The highest index up to which the log on disk matches the log in memory.</summary>
     public LogIndex Durable { get; private set; } = last;
 
-    /// <summary>
-    /// Whether the log continues from a snapshot that has not been saved yet. No log change can be written until the snapshot is saved.
-    /// </summary>
+    /// <summary>Whether the log continues from an unsaved snapshot. No log change can be written until that snapshot is saved.</summary>
     public bool NeedsSnapshot { get; private set; }
 
-    /// <summary>Adds the changes of a request.</summary>
     public void Add(WriteRequest request)
     {
         var expected = request.TruncateFrom ?? _last.Next;

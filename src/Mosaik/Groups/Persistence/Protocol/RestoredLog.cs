@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Rebuilds the log and the hard state from the records of a journal at startup.</summary>
+/// <summary>Rebuilds the log and Raft's hard state (term, vote and other metadata) from the records of a journal at startup.</summary>
 internal sealed class RestoredLog : IJournalReader
 {
     private readonly ILogStore _log;
@@ -27,7 +27,6 @@ internal sealed class RestoredLog : IJournalReader
     /// <summary>The hard state after the last batch that was read.</summary>
     public HardState HardState { get; private set; } = HardState.Empty;
 
-    /// <summary>The total size of the entries that were read.</summary>
     public long EntryBytes { get; private set; }
 
     /// <summary>An upper bound for the index of the last configuration entry. Meaningful only in Majority mode.</summary>

@@ -10,7 +10,6 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
     /// <summary>The offset at which the next batch starts, if there is one.</summary>
     public long Position { get; private set; } = JournalBlock.Size;
 
-    /// <summary>The expected number of the next batch.</summary>
     public ulong Expected { get; private set; } = header.FirstBatch;
 
     /// <summary>Reads the next batch. Returns false if no valid batch with the expected number follows.</summary>

@@ -1,9 +1,6 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>
-/// Chooses the sizes of a journal's segment files. Each preallocated segment is at most twice as large as the previous segment, up to a
-/// limit.
-/// </summary>
+/// <summary>Chooses the sizes of a journal's segment files. Preallocated segments at most double in size, up to a limit.</summary>
 /// <param name="Smallest">The size of the first segment in bytes.</param>
 /// <param name="Largest">The maximum segment size in bytes. It is exceeded only to fit a very large batch.</param>
 internal sealed record SegmentSizes(long Smallest = 1 << 20, long Largest = 16 << 20)
@@ -20,7 +17,6 @@ internal sealed record SegmentSizes(long Smallest = 1 << 20, long Largest = 16 <
     /// <summary>The chunk size for batches that exceed <see cref="MaxSingleWrite"/>.</summary>
     public int ChunkBytes => (int)(Smallest / 4);
 
-    /// <summary>Returns the length of the next segment, given the length of the current segment.</summary>
     public long NextLength(long length) => Math.Min(length * 2, Largest);
 
     /// <summary>Limits the length of a segment that starts <paramref name="distance"/> bytes before or after the compaction threshold.</summary>

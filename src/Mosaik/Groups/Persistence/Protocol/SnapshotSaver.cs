@@ -4,11 +4,11 @@ using Mosaik.Groups.Protocol.Sync;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// Saves one snapshot while the group keeps running. On the group's event loop, it reads the snapshot from the state machine in pieces
-/// (chunks), and creates one disk job at a time. It also collects the log entries that are appended meanwhile.
+/// Saves one snapshot while the group keeps running. On the group's event loop, it reads the snapshot from the state machine in chunks, and
+/// creates one disk job at a time. It also collects the suffix: the log entries that follow the snapshot.
 /// </summary>
 /// <param name="point">The position of the snapshot.</param>
-/// <param name="pieces">The snapshot.</param>
+/// <param name="pieces">Supplies the snapshot's chunks.</param>
 /// <param name="suffix">The log entries that already follow the snapshot.</param>
 internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces, JournalBatch suffix)
 {
@@ -31,7 +31,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
     /// <summary>Whether entries that the snapshot covers have been removed from the log.</summary>
     public bool IsObsolete { get; private set; }
 
-    /// <summary>Whether all pieces are on the disk, so that a checkpoint can publish the snapshot.</summary>
+    /// <summary>Whether all chunks are on the disk, so that a checkpoint can publish the snapshot.</summary>
     public bool IsComplete => !_isAbandoned && !_isJobRunning && _lastJob is JournalJob.WritePieces { IsLast: true };
 
     /// <summary>Whether the snapshot was abandoned and its file has been deleted.</summary>
@@ -84,7 +84,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
             else if (found == SnapshotReadResult.End)
                 ReleasePieces();
             else
-                taken.Add(piece.ToArray()); // The state machine may reuse the memory for the next piece.
+                taken.Add(piece.ToArray()); // The state machine may reuse the memory for the next chunk.
             bytes += piece.Length;
         }
 

@@ -5,15 +5,15 @@ using Mosaik.FileSystem;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// Writes a snapshot, piece by piece, to a temporary file that replay ignores. The snapshot takes effect only when
+/// Writes a snapshot, chunk by chunk, to a temporary file that replay ignores. The snapshot takes effect only when
 /// <see cref="JournalFiles.Checkpoint"/> publishes it.
 /// </summary>
 internal sealed class SnapshotWriter : IDisposable
 {
-    /// <summary>The size of each piece's prefix, which consists of its length and its checksum.</summary>
+    /// <summary>The size of each chunk's prefix, which consists of its length and its checksum.</summary>
     public const int PiecePrefixBytes = sizeof(uint) + sizeof(ulong);
 
-    /// <summary>The length value that marks the end of the pieces. The number of pieces follows it.</summary>
+    /// <summary>The length value in the prefix that ends the file. That prefix holds the number of chunks in place of a checksum.</summary>
     public const uint End = uint.MaxValue;
 
     // Below the threshold of the large object heap, so that saving a small snapshot does not cause a full garbage collection.
@@ -35,7 +35,6 @@ internal sealed class SnapshotWriter : IDisposable
         _file = disk.CreateFile(Name);
     }
 
-    /// <summary>The name of the temporary file.</summary>
     public static string Name => "state.tmp";
 
     public IDisk Disk { get; }

@@ -103,9 +103,6 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
         return entries;
     }
 
-    /// <summary>
-    /// A sequence of entries that are adjacent in a file. After a truncation, runs can overlap in their indexes, and the later run takes
-    /// precedence.
-    /// </summary>
+    /// <summary>Entries that are adjacent in a file. After a truncation, index ranges can overlap; the later run takes precedence.</summary>
     private readonly record struct Run(ulong First, Term Term, FileRange Range);
 }

@@ -11,12 +11,11 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
 
     public SnapshotHeader Header => header;
 
-    /// <summary>The location of each piece (chunk) of the snapshot in the file.</summary>
     public IReadOnlyList<FileRange> Ranges => _ranges;
 
     public long Bytes => _ranges.Sum(static range => (long)range.Length);
 
-    /// <summary>Reads the pieces one at a time, each into a new array.</summary>
+    /// <summary>Reads the chunks one at a time, each into a new array.</summary>
     /// <exception cref="IOException">The file has changed, or cannot be read.</exception>
     public IEnumerable<ReadOnlyMemory<byte>> Pieces
     {
@@ -33,7 +32,7 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
         }
     }
 
-    /// <summary>The pieces that contain the state machine's data. The leading configuration entry, if any, is skipped.</summary>
+    /// <summary>The chunks that contain the state machine's data. The leading configuration entry, if any, is skipped.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> MachinePieces => Pieces.Skip(header.ConfigIndex.IsZero ? 0 : 1);
 
     /// <summary>Verifies a snapshot file. Returns null if any part of it is corrupted.</summary>
@@ -82,7 +81,6 @@ internal readonly record struct FileRange(string Name, long Offset, int Length, 
 {
     public long End => Offset + Length;
 
-    /// <summary>Throws if the checksum of the reread bytes differs from the original checksum.</summary>
     public void Verify(ulong checksum)
     {
         if (checksum != Checksum)

@@ -63,7 +63,6 @@ internal static class TextFile
     public static void Write(IDisk disk, string name, params IEnumerable<(string Name, string Value)> values) => WriteText(
         disk, name, $"{Format}: {JournalBlock.Format}\n" + string.Concat(values.Select(static v => $"{v.Name}: {v.Value.ReplaceLineEndings(" ")}\n")));
 
-    /// <summary>Creates the exception for a line that is missing or invalid.</summary>
     public static IOException InvalidLineError(string name, string key) => new($"The file '{name}' is corrupted: the line "
         + $"'{key}' is missing or invalid.");
 }

@@ -18,9 +18,7 @@ internal static class VotersFile
         where voter.HasDisk is not null
         select $"{Convert.ToHexStringLower(voter.Member.PeerId.AsSpan())}{voter.Member.Incarnation} {(voter.HasDisk == true ? "disk" : "memory")} {voter.Name}\n");
 
-    /// <summary>
-    /// Reads the file. Corrupted lines are skipped, and their information is relearned when this node next connects to the voter.
-    /// </summary>
+    /// <summary>Reads the file and skips corrupted lines. The node relearns their content when it next connects to those voters.</summary>
     public static IReadOnlyList<VoterRecord> Read(IDisk disk) =>
         [.. (TextFile.ReadText(disk, FileName) ?? "").Split('\n').Select(Parse).OfType<VoterRecord>().DistinctBy(static voter => voter.Member)];
 
