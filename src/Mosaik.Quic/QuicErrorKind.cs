@@ -17,7 +17,9 @@ public enum QuicErrorKind
     /// <summary>The peer stopped reading the stream with an application-defined code (STOP_SENDING).</summary>
     StreamStopped,
 
-    /// <summary>This side reset or finished the stream and can no longer write to it.</summary>
+    /// <summary>
+    /// This side has already closed that direction of the stream: it reset or finished the sending direction, or stopped reading.
+    /// </summary>
     StreamEnded,
 
     /// <summary>The endpoint is closed.</summary>

@@ -37,8 +37,9 @@ public sealed class QuicStream
     public long AcknowledgedBytes => _driver.AcknowledgedBytes;
 
     /// <summary>
-    /// Writes all of <paramref name="data"/>, and waits while the stream buffers more than 256 KiB of unsent data.
-    /// Completion means that the bytes are buffered, not that they have arrived.
+    /// Writes all of <paramref name="data"/>, and waits while the stream's unsent data has reached
+    /// <see cref="QuicOptions.StreamSendBuffer"/> (256 KiB by default). Completion means that the bytes are buffered, not that they have
+    /// arrived.
     /// </summary>
     /// <remarks>A canceled write may have buffered part of the data. Reset the stream in that case.</remarks>
     /// <exception cref="QuicException">

@@ -52,7 +52,7 @@ internal sealed class Bbr : CongestionController
     private (double Bandwidth, int Rounds) _plateau;
     private (int Phase, TimeSpan Start) _cycle;
     private (TimeSpan? End, long Round, long WindowBefore) _rttProbe;
-    private bool _isPathFull;
+    private bool _isPathFull; // whether startup has reached the bandwidth of the path
     private long _windowLimit = long.MaxValue;
 
     public Bbr(int maxDatagramSize = 1200)
@@ -68,7 +68,7 @@ internal sealed class Bbr : CongestionController
 
     private long BandwidthDelayProduct => (long)(_bandwidth.Value * MinRtt.Ticks);
 
-    private long MinWindow => (long)MinWindowDatagrams * MaxDatagramSize;
+    private long MinWindow => (long)MinWindowDatagrams * MaxDatagramSize; // BBRMinPipeCwnd; replaces the base minimum
 
     private double PacingGain => Phase switch
     {
@@ -176,7 +176,10 @@ internal sealed class Bbr : CongestionController
         }
     }
 
-    /// <summary>Starts at a pseudo-random phase (the low bits of the time), so that flows that start together do not probe together.</summary>
+    /// <summary>
+    /// Starts at a pseudo-random phase from 2 to 7, the phases at 100% of the bandwidth, so that flows that start together do not probe
+    /// together.
+    /// </summary>
     private void BeginCycle(TimeSpan now) =>
         (Phase, _cycle) = (BbrPhase.ProbeBandwidth, (2 + (int)((ulong)now.Ticks % (CyclePhaseCount - 2)), now));
 

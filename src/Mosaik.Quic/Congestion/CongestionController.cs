@@ -32,7 +32,7 @@ internal abstract class CongestionController
     /// <summary>Bytes that may be in flight.</summary>
     public long Window { get; protected set; }
 
-    /// <summary>The window size at which slow start ends; initially <see cref="long.MaxValue"/>.</summary>
+    /// <summary>The window size at which slow start ends; <see cref="long.MaxValue"/> until the first slow start has ended.</summary>
     public long SlowStartThreshold { get; protected set; } = long.MaxValue;
 
     /// <summary>Bytes of packets that count as in flight and are neither acknowledged nor lost.</summary>

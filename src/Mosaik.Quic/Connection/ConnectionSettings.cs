@@ -104,7 +104,7 @@ internal sealed record ConnectionSettings
     /// <summary>Test options; never set in production.</summary>
     public ConnectionTestOptions TestOptions { get; init; } = ConnectionTestOptions.None;
 
-    /// <summary>The cap on timeouts: effectively infinite, but safe to add to a timestamp without overflow.</summary>
+    /// <summary>The cap on timeouts (about 35 years): effectively infinite, but safe to add to a timestamp without overflow.</summary>
     public static TimeSpan MaxTimeout { get; } = TimeSpan.FromMilliseconds(1L << 40);
 
     public static ConnectionSettings FromOptions(

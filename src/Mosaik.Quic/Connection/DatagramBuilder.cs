@@ -154,7 +154,8 @@ internal sealed class DatagramBuilder(
     }
 
     /// <summary>
-    /// Fills a datagram with one padded 1-RTT packet: PATH_CHALLENGE, PATH_RESPONSE or PING, plus an optional extra challenge.
+    /// Fills a datagram with one padded 1-RTT packet: PATH_CHALLENGE, PATH_RESPONSE or PING, plus an optional extra challenge. The
+    /// <c>Offset</c> of <paramref name="frame"/> holds the challenge or response data.
     /// </summary>
     public bool TryBuildProbe(
         TimeSpan now, Span<byte> datagram, in ConnectionId destination, in SentFrame frame, bool isOffPath, ulong? challenge = null)

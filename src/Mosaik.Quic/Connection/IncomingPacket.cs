@@ -27,7 +27,10 @@ internal ref struct IncomingPacket(TimeSpan now, ConnectionPath arrivalPath, in 
     /// </summary>
     public readonly int DatagramLength = datagramLength;
 
-    /// <summary>Whether a client received the packet from an unknown server address. If so, it is decrypted but not processed.</summary>
+    /// <summary>
+    /// Whether a client received the packet from an unknown server address. If so, the packet is decrypted but not processed, unless it is
+    /// a multipath probe.
+    /// </summary>
     public bool IsFromUnknownAddress;
 
     /// <summary>The unprotected header fields.</summary>

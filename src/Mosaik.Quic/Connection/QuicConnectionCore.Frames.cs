@@ -5,7 +5,8 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// Dispatches received frames (RFC 9000 §19) and handles the acknowledgement or loss of sent frames (§13.3).
+// Dispatches received frames (RFC 9000 §19) and handles the acknowledgement or loss of sent frames (§13.3). The Id and Offset of a
+// SentFrame hold a path id, sequence number or packet number, depending on its SentFrameKind.
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>The application error code for a peer that resets streams too fast.</summary>
@@ -83,7 +84,7 @@ internal sealed partial class QuicConnectionCore
                 if (_addressReports!.TryAccept(frame))   // FrameReader accepts only negotiated frame types
                     _events.Raise(ConnectionEventKind.AddressObserved);
                 return null;
-            case >= FrameType.PathAbandon:
+            case >= FrameType.PathAbandon: // the multipath and NAT traversal frames
                 reason = "path id exceeds the limit";
                 return _multipath!.OnFrame(packet.Now, frame);  // FrameReader accepts only negotiated frame types
             default:

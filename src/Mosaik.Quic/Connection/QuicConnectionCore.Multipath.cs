@@ -12,7 +12,7 @@ internal sealed partial class QuicConnectionCore
 {
     private PathManager? _multipath;    // set when the handshake completes, if multipath was negotiated
 
-    /// <summary>The path ids; empty without multipath. For tests.</summary>
+    /// <summary>The state of each path id; empty without multipath.</summary>
     public ReadOnlySpan<PathSlot> PathSlots => _multipath is null ? [] : _multipath.Table.Slots;
 
     /// <summary>The path that carries the data.</summary>

@@ -3,7 +3,7 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Connection;
 
-// Path information and migration for the driver layer.
+// Path information and migration, used by the asynchronous API (QuicConnection).
 internal sealed partial class QuicConnectionCore
 {
     private AddressReports? _addressReports;   // set when the handshake completes, if address discovery was negotiated

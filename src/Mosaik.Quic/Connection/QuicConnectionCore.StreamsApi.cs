@@ -3,7 +3,7 @@ using Mosaik.Quic.Streams;
 
 namespace Mosaik.Quic.Connection;
 
-// Stream and datagram operations for the driver layer. Calls that may produce output or events notify the endpoint.
+// Stream and datagram operations, used by the asynchronous API. Calls that may produce output or events notify the endpoint.
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>The amount by which the endpoint may overestimate this connection's unread bytes.</summary>

@@ -127,7 +127,8 @@ internal sealed partial class QuicConnectionCore
 
     /// <summary>
     /// Whether to mark this batch as ECN-capable. Some paths drop marked packets. ACK-only packets are therefore never marked, because
-    /// their loss would go unnoticed. Packets sent after a probe timeout are not marked either.
+    /// their loss would go unnoticed. Packets are not marked after a probe timeout either, or with a rate-based controller, which ignores
+    /// ECN.
     /// </summary>
     private bool ShouldMarkEcn(int segmentSize) =>
         IsHandshakeConfirmed && _loss is { ProbeTimeoutCount: 0, Congestion: { Ecn.ShouldMark: true, RateEstimator: null } congestion }

@@ -185,7 +185,9 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _handshake.Dispose();
     }
 
-    /// <summary>Multipath only helps a connection that starts on a relay. A connection with a dedicated socket cannot use other paths.</summary>
+    /// <summary>
+    /// Multipath only helps a connection that starts on a relay. A connection with a dedicated socket (nonzero id) cannot use other paths.
+    /// </summary>
     private static bool ShouldOfferMultipath(ConnectionSettings settings, in PathAddress initialPath) =>
         initialPath.DedicatedSocketId == 0 && settings.IsRelayed?.Invoke(initialPath.Remote) == true;
 

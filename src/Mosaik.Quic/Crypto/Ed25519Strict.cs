@@ -58,8 +58,7 @@ public static class Ed25519Strict
     }
 
     /// <summary>
-    /// Returns whether a signature passes strict verification. Inputs of the wrong length return false, and the method
-    /// never throws.
+    /// Returns whether a signature passes strict verification. Inputs of the wrong length return false, and the method never throws.
     /// </summary>
     public static bool Verify(ReadOnlySpan<byte> publicKey, ReadOnlySpan<byte> message, ReadOnlySpan<byte> signature)
     {

@@ -155,7 +155,10 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         }
     }
 
-    /// <summary>Publishes the address and the RTT for lock-free reads.</summary>
+    /// <summary>
+    /// Publishes the address and the RTT for lock-free reads. After a switch to another path (nonzero id), the previous RTT is kept until
+    /// that path has a sample.
+    /// </summary>
     public void OnReceived(TimeSpan now)
     {
         PublishPath();
@@ -300,7 +303,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     private static void ValidateCloseArguments(ulong code, string reason)
     {
         ArgumentNullException.ThrowIfNull(reason);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1); // the largest QUIC varint
     }
 
     /// <summary>The queues for one stream type. Accept calls wait for an incoming stream, and open calls for the peer's stream limit.</summary>

@@ -38,7 +38,10 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
         Succeed(result);
     }
 
-    /// <summary>Completes the operation with received data. The continuation may run inline on the receive thread.</summary>
+    /// <summary>
+    /// Completes the operation with received data. The continuation may run inline on the receive thread. The event loop counts the caller
+    /// as a pending reader until it fetches the result.
+    /// </summary>
     public void SetReceivedResult(T result)
     {
         IsWaiting = false;

@@ -71,7 +71,8 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     /// </summary>
     public void OnPortClosed(ReadOnlySpan<byte> rejectedDatagram)
     {
-        // Only established connections are of interest, and their packets have a short header.
+        // Only established connections are of interest. Their packets have a short header: a first byte below 0x80, followed by the
+        // destination connection id.
         if (rejectedDatagram is not [< 0x80, .. var destination] || Volatile.Read(ref _queuedIcmpReportCount) >= MaxQueuedIcmpReports)
             return;
         Interlocked.Increment(ref _queuedIcmpReportCount);

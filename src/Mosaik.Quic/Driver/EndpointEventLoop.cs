@@ -56,8 +56,8 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     public bool IsTurnPending => _steps.HasWork;
 
     /// <summary>
-    /// The number of continuations that are likely to write soon. Includes the node's internal loops that are queued on the thread pool, so
-    /// that the messages of several busy groups can share a packet.
+    /// The number of continuations that are likely to write soon: the pending readers or, if there are more, the library's own work items
+    /// that are queued on the thread pool. Counting the latter lets the messages of several busy Raft groups share a packet.
     /// </summary>
     private int ExpectedWriterCount =>
         Math.Max(Volatile.Read(ref _pendingReaderCount), ReferenceEquals(Scheduler, TaskScheduler.Default) ? NodeWorkSlot.WaitingCount : 0);

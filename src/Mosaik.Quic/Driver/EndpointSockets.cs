@@ -8,8 +8,8 @@ using Mosaik.Quic.Paths;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Manages an endpoint's sockets: shared sockets, dedicated sockets (one per connection) and side sockets (one per remote address). The
-/// caller must hold the <see cref="DriverLock"/>.
+/// Manages an endpoint's sockets: shared sockets, dedicated sockets (one per connection) and side sockets (one per remote address, for NAT
+/// traversal). The caller must hold the <see cref="DriverLock"/>.
 /// </summary>
 /// <remarks>
 /// <para>The OS may close a socket when its interface goes down, and some systems close all sockets on any network change. The socket is
@@ -68,7 +68,6 @@ internal sealed class EndpointSockets
     /// <summary>The local addresses of the shared sockets.</summary>
     public IPEndPoint[] LocalEndPoints => [.. _sharedSockets.Select(static entry => entry.LocalEndPoint)];
 
-    /// <summary>The side sockets, each of which serves one remote address.</summary>
     public SideSockets SideSockets { get; } = new();
 
     /// <summary>When <see cref="Reopen"/> must be called; null if no socket needs to be replaced.</summary>
@@ -80,7 +79,10 @@ internal sealed class EndpointSockets
             entry.Socket.Start(entry);
     }
 
-    /// <summary>Returns the socket for a path, or null if that socket has failed or is closed.</summary>
+    /// <summary>
+    /// Returns the socket for a path, or null if that socket has failed or is closed. A dedicated socket id of 0 means none, and shared
+    /// socket ids start at 1.
+    /// </summary>
     public IDatagramSocket? FindSocket(in PathAddress path)
     {
         if (path.DedicatedSocketId == 0 && SideSockets.Find(path.Remote) is { } sideSocket)

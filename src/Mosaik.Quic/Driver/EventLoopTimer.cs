@@ -50,8 +50,8 @@ internal sealed class EventLoopTimer : IDisposable
     public TimeSpan Elapsed => _clock.GetElapsedTime(_epoch);
 
     /// <summary>
-    /// Ensures that the timer fires by the deadline <paramref name="deadline"/>. The timer may fire earlier, because it is not rescheduled for
-    /// every change to a later deadline.
+    /// Ensures that the timer fires by <paramref name="deadline"/>, where <see cref="TimeSpan.MaxValue"/> means no deadline. The timer may
+    /// fire earlier, because it is not rescheduled for every change to a later deadline.
     /// </summary>
     public void Arm(TimeSpan now, TimeSpan deadline)
     {

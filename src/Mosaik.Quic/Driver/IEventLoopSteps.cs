@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Driver;
 
-/// <summary>The steps of one event loop iteration (a turn), in the order in which <see cref="EndpointEventLoop"/> runs them.</summary>
+/// <summary>The steps of one run of the event loop (a turn), in the order in which <see cref="EndpointEventLoop"/> runs them.</summary>
 internal interface IEventLoopSteps
 {
     /// <summary>Whether the endpoint has stopped permanently.</summary>

@@ -133,7 +133,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     public void SetDirectAddresses(IReadOnlyList<IPEndPoint> addresses) => EventLoop.Run(
         static state => state.Driver._core.SetLocalAddresses(state.Driver.Now, state.Addresses), (Driver: this, Addresses: addresses));
 
-    /// <summary>See <see cref="QuicEndpoint.SendForeignDatagram"/>.</summary>
+    /// <summary>Queues a datagram of another protocol; see <see cref="QuicEndpoint.SendForeignDatagram"/>.</summary>
     public void SendNonQuic(IPEndPoint remote, byte[] datagram) => EventLoop.Run(
         static state =>
         {
@@ -280,7 +280,10 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
             core.OnNetworkChanged(Now);
     }
 
-    /// <summary>Replaces a failed shared socket. A failed dedicated socket affects only its own connection or peer.</summary>
+    /// <summary>
+    /// Replaces a failed shared socket. A side socket (for one remote address) is only closed. For a dedicated socket (for one connection),
+    /// that connection is aborted.
+    /// </summary>
     private void ReplaceSocket(EndpointSocket socket, Exception exception)
     {
         if (socket.IsSideSocket)

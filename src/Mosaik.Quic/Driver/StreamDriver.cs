@@ -19,7 +19,7 @@ internal sealed class StreamDriver
     private WriteOperation? _writeOperation;
     private OperationQueue<bool>? _ackWaiters;
 
-    // The core removes a stream when both directions have closed, so their final status is kept here.
+    // The core removes a stream when both directions have closed, so their final status is kept here. The read status is Open until then.
     private StreamResult _finalReadResult;
     private QuicException? _writeError;
     private SendStream? _sendStream;
@@ -104,7 +104,8 @@ internal sealed class StreamDriver
             _eventLoop.Post(operation);
         }
 
-        // Both branches above create the operation. Get its task first, because it may complete at any moment.
+        // The read is pending (bytesRead is -1) or was posted, so the operation exists. Get its task first, because it may complete at any
+        // moment.
         var task = operation!.Task;
         operation.RegisterCancellation();
         return task;
@@ -317,6 +318,7 @@ internal sealed class StreamDriver
             throw new InvalidOperationException("An incoming unidirectional stream cannot be written to.");
     }
 
+    // the largest QUIC varint
     private static void ValidateErrorCode(ulong code) => ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1);
 
     /// <summary>The stream's single, reusable read operation.</summary>

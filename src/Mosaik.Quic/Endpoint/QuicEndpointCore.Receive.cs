@@ -80,6 +80,7 @@ internal sealed partial class QuicEndpointCore
         return header.Type switch
         {
             PacketType.UnknownVersion => TryQueueVersionNegotiation(now, path, datagram, header),
+            // A socket that is dedicated to one outgoing connection (nonzero id) accepts no connections.
             PacketType.Initial when path.DedicatedSocketId == 0 => HandleFirstInitial(now, path, ecn, datagram, header, out connection),
             _ => DatagramOutcome.Dropped,
         };

@@ -17,8 +17,9 @@ internal sealed partial class QuicEndpointCore
     private static readonly TimeSpan MinResetInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// The maximum burst of Version Negotiation packets. After a burst, one packet is allowed per <see cref="NegotiationInterval"/>. The
-    /// limit is needed because half of all random datagrams parse as an unknown QUIC version, and replying costs far more than receiving.
+    /// The maximum burst of Version Negotiation packets, enforced by a token bucket that regains one token per
+    /// <see cref="NegotiationInterval"/>. The limit is needed because half of all random datagrams parse as an unknown QUIC version, and
+    /// replying costs far more than receiving.
     /// </summary>
     private const int MaxNegotiationBurst = 32;
 
@@ -78,7 +79,7 @@ internal sealed partial class QuicEndpointCore
         ReadOnlySpan<uint> versions = [PacketHeader.Version1];
         var destination = datagram.Slice(header.SourceIdRange.Offset, header.SourceIdRange.Length);
         var source = datagram.Slice(header.DestinationIdRange.Offset, header.DestinationIdRange.Length);
-        var reply = new byte[7 + destination.Length + source.Length + 4 * versions.Length];
+        var reply = new byte[7 + destination.Length + source.Length + 4 * versions.Length]; // 7 = first byte, version, two id lengths
         var randomBits = (byte)(_random.NextUInt64() & 0x7f);
         PacketHeaderWriter.WriteVersionNegotiation(reply, randomBits, destination, source, versions);
         _replies.Enqueue((path, reply));

@@ -38,7 +38,10 @@ internal sealed partial class QuicEndpointCore
             _storedTokens.Remove(_storedTokenOrder.Dequeue());
     }
 
-    /// <summary>Removes and returns the token stored for a server. Reusing a token would let observers link the two connections.</summary>
+    /// <summary>
+    /// Removes and returns the token stored for a server, or an empty array if there is none. Reusing a token would let observers link the
+    /// two connections.
+    /// </summary>
     private byte[] TakeStoredToken(ReadOnlySpan<byte> server)
     {
         var key = GetServerId(server);

@@ -110,7 +110,9 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             connection.OnLocalAddressesChanged(now);
     }
 
-    /// <summary>Records that the application has accepted an incoming connection.</summary>
+    /// <summary>
+    /// Stops counting an incoming connection as awaiting accept, because the application accepted it or the endpoint is removing it.
+    /// </summary>
     public void OnAccepted(QuicConnectionCore connection)
     {
         // Update the handshake counters first. A waiting accept call can take the connection before OnWorkDone has updated them.

@@ -109,7 +109,10 @@ internal sealed class LocalConnectionIds
         return null;
     }
 
-    /// <summary>Schedules a lost NEW_CONNECTION_ID frame for retransmission if its id is still active.</summary>
+    /// <summary>
+    /// Schedules a lost NEW_CONNECTION_ID frame for retransmission if its id is still active. The handshake's id (sequence 0 of path 0) is
+    /// never sent in such a frame.
+    /// </summary>
     public void OnLost(ulong sequence)
     {
         var index = IndexOf(sequence);

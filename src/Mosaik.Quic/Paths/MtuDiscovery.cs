@@ -25,7 +25,7 @@ internal sealed class MtuDiscovery
 
     private readonly int _maxSize;
     private int _upperBound;
-    private int _inFlightProbeSize;
+    private int _inFlightProbeSize; // 0 if no probe is in flight
     private int _lostProbeCount;
     private TimeSpan _pausedUntil;
 

@@ -81,7 +81,7 @@ internal sealed class RemoteConnectionIds
     /// <returns>The error with which to close the connection, or null.</returns>
     public QuicError? OnNewConnectionId(ulong sequence, ulong retirePriorTo, in ConnectionId id, ReadOnlySpan<byte> resetToken)
     {
-        if (Current.IsEmpty && _pathId == 0)
+        if (Current.IsEmpty && _pathId == 0) // a peer that uses a zero-length id must not issue ids
             return QuicError.ProtocolViolation;
         if (retirePriorTo > sequence || id.IsEmpty || resetToken.Length != StatelessResetToken.Length)
             return QuicError.FrameEncodingError;

@@ -104,6 +104,7 @@ internal sealed partial class LossDetector
             _ackedEcnCount, _hasAckedEcnOnPath, packetSpace.EcnMarkedPacketCount,
             (packetSpace.PeerEcnCounts.Ect0, packetSpace.PeerEcnCounts.Ect1, packetSpace.PeerEcnCounts.CongestionExperienced), (counts.Ect0, counts.Ect1, counts.CongestionExperienced));
         packetSpace.PeerEcnCounts = counts;
+        // An ECN congestion mark is handled like a loss of 0 bytes.
         if (!isCongested || _ackNewestSentAt is not { } sentAt || !Congestion.OnLost(now, sentAt, 0))
             return false;
         // ECN marks caused this reduction, so spurious losses in the same round must not undo it.
@@ -150,7 +151,10 @@ internal sealed partial class LossDetector
         return IsHandshakeConfirmed && delay > PeerMaxAckDelay ? PeerMaxAckDelay : delay;
     }
 
-    /// <summary>Declares packets lost, and returns whether the congestion window was reduced (RFC 9002 §A.10, §B.8).</summary>
+    /// <summary>
+    /// Declares packets lost, and returns whether the congestion window was reduced (RFC 9002 §A.10, §B.8). A packet belongs to the current
+    /// path if it references the current congestion controller.
+    /// </summary>
     private bool DetectLostPackets(TimeSpan now, PacketSpace packetSpace)
     {
         packetSpace.LossTime = null;

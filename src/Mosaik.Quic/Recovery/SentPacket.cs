@@ -27,7 +27,10 @@ internal struct SentPacket
     /// <summary>The size in bytes, including the QUIC header and tag but not the UDP and IP headers.</summary>
     public int Size;
 
-    /// <summary>The controller of the path on which the packet was sent. Only packets of the current path produce RTT samples.</summary>
+    /// <summary>
+    /// The controller of the path on which the packet was sent, which also identifies that path; null for a packet to an address other than
+    /// the current one. Only packets of the current path produce RTT samples.
+    /// </summary>
     public CongestionController? Congestion;
 
     public SentPacketState State;

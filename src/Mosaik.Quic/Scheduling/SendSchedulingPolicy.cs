@@ -2,7 +2,7 @@ namespace Mosaik.Quic.Scheduling;
 
 /// <summary>Decides when an endpoint sends pending data, and on which thread.</summary>
 /// <remarks>
-/// <para>An endpoint has no send thread. Instead, any thread that holds the endpoint's lock may run a <em>turn</em>: one pass of the event
+/// <para>An endpoint has no send thread. Instead, any thread that holds the endpoint's lock may run a <em>turn</em>: one run of the event
 /// loop, which sends all pending data. Running a turn inline is usually faster than waking another thread, but one turn per write would
 /// cost one system call per write. Isolated small writes are therefore sent inline, and all other writes are batched in a scheduled
 /// turn.</para> <para>A <em>pending reader</em> is an application read that has completed but whose continuation has not run yet. This
@@ -96,7 +96,9 @@ internal sealed class SendSchedulingPolicy
     /// <param name="hasWork">Whether there is anything to send.</param>
     public static SendAction DecideAfterOtherOperation(bool hasWork) => hasWork ? SendAction.Schedule : SendAction.None;
 
-    /// <summary>Whether more responses are expected that could share a packet with earlier writes.</summary>
+    /// <summary>
+    /// Updates and returns the batching state: whether more responses are expected that could share a packet with earlier writes.
+    /// </summary>
     private bool UpdateBatching(TimeSpan now, int pendingReaders) =>
         _isBatching = (pendingReaders >= BatchingThreshold || (_isBatching && pendingReaders > 0)) && now < _lastReaderNotifiedAt + BatchingTimeout;
 }

@@ -106,7 +106,8 @@ internal struct ReceiveCredit
     public ulong AdvanceLimit() => Limit = NextLimit;
 
     /// <summary>
-    /// Whether the window is too small for the read rate, measured over at least one round trip. Call before announcing a limit.
+    /// Whether the window is too small for the read rate, measured over at least one round trip. Starts the next measurement once that time
+    /// has passed. Call before announcing a limit.
     /// </summary>
     public bool ShouldGrow(in PathTiming timing)
     {

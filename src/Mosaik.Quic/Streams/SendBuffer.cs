@@ -33,7 +33,6 @@ internal sealed class SendBuffer(BlockPool pool)
     /// <summary>The size of all buffers, in bytes.</summary>
     public int AllocatedBytes => _bytes.AllocatedBytes;
 
-    /// <summary>Appends a copy of the data.</summary>
     public void Write(ReadOnlySpan<byte> data) => _bytes.Append(data);
 
     /// <summary>Gets the next range to send: the lowest lost range, or else new bytes below <paramref name="limit"/>.</summary>

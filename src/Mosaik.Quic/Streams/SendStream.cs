@@ -82,7 +82,6 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>The size of all buffers, in bytes.</summary>
     public int AllocatedBytes => _buffer.AllocatedBytes;
 
-    /// <summary>Appends a copy of the data.</summary>
     public void Write(ReadOnlySpan<byte> data) => _buffer.Write(data);
 
     /// <summary>Queues a FIN after the written data.</summary>

@@ -19,7 +19,10 @@ internal sealed partial class StreamSet
     public bool HasPendingFrames => _controlStreams.Count > 0 || _retransmitStreams.Count > 0 || (_newDataStreams.Count > 0 && _sendCredit.AvailableBytes > 0)
         || (_connectionFramesMayBeDue && AreConnectionFramesDue());
 
-    /// <summary>Checks all connection-level frames, and clears the dirty flag if none is due.</summary>
+    /// <summary>
+    /// Checks all connection-level frames, and clears the dirty flag if none is due. The stream counters are indexed by type: 0 is
+    /// bidirectional, 1 is unidirectional.
+    /// </summary>
     private bool AreConnectionFramesDue() => _connectionFramesMayBeDue = _dataBlockedPending || IsMaxDataDue
         || _remoteStreams[0].IsUpdateDue || _remoteStreams[1].IsUpdateDue
         || _localStreams[0].IsBlockedFramePending || _localStreams[1].IsBlockedFramePending;
@@ -76,8 +79,8 @@ internal sealed partial class StreamSet
     }
 
     /// <summary>
-    /// Requeues a frame from <see cref="WriteFrames"/> after a loss or for a probe. A frame that carries a flow control limit is skipped if
-    /// a newer limit has been sent since. Otherwise the frame is resent with the current limit.
+    /// Requeues a frame from <see cref="WriteFrames"/> after a loss or for a probe. A frame that carries a flow control limit (recorded in
+    /// <c>frame.Offset</c>) is skipped if a newer limit has been sent since. Otherwise the frame is resent with the current limit.
     /// </summary>
     public void OnLost(in SentFrame frame)
     {
@@ -182,7 +185,8 @@ internal sealed partial class StreamSet
         }
         if ((stream.PendingControlFrames & StreamControl.MaxStreamData) != StreamControl.None)
         {
-            // Check for the largest possible frame first, so that the limit is not raised unless the frame fits.
+            // Check for the largest possible frame (a type byte and two 8-byte varints), so that the limit is not raised unless the frame
+            // fits.
             if (writer.RemainingBytes < 1 + 2 * 8)
                 return false;
             stream.PendingControlFrames &= ~StreamControl.MaxStreamData;

@@ -50,8 +50,10 @@ internal sealed partial class StreamSet : IDisposable
     /// <param name="pool">The endpoint's pool; null creates a private pool.</param>
     /// <param name="maxUnsentPerStream">The limit on unsent bytes per stream.</param>
     /// <param name="maxUnacknowledged">The limit on unacknowledged bytes across all streams.</param>
-    /// <param name="maxStreamWindow">The maximum receive window of a stream.</param>
-    /// <param name="maxConnectionWindow">The maximum receive window of the connection, including the growth of its streams.</param>
+    /// <param name="maxStreamWindow">The size to which a stream's receive window may grow; 0 disables growth.</param>
+    /// <param name="maxConnectionWindow">
+    /// The size to which the connection's receive window may grow, including the growth of its streams; 0 disables growth.
+    /// </param>
     public StreamSet(
         bool isServer, TransportParameters local, BlockPool? pool = null,
         int maxUnsentPerStream = StreamLimits.MaxUnsentBytesPerStream, int maxUnacknowledged = StreamLimits.MaxUnacknowledgedBytes,

@@ -13,7 +13,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
     private readonly TlsClientSettings _settings;
     private readonly byte[][] _alpn;
 
-    private State _state = State.Created;
+    private State _state = State.Created; // names the message that is expected next
     private KeyExchange? _exchange;
     private byte[]? _cookie;
     private CipherSuite? _retrySuite;
@@ -99,13 +99,13 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         var message = writer.BeginMessage(HandshakeType.ClientHello);
         writer.WriteUInt16(TlsConstants.LegacyVersion);
         writer.WriteBytes(ClientRandom);
-        writer.WriteByte(0);
+        writer.WriteByte(0); // empty legacy_session_id
         var suites = writer.BeginVector(2);
         foreach (var suite in _settings.CipherSuites)
             writer.WriteUInt16((ushort)suite);
         writer.End(suites);
-        writer.WriteByte(1);
-        writer.WriteByte(0);
+        writer.WriteByte(1); // the number of compression methods
+        writer.WriteByte(0); // no compression
         var extensions = writer.BeginVector(2);
         WriteServerName(writer);
         WriteNegotiation(writer);
@@ -122,7 +122,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
             return;
         var extension = writer.BeginExtension(ExtensionType.ServerName);
         var list = writer.BeginVector(2);
-        writer.WriteByte(0);
+        writer.WriteByte(0); // name type host_name
         writer.WriteVector(2, Encoding.UTF8.GetBytes(name));
         writer.End(list);
         writer.End(extension);
@@ -152,10 +152,10 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         writer.End(extension);
 
         foreach (var type in CertificateTypeExtensions)
-            writer.WriteExtension(type, [1, TlsConstants.RawPublicKeyType]);
+            writer.WriteExtension(type, [1, TlsConstants.RawPublicKeyType]); // a list of length 1
 
         extension = writer.BeginExtension(ExtensionType.SupportedVersions);
-        writer.WriteByte(2);
+        writer.WriteByte(2); // the length of the version list
         writer.WriteUInt16(TlsConstants.Tls13);
         writer.End(extension);
     }

@@ -15,7 +15,9 @@ internal abstract partial class TlsHandshakeCore
 
     private static ReadOnlySpan<byte> ClientContext => "TLS 1.3, client CertificateVerify"u8;
 
-    /// <summary>The maximum length of the content that CertificateVerify signs.</summary>
+    /// <summary>
+    /// The maximum length of the content that CertificateVerify signs: padding, the 33-byte context, a zero byte and the hash.
+    /// </summary>
     internal const int MaxSignatureInputLength = SignaturePadding + 33 + 1 + TlsKeySchedule.MaxHashLength;
 
     /// <summary>Builds the content that CertificateVerify signs and returns the written part.</summary>
@@ -42,7 +44,7 @@ internal abstract partial class TlsHandshakeCore
     {
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Certificate);
-        writer.WriteByte(0);
+        writer.WriteByte(0); // empty certificate_request_context
         var list = writer.BeginVector(3);
         for (var i = 0; i < (certifiedKey?.Chain.Count ?? 1); i++)
         {
@@ -52,7 +54,7 @@ internal abstract partial class TlsHandshakeCore
             else
                 writer.WriteBytes(certifiedKey.Chain[i]);
             writer.End(entry);
-            writer.WriteUInt16(0);
+            writer.WriteUInt16(0); // no extensions
         }
         writer.End(list);
         writer.End(message);

@@ -88,7 +88,6 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// <summary>The level at which the next message of the peer is expected.</summary>
     private protected EncryptionLevel ReadLevel { get; set; }
 
-    /// <summary>The running hash.</summary>
     private protected TlsTranscript Transcript { get; } = new();
 
     /// <summary>The key schedule, available after ServerHello. After the handshake it retains only the exporter secret.</summary>

@@ -12,7 +12,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 {
     private readonly TlsServerSettings _settings;
 
-    private State _state = State.ClientHello;
+    private State _state = State.ClientHello; // names the message that is expected next
     private NamedGroup _retryGroup;
     private byte[] _firstHello = [];
 
@@ -135,9 +135,9 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         var message = writer.BeginMessage(HandshakeType.ServerHello);
         writer.WriteUInt16(TlsConstants.LegacyVersion);
         writer.WriteBytes(random);
-        writer.WriteByte(0);
+        writer.WriteByte(0); // empty legacy_session_id_echo
         writer.WriteUInt16((ushort)CipherSuite);
-        writer.WriteByte(0);
+        writer.WriteByte(0); // no compression
         return message;
     }
 
@@ -170,7 +170,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
     {
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.CertificateRequest);
-        writer.WriteByte(0);
+        writer.WriteByte(0); // empty certificate_request_context
         var extensions = writer.BeginVector(2);
         var extension = writer.BeginExtension(ExtensionType.SignatureAlgorithms);
         var list = writer.BeginVector(2);
@@ -217,7 +217,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         if (!reader.TryReadVector16(out var list))
             return null;
         reader = new TlsReader(list);
-        if (!reader.TryReadByte(out var type) || type != 0 || !reader.TryReadVector16(out var name))
+        if (!reader.TryReadByte(out var type) || type != 0 || !reader.TryReadVector16(out var name)) // 0 = host_name
             return null;
         return name.Length is > 0 and <= byte.MaxValue && !name.ContainsAnyExceptInRange((byte)0x21, (byte)0x7e)
             ? Encoding.ASCII.GetString(name)

@@ -21,7 +21,8 @@ internal ref struct FrameReader
     private readonly bool _receiverIsServer;
     private readonly FrameExtensions _extensions;
     private int _position;
-    private Frame _frame;   // filled by the Read methods; ref safety rules prevent using an out parameter
+    // A field, because ref safety rules prevent using an out parameter.
+    private Frame _frame;   // filled by the Read methods; see Frame for the meaning of Field1 to Field3
 
     /// <summary>Reads a payload that arrived in a packet of type <paramref name="packetType"/>.</summary>
     public FrameReader(ReadOnlySpan<byte> payload, PacketType packetType, bool receiverIsServer, FrameExtensions extensions = default)
@@ -119,9 +120,9 @@ internal ref struct FrameReader
             return true;
         if (!TryReadVarInt(out var number))
             return false;
-        _frame.Field1 = _frame.Field2 = number;
+        _frame.Field1 = _frame.Field2 = number; // read as SequenceNumber or ErrorCode, depending on the type
         return _frame.Type is not (FrameType.AddAddress or FrameType.ReachOut or FrameType.ObservedAddress)
-            || TryReadData((LastFrameType & 1) == 0 ? 4ul + 2 : 16ul + 2);
+            || TryReadData((LastFrameType & 1) == 0 ? 4ul + 2 : 16ul + 2); // an IPv4 or IPv6 address, and a port
     }
 
     private bool ReadPadding()
@@ -168,7 +169,7 @@ internal ref struct FrameReader
 
     private bool ReadStream()
     {
-        var flags = (byte)LastFrameType;
+        var flags = (byte)LastFrameType; // 0x04 = offset present, 0x02 = length present, 0x01 = FIN
         ulong offset = 0;
         if (!TryReadVarInt(out var id) || ((flags & 0x04) != 0 && !TryReadVarInt(out offset)))
             return false;
@@ -194,7 +195,7 @@ internal ref struct FrameReader
     private bool ReadDatagram()
     {
         var length = (ulong)(_payload.Length - _position);
-        return ((LastFrameType & 1) == 0 || TryReadVarInt(out length)) && TryReadData(length);
+        return ((LastFrameType & 1) == 0 || TryReadVarInt(out length)) && TryReadData(length); // bit 0 = length present
     }
 
     private bool ReadToken()

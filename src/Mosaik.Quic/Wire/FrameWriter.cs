@@ -80,7 +80,7 @@ internal ref struct FrameWriter
         var count = 1;
         for (; count < newestFirst.Length; count++)
         {
-            var gap = newestFirst[count - 1].Smallest - newestFirst[count].Largest - 2;
+            var gap = newestFirst[count - 1].Smallest - newestFirst[count].Largest - 2; // RFC 9000 §19.3.1
             var rangeSize = VarInt.GetLength(gap) + VarInt.GetLength(newestFirst[count].Largest - newestFirst[count].Smallest);
             if (length + rangeSize > RemainingBytes - reservedBytes)
                 break;

@@ -74,7 +74,7 @@ internal ref struct TransportParameterBuilder
             case TransportParameterId.NatTraversal:
                 _maxPeerAddresses = value is [var count] ? count : default;
                 return _maxPeerAddresses != 0;
-            case > TransportParameterId.RetrySourceConnectionId:
+            case > TransportParameterId.RetrySourceConnectionId: // unknown parameters are ignored
                 return true;
             default:
                 return VarInt.TryRead(value, out _integerValues[(int)id], out var length) && length == value.Length;

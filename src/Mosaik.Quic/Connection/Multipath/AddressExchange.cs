@@ -19,8 +19,8 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     private const int MaxAdvertisements = 8;
 
     /// <summary>
-    /// The address limit that iroh 0.97 (a Rust peer-to-peer library) advertises. Servers of that version run out of connection ids after
-    /// <see cref="LegacyIrohMaxProbes"/> probes.
+    /// The address limit by which an iroh 0.97 server is recognized (iroh is a Rust peer-to-peer library). Such a server runs out of
+    /// connection ids after <see cref="LegacyIrohMaxProbes"/> probes.
     /// </summary>
     private const int LegacyIrohAddressLimit = 12;
 

@@ -307,7 +307,10 @@ internal sealed class PathManager(
         }
     }
 
-    /// <summary>Returns the best path. The active path wins ties.</summary>
+    /// <summary>
+    /// Returns the best path. The criteria, by descending weight: not abandoned by the peer, healthy, validated, not marked as a backup by
+    /// the peer, direct, and already active.
+    /// </summary>
     private ConnectionPath SelectActivePath(ConnectionPath activePath)
     {
         PathSlot? best = null;

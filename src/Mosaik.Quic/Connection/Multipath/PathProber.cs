@@ -48,7 +48,7 @@ internal sealed class PathProber(RandomSource random)
             return existingProbe.Data;
         if (TryAdd(address) is not { } probe)
             return null;
-        (probe.AttemptCount, probe.DueAt) = (MaxAttemptsPerAddress, now + MaxInterval);
+        (probe.AttemptCount, probe.DueAt) = (MaxAttemptsPerAddress, now + MaxInterval); // no attempts left, so it only expires
         return probe.Data;
     }
 

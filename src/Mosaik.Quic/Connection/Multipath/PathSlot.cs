@@ -102,7 +102,10 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
 
     public void OnAbandonAcknowledged() => (_isAbandonAcknowledged, _mustSendAbandon) = (true, false);
 
-    /// <summary>Retransmits a lost PATH_ABANDON or PATH_STATUS unless it is outdated.</summary>
+    /// <summary>
+    /// Retransmits a lost PATH_ABANDON or PATH_STATUS unless it is outdated. For PATH_STATUS, <c>frame.Offset</c> holds the sequence
+    /// number.
+    /// </summary>
     public void OnLost(in SentFrame frame)
     {
         if (frame.Kind == SentFrameKind.PathAbandon)

@@ -25,7 +25,10 @@ internal sealed class QlogTraceFactory(string directory, ILogger logger)
         return new QlogTraceFactory(directory, logger);
     }
 
-    /// <summary>Begins the trace of a connection; null if its file cannot be opened.</summary>
+    /// <summary>
+    /// Begins the trace of a connection. Returns null if <see cref="MaxFiles"/> is reached, which is logged once, or if the file cannot be
+    /// opened.
+    /// </summary>
     public ConnectionTrace? CreateTrace(bool isClient)
     {
         if (_fileCount == MaxFiles)

@@ -143,7 +143,10 @@ internal sealed class ReceiveLoop : IDisposable
         return true;
     }
 
-    /// <summary>Moves the buffers with data to the batch and keeps the others for the next call.</summary>
+    /// <summary>
+    /// Moves the buffers with data to the batch and returns their number. Unfilled, empty and invalid (negative length) buffers are kept
+    /// for the next call.
+    /// </summary>
     private int CollectBatch(int filledCount, ref int datagramCount)
     {
         var (count, unusedCount) = (0, 0);

@@ -4,9 +4,10 @@ namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>The logic of UDP segmentation offload (GSO), separated from the system calls so that every error path can be tested.</summary>
 /// <remarks>
-/// Not thread-safe. The segment size is a socket option, which is updated only when the size changes. The option is cleared before sending
-/// a single datagram that exceeds the segment size, because the kernel would silently split that datagram. While the option is set, the
-/// kernel may also reject smaller datagrams if the route (a VPN, for example) does not support segmentation or the segment size.
+/// Not thread-safe. The segment size is a socket option, which is updated only when the size changes. The option is cleared (set to 0)
+/// before sending a single datagram that exceeds the segment size, because the kernel would silently split that datagram. While the option
+/// is set, the kernel may also reject smaller datagrams if the route (a VPN, for example) does not support segmentation or the segment
+/// size.
 /// </remarks>
 internal abstract class SegmentedSender
 {

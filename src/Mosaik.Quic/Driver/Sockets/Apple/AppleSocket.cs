@@ -121,7 +121,7 @@ internal unsafe class AppleSocket : MessageSocket
             return AppleError.IsTransient(errno) ? false : throw new SocketException((int)AppleError.ToSocketError(errno));
         if ((message.Flags & AppleNativeMethods.FlagTruncated) != 0)
         {
-            datagrams.Length = -1;
+            datagrams.Length = -1; // truncated: the caller ignores this buffer
             return true;
         }
 

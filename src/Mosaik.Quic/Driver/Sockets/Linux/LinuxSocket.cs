@@ -168,7 +168,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
         ref readonly var header = ref message.Header;
         if ((header.Flags & LinuxNativeMethods.FlagTruncated) != 0)
         {
-            datagrams.Length = -1;
+            datagrams.Length = -1; // truncated: the caller ignores this buffer
             return;
         }
 

@@ -129,7 +129,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
             case SocketError.Success:
                 break;
             case SocketError.MessageSize:
-                datagrams.Length = -1;
+                datagrams.Length = -1; // truncated: the caller ignores this buffer
                 return true;
             // An ICMP error for an earlier send, or no datagram is available.
             case SocketError.ConnectionReset or SocketError.NetworkReset or SocketError.WouldBlock or SocketError.Interrupted:
