@@ -9,7 +9,6 @@ namespace Mosaik.Quic.Congestion;
 /// </remarks>
 internal sealed class EcnMarking
 {
-    /// <summary>The number of packets that are marked to test the path.</summary>
     public const int TestPacketCount = 10;
 
     /// <summary>The number of consecutive losses that fail the test.</summary>

@@ -19,7 +19,6 @@ internal sealed class ConnectionPath(
     /// <summary>The path id. The handshake uses path 0.</summary>
     public uint Id { get; } = id;
 
-    /// <summary>The path's 1-RTT level.</summary>
     public EncryptionLevelState Application { get; } = application;
 
     public LossDetector Loss { get; } = loss;

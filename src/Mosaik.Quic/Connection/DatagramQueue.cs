@@ -11,7 +11,6 @@ internal sealed class DatagramQueue(int capacity)
 
     public long DroppedCount { get; private set; }
 
-    /// <summary>Adds a copy.</summary>
     public void Add(ReadOnlySpan<byte> datagram)
     {
         if (_queue.Count == capacity)

@@ -106,7 +106,6 @@ internal sealed class OneRttKeys : IDisposable
     /// <summary>Takes ownership of the first write keys.</summary>
     public void InstallWriteKeys(PacketKeys keys) => _writeKeys = keys;
 
-    /// <summary>Counts a packet about to be sealed.</summary>
     public void OnSealed() => PacketsSealed++;
 
     /// <summary>

@@ -20,7 +20,7 @@ internal sealed class PathMtuController(
     private readonly IReadOnlyList<int> _forcedProbeSizes = settings.TestOptions.MtuProbeSizes;
     private int _remainingForcedProbes;
     private MtuDiscovery? _discovery;
-    private CongestionController? _discoveryController;     // identifies the path that _discovery measured; a port change keeps the controller
+    private CongestionController? _discoveryController;     // identifies the measured path; a port change keeps the controller
 
     private MtuDiscovery Discovery
     {

@@ -19,7 +19,6 @@ internal abstract class KeyExchange : IDisposable
     /// </summary>
     internal abstract bool TryDeriveSharedSecret(ReadOnlySpan<byte> peerShare, Span<byte> secret);
 
-    /// <summary>Generates a random key.</summary>
     internal static KeyExchange Create(NamedGroup group, RandomSource random) =>
         group == NamedGroup.X25519 ? X25519Exchange.Create(random) : P256Exchange.Create(random);
 

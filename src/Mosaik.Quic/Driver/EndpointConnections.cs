@@ -18,7 +18,6 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     private readonly List<ConnectionDriver> _pendingCloses = [];
     private int _queuedIcmpReportCount;
 
-    /// <summary>Creates and registers the driver of a connection.</summary>
     public ConnectionDriver Register(QuicConnectionCore connectionCore)
     {
         var connection = new ConnectionDriver(driver, connectionCore);

@@ -212,7 +212,6 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
         _lock.Leave(EventLoopBudget.ApplicationThread);
     }
 
-    /// <summary>Queues a turn on the scheduler.</summary>
     private void ScheduleTurn()
     {
         if (Interlocked.Exchange(ref _isScheduled, 1) != 0)

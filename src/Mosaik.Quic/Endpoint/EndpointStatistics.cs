@@ -5,7 +5,6 @@ internal sealed class EndpointStatistics
 {
     public ulong EmptyDatagrams;
 
-    /// <summary>Incoming connections whose handshake was started.</summary>
     public ulong ConnectionsAccepted;
 
     /// <summary>Initial packets dropped because too many handshakes were in progress.</summary>
@@ -14,7 +13,6 @@ internal sealed class EndpointStatistics
     /// <summary>Initial packets rejected with CONNECTION_REFUSED or INVALID_TOKEN.</summary>
     public ulong ConnectionsRefused;
 
-    /// <summary>Initial packets answered with a Retry packet.</summary>
     public ulong RetriesSent;
 
     public ulong ResetsSent;

@@ -156,7 +156,6 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// </summary>
     public bool OnDatagramsTooLarge(TimeSpan now, int size) => _lastSender?.OnDatagramTooLarge(now, size) ?? false;
 
-    /// <summary>Handles every deadline that has passed.</summary>
     public void HandleTimeouts(TimeSpan now)
     {
         while (_timers.EarliestDeadline is { } next && next <= now)

@@ -22,7 +22,6 @@ internal sealed class CandidatePath(PathAddress address, bool isRequested)
     private TimeSpan _interval;
     private TimeSpan _deadline;
 
-    /// <summary>The candidate server address.</summary>
     public PathAddress Address => address;
 
     /// <summary>Whether the application requested this address.</summary>

@@ -34,10 +34,8 @@ internal sealed class PacketSpace
     /// <summary>The sent packets that are neither acknowledged nor lost.</summary>
     public SentPackets Sent { get; } = new();
 
-    /// <summary>Packet numbers received.</summary>
     public AckRanges Received { get; } = new();
 
-    /// <summary>Decides when to send an ACK frame.</summary>
     public AckPolicy Acks { get; }
 
     /// <summary>The largest number that the peer has acknowledged, which is the base for packet number encoding.</summary>
@@ -49,7 +47,6 @@ internal sealed class PacketSpace
     /// <summary>The ECN counts of received packets, reported in our ACK frames.</summary>
     public EcnCounts ReceivedEcnCounts { get; private set; }
 
-    /// <summary>The number of packets sent with an ECN mark.</summary>
     internal ulong EcnMarkedPacketCount { get; set; }
 
     /// <summary>Ack-eliciting packets to send now regardless of the congestion window (RFC 9002 §6.2.4).</summary>
@@ -61,7 +58,6 @@ internal sealed class PacketSpace
     /// <summary>When the next outstanding packet reaches the time threshold for loss, or null.</summary>
     internal TimeSpan? LossTime { get; set; }
 
-    /// <summary>When the newest ack-eliciting packet was sent.</summary>
     internal TimeSpan TimeOfLastAckElicitingPacket { get; set; }
 
     /// <summary>The current run of consecutive lost packets, used to detect persistent congestion.</summary>

@@ -40,7 +40,6 @@ internal struct SentPacket
     /// <summary>Whether the packet is an MTU probe, whose loss does not indicate congestion (RFC 9000 §14.4).</summary>
     public readonly bool IsMtuProbe => Frames.Count == 1 && Frames[0].Kind == SentFrameKind.MtuProbe;
 
-    /// <summary>Whether the packet was marked as ECN-capable.</summary>
     public bool IsEcnMarked;
 
     /// <summary>Whether the packet counts toward bytes in flight: it is ack-eliciting or padded.</summary>

@@ -29,7 +29,6 @@ internal sealed class BlockPool
             _freeBlocks[i] = new Stack<byte[]>();
     }
 
-    /// <summary>Arrays that were rented and not returned.</summary>
     public int RentedCount { get; private set; }
 
     /// <summary>Whether to overwrite returned arrays, so that simulations detect use after return.</summary>

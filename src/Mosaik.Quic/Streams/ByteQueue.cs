@@ -46,7 +46,6 @@ internal sealed class ByteQueue(BlockPool pool)
         }
     }
 
-    /// <summary>Appends a copy of the data.</summary>
     public void Append(ReadOnlySpan<byte> data)
     {
         End += (ulong)data.Length;

@@ -36,7 +36,6 @@ internal sealed class CryptoStream : IDisposable
 
     public bool IsAllAcknowledged => _sendBuffer.UnacknowledgedBytes == 0;
 
-    /// <summary>The size of all buffers, in bytes.</summary>
     public int AllocatedBytes => _sendBuffer.AllocatedBytes + _reassembler.AllocatedBytes;
 
     /// <summary>Queues a copy of handshake bytes for sending.</summary>

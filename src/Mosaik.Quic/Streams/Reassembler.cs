@@ -57,7 +57,6 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 
     public int OutOfOrderBytes => _fragmentPayload;
 
-    /// <summary>The size of all buffers, in bytes.</summary>
     public int AllocatedBytes => _inOrderBytes.AllocatedBytes + _fragmentMemory;
 
     /// <summary>Stores the bytes that are not already present. Returns false if there are too many ranges.</summary>

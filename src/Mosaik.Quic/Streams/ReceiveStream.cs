@@ -60,7 +60,6 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     public bool IsReadable => _reassembler.ReadableBytes > 0
         || (State == ReceiveState.SizeKnown && _reassembler.ReadOffset == _finalSize);
 
-    /// <summary>The size of all buffers, in bytes.</summary>
     public int AllocatedBytes => _reassembler.AllocatedBytes;
 
     /// <summary>Handles a STREAM frame and charges new bytes to the stream and connection windows.</summary>

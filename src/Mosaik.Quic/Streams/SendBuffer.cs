@@ -30,7 +30,6 @@ internal sealed class SendBuffer(BlockPool pool)
 
     public bool HasLostData => _lostRanges.Count > 0;
 
-    /// <summary>The size of all buffers, in bytes.</summary>
     public int AllocatedBytes => _bytes.AllocatedBytes;
 
     public void Write(ReadOnlySpan<byte> data) => _bytes.Append(data);

@@ -79,7 +79,6 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>Whether there is unsent data but the stream has no credit.</summary>
     public bool IsBlocked => State is SendState.Send or SendState.DataSent && _buffer.UnsentBytes > 0 && _credit.AvailableBytes == 0;
 
-    /// <summary>The size of all buffers, in bytes.</summary>
     public int AllocatedBytes => _buffer.AllocatedBytes;
 
     public void Write(ReadOnlySpan<byte> data) => _buffer.Write(data);

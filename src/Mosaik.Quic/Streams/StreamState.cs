@@ -38,7 +38,6 @@ internal sealed class StreamState
 
     public StreamControl PendingControlFrames { get; set; }
 
-    /// <summary>The node in the list of streams with pending control frames.</summary>
     public LinkedListNode<StreamState> ControlNode { get; }
 
     /// <summary>The node in the list of streams that have lost data or only a FIN to send.</summary>

@@ -23,7 +23,6 @@ internal readonly struct PacketHeader
     /// <summary>The minimum size of a datagram that contains a client's Initial packet (RFC 9000 §14.1).</summary>
     public const int MinInitialDatagramSize = 1200;
 
-    /// <summary>The bit that marks a long header.</summary>
     public const byte LongHeaderBit = 0x80;
 
     /// <summary>The bit that is 1 in every packet of version 1.</summary>
@@ -60,7 +59,6 @@ internal readonly struct PacketHeader
     /// <summary>The list of versions in a Version Negotiation packet, four bytes each.</summary>
     public (int Offset, int Length) VersionsRange { get; private init; }
 
-    /// <summary>Where the packet starts.</summary>
     public int Start { get; private init; }
 
     /// <summary>Where the (protected) packet number starts; 0 for packets without one.</summary>

@@ -11,7 +11,6 @@ internal static class VarInt
     /// <summary>The largest number with an encoding, 2^62 − 1.</summary>
     public const ulong MaxValue = (1UL << 62) - 1;
 
-    /// <summary>The largest number that fits two bytes.</summary>
     public const int MaxTwoByteValue = (1 << 14) - 1;
 
     /// <summary>The length of the shortest encoding: 1, 2, 4 or 8.</summary>

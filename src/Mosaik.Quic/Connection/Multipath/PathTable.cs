@@ -34,7 +34,6 @@ internal sealed class PathTable
         IssueConnectionIds();
     }
 
-    /// <summary>The slots, in ascending order of path id.</summary>
     public ReadOnlySpan<PathSlot> Slots => CollectionsMarshal.AsSpan(_slots);
 
     public bool HasPendingFrames => _mustSendMaxPathId || _slots.Exists(static slot => slot.HasPendingFrames);

@@ -16,7 +16,6 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
 
     public Socket Socket { get; } = socket;
 
-    /// <summary>Whether the socket supports segmentation offload.</summary>
     public virtual bool SupportsSegmentation => false;
 
     /// <summary>Sets the platform's socket options. Called once, before the socket is bound.</summary>
