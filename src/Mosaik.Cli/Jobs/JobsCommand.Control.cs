@@ -8,7 +8,8 @@ using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Cli.Jobs;
 
-// The commands that find, cancel, requeue and purge jobs, and that restrict the assignment of jobs.
+// The commands that find, cancel, requeue and purge jobs, and that restrict the assignment of jobs. A job in a state after
+// JobState.DeadLetter has finished and left the queue. Job number 0 selects all jobs in a state.
 internal static partial class JobsCommand
 {
     private static readonly Argument<string> IdArgument = GroupCommands.CreateNonEmptyArgument("ID", "The id that the application has given the job.");

@@ -18,7 +18,6 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     private readonly List<ConnectionDriver> _pendingCloses = [];
     private int _queuedIcmpReportCount;
 
-    /// <summary>Creates and registers the driver of a connection.</summary>
     public ConnectionDriver Register(QuicConnectionCore connectionCore)
     {
         var connection = new ConnectionDriver(driver, connectionCore);
@@ -71,7 +70,8 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     /// </summary>
     public void OnPortClosed(ReadOnlySpan<byte> rejectedDatagram)
     {
-        // Only established connections are of interest, and their packets have a short header.
+        // Only established connections are of interest. Their packets have a short header: a first byte below 0x80, followed by the
+        // destination connection id.
         if (rejectedDatagram is not [< 0x80, .. var destination] || Volatile.Read(ref _queuedIcmpReportCount) >= MaxQueuedIcmpReports)
             return;
         Interlocked.Increment(ref _queuedIcmpReportCount);

@@ -113,7 +113,9 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             connection.OnLocalAddressesChanged(now);
     }
 
-    /// <summary>Records that the application has accepted an incoming connection.</summary>
+    /// <summary>
+    /// Stops counting an incoming connection as awaiting accept, because the application accepted it or the endpoint is removing it.
+    /// </summary>
     public void OnAccepted(QuicConnectionCore connection)
     {
         // Update the handshake counters first. A waiting accept call can take the connection before OnWorkDone has updated them.
@@ -157,7 +159,6 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// </summary>
     public bool OnDatagramsTooLarge(TimeSpan now, int size) => _lastSender?.OnDatagramTooLarge(now, size) ?? false;
 
-    /// <summary>Handles every deadline that has passed.</summary>
     public void HandleTimeouts(TimeSpan now)
     {
         while (_timers.EarliestDeadline is { } next && next <= now)

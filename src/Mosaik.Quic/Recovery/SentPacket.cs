@@ -27,7 +27,10 @@ internal struct SentPacket
     /// <summary>The size in bytes, including the QUIC header and tag but not the UDP and IP headers.</summary>
     public int Size;
 
-    /// <summary>The controller of the path on which the packet was sent. Only packets of the current path produce RTT samples.</summary>
+    /// <summary>
+    /// The controller of the path on which the packet was sent, which also identifies that path; null for a packet to an address other than
+    /// the current one. Only packets of the current path produce RTT samples.
+    /// </summary>
     public CongestionController? Congestion;
 
     public SentPacketState State;
@@ -37,7 +40,6 @@ internal struct SentPacket
     /// <summary>Whether the packet is an MTU probe, whose loss does not indicate congestion (RFC 9000 §14.4).</summary>
     public readonly bool IsMtuProbe => Frames.Count == 1 && Frames[0].Kind == SentFrameKind.MtuProbe;
 
-    /// <summary>Whether the packet was marked as ECN-capable.</summary>
     public bool IsEcnMarked;
 
     /// <summary>Whether the packet counts toward bytes in flight: it is ack-eliciting or padded.</summary>

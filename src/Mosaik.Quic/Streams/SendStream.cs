@@ -79,10 +79,8 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>Whether there is unsent data but the stream has no credit.</summary>
     public bool IsBlocked => State is SendState.Send or SendState.DataSent && _buffer.UnsentBytes > 0 && _credit.AvailableBytes == 0;
 
-    /// <summary>The size of all buffers, in bytes.</summary>
     public int AllocatedBytes => _buffer.AllocatedBytes;
 
-    /// <summary>Appends a copy of the data.</summary>
     public void Write(ReadOnlySpan<byte> data) => _buffer.Write(data);
 
     /// <summary>Queues a FIN after the written data.</summary>

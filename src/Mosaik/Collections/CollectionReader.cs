@@ -64,7 +64,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.IsAwaitingReplicas"/>
     internal bool IsAwaitingReplicas => Instance.Group.IsAwaitingReplicas;
 
-    /// <summary>The instance that all handles of the collection on this node share.</summary>
+    /// <summary>The local replica, which all handles of the collection share. Exposes <see cref="Instance"/> to other classes.</summary>
     internal CollectionInstance SharedInstance => _handle.Instance;
 
     private protected CollectionInstance Instance => _handle.Instance;

@@ -33,6 +33,7 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
     /// <inheritdoc/>
     protected override async Task SearchAsync(DhtNode dht)
     {
+        // publishedAt is MinValue until the first attempt to publish.
         var (pollAt, publishAt, publishedAt) = (Node.Now, Node.Now + (MaxInitialDelay * Options.Random.NextDouble()), TimeSpan.MinValue);
         var publishedAddresses = ImmutableArray<TransportAddress>.Empty;
         var wasIsolated = true;
@@ -66,7 +67,7 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
         }
     }
 
-    /// <summary>Reads the record and contacts the nodes in it.</summary>
+    /// <summary>Reads the record and contacts the nodes in it. Returns the entries, and whether any peer is new or has a new address.</summary>
     private async ValueTask<(IReadOnlyList<RecordEntry> Entries, bool HasFound)> PollAsync(DhtNode dht)
     {
         var item = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), ShutdownToken).ConfigureAwait(false);

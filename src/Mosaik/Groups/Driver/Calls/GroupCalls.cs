@@ -190,7 +190,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         _redirectedCalls.Clear();
     }
 
-    /// <returns>The call, if its commands are no longer in flight.</returns>
+    /// <returns>The call if its queue capacity can be released, or null if its commands are still in flight or were released already.</returns>
     private CommandCall? Complete(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
     {
         var call = (CommandCall)completion.Token; // Submit passes the call as the token

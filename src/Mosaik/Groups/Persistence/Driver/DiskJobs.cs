@@ -80,7 +80,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
         await task.ConfigureAwait(false);
     }
 
-    /// <summary>Waits until the loop is woken.</summary>
+    /// <summary>Waits until the event loop is woken or the timeout elapses.</summary>
     /// <exception cref="DiskHangsException">The group is shutting down, and the disk does not respond.</exception>
     public async ValueTask WaitAsync(TimeSpan timeout, bool isClosing = false)
     {
